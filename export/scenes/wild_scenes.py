@@ -1,7 +1,9 @@
 """Scenes of looks that the simulated orchard's own blocks lack, to train on.
 
 Fruit of the leaves' colour, crowded, up to 20 mm; bloom and hairs; sun beside
-the flash; fingers that hold leaves aside; leaves pressed before fruit.
+the flash; fingers that hold leaves aside; leaves pressed before fruit; fruit that
+is no ellipsoid, so that masks follow edges and not a shape learnt by heart;
+blushed and russet skin; stubs of bark as large as a fruitlet; dirty and bent tags.
 """
 
 from dataclasses import replace
@@ -10,11 +12,14 @@ import numpy as np
 
 from fieldcam.simulator import shapes
 from fieldcam.simulator.light import SceneLight, Sun
-from fieldcam.simulator.mesh import F32, Mesh, MeshPart
+from fieldcam.simulator.mesh import F32, Mesh, MeshPart, unit
 from fieldcam.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
 from fieldcam.simulator.scene import Scene, build_scene
 from fieldcam.simulator.style import varied
 
+BULGE_SD = 0.05
+"""Of each of the waves that deform a fruitlet, as a share of its radius."""
+STAIN = np.array([0.22, 0.09, 0.05], np.float32)
 FINGER_RADIUS_MM = (6.0, 9.5)
 SKIN_TONES = np.array([[0.55, 0.36, 0.27], [0.40, 0.24, 0.16], [0.20, 0.11, 0.07]], np.float32)
 GLOVES = np.array([[0.05, 0.06, 0.08], [0.5, 0.5, 0.48], [0.1, 0.25, 0.5], [0.5, 0.3, 0.08]])
@@ -48,7 +53,13 @@ def wild_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
         scene = _of_leaf_colour(scene, rng)
     if rng.random() < 0.4:
         scene = _bloomed(scene, rng)
-    added: list[Mesh] = []
+    if rng.random() < 0.6:
+        scene = _lopsided(scene, rng)
+    if rng.random() < 0.4:
+        scene = scene.changed(lambda mesh: _stained(mesh, rng), MeshPart.FRUIT)
+    if rng.random() < 0.5:
+        scene = scene.changed(lambda mesh: _stained(_curled(mesh, rng), rng), MeshPart.TAG)
+    added = [_stub(scene, rng) for _ in range(int(rng.integers(0, 4)))]
     for fruitlet in scene.fruitlets:
         if rng.random() < 0.25:
             added.append(_leaf_before(scene, fruitlet.center_mm, fruitlet.diameter_mm, rng))
@@ -104,6 +115,48 @@ def _bloomed(scene: Scene, rng: np.random.Generator) -> Scene:
     return replace(scene.changed(pale, MeshPart.FRUIT), style=style)
 
 
+def _lopsided(scene: Scene, rng: np.random.Generator) -> Scene:
+    """Fruitlets that taper, bulge and are flattened; their diameters no longer hold."""
+
+    def bent(mesh: Mesh) -> Mesh:
+        center_mm = scene.fruitlets[mesh.fruitlet].center_mm
+        outward = unit(mesh.local)
+        waves = np.sin(outward @ rng.normal(0, 1.6, (3, 4)) + rng.uniform(0, 2 * np.pi, 4))
+        # Both ends stay where the stem and the sepals are.
+        swell = (waves @ rng.normal(0, BULGE_SD, 4)) * (1 - outward[:, 2] ** 2)
+        vertices_mm = center_mm + (mesh.vertices_mm - center_mm) * (1 + swell[:, None])
+        return replace(mesh, vertices_mm=vertices_mm.astype(np.float32))
+
+    return scene.changed(bent, MeshPart.FRUIT)
+
+
+def _stained(mesh: Mesh, rng: np.random.Generator) -> Mesh:
+    """With a few patches of red to brown: blush and russet on fruit, mud on a card."""
+    albedo, size_mm = mesh.albedo, float(np.ptp(mesh.local, axis=0).max())
+    for middle in rng.choice(mesh.local, int(rng.integers(1, 5))):
+        away = np.linalg.norm(mesh.local - middle, axis=1) / (size_mm * rng.uniform(0.08, 0.6))
+        share = rng.uniform(0.4, 0.9) * np.exp(-(away**4))[:, None]
+        albedo = albedo * (1 - share) + varied(rng, STAIN, 0.4) * share
+    return replace(mesh, albedo=albedo.astype(np.float32))
+
+
+def _curled(card: Mesh, rng: np.random.Generator) -> Mesh:
+    """As paper that has been wet."""
+    bow_mm = card.local**2 @ rng.normal(0, 0.008, 3)
+    vertices_mm = card.vertices_mm + card.normals * bow_mm[:, None]
+    return replace(card, vertices_mm=vertices_mm.astype(np.float32))
+
+
+def _stub(scene: Scene, rng: np.random.Generator) -> Mesh:
+    """The end of a twig that comes from behind the cluster."""
+    end = rng.normal(0, [25, 25, 12])
+    start = end + rng.normal([0, 0, 45], [35, 35, 10])
+    path = shapes.arc(start.astype(np.float32), end.astype(np.float32), rng.uniform(-4, 4), 24)
+    radius_mm = rng.uniform(2, 5) * rng.lognormal(0, 0.08, len(path))
+    radius_mm[-1] = 0.1
+    return shapes.tube(path, radius_mm, varied(rng, scene.style.wood, 0.25), MeshPart.BARK, 14)
+
+
 def _leaf_before(
     scene: Scene, center_mm: F32, diameter_mm: float, rng: np.random.Generator
 ) -> Mesh:
@@ -137,8 +190,8 @@ def _fingers(rng: np.random.Generator) -> list[Mesh]:
     for index in range(int(rng.integers(2, 5))):
         end = tip + beside * (index * 2.1 * radius) + inward * rng.normal(0, 6)
         start = end - inward * 110 + np.array([0, 0, -rng.uniform(10, 60)])
-        path = shapes.arc(start.astype(np.float32), end.astype(np.float32), rng.uniform(-8, 8), 20)
-        left = np.linspace(110, 0, 20)
+        path = shapes.arc(start.astype(np.float32), end.astype(np.float32), rng.uniform(-8, 8), 99)
+        left = np.linspace(110, 0, len(path))
         shape = radius * np.sqrt(np.clip(1 - np.clip(1 - left / radius, 0, 1) ** 2, 0.02, 1))
         fingers.append(shapes.tube(path, shape, tone, MeshPart.STEM, 20))
     return fingers

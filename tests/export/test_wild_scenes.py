@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from export.render_windows import scene_windows
+from export.render_windows import close_up, scene_windows, stereo_window
 from export.scenes import wild_scenes
 from fieldcam.simulator.light import SceneLight
 from fieldcam.simulator.mesh import MeshPart
@@ -51,7 +51,14 @@ def test_the_sun_lights_what_the_lamps_do_not_reach() -> None:
 
 
 def test_a_wild_window_has_its_truth() -> None:
-    window = next(scene_windows(500_003, wild=True))
+    window = next(scene_windows(500_003, True, stereo_window))
     assert window["left"].shape == window["right"].shape == (448, 448, 3)
-    assert len(window["whole"]) == len(window["diameter_mm"])
     assert set(np.unique(window["labels"])) <= set(range(len(window["whole"]) + 1))
+
+
+def test_a_close_up_shows_fruit_within_its_whole_outlines() -> None:
+    window = next(scene_windows(500_003, True, close_up))
+    labels, whole = window["labels"], np.unpackbits(window["whole"], axis=-1).astype(bool)
+    assert window["left"].shape == (*labels.shape, 3) == (208, 208, 3)
+    assert labels.any()
+    assert all(outline[labels == k].all() for k, outline in enumerate(whole, 1))
