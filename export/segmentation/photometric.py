@@ -6,7 +6,6 @@ import numpy.typing as npt
 
 from fieldcam.values import ImageU8
 
-"""(H, W, 3) RGB."""
 FloatMask = npt.NDArray[np.float32]
 
 
@@ -67,7 +66,7 @@ def _hard_shadow(image: ImageU8, rng: np.random.Generator) -> ImageU8:
 
 
 def _motion_kernel(rng: np.random.Generator) -> npt.NDArray[np.float32]:
-    length = int(rng.integers(3, 8))
+    length = int(rng.choice([3, 5, 7]))  # an even one would move the picture against its masks
     kernel = np.zeros((length, length), np.float32)
     angle = rng.uniform(0, np.pi)
     centre = (length - 1) / 2
