@@ -11,6 +11,8 @@ from fieldcam.values import EntryId
 
 MEMORY_FOLDER = "sync"
 """Beside the database, so that it outlives one that was lost or put back."""
+ARRIVING = f"{MEMORY_FOLDER}/arriving"
+"""Where files of others wait to be looked at; it stays when they have their places."""
 
 
 class _Memory(msgspec.Struct):

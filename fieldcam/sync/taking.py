@@ -23,14 +23,13 @@ from fieldcam.store.elsewhere import images_elsewhere
 from fieldcam.store.lock import FolderLock
 from fieldcam.store.objects import Objects
 from fieldcam.store.queries.devices import StoredObject, stored_objects, taken_logs
-from fieldcam.store.sent_rows import MEMORY_FOLDER
+from fieldcam.store.sent_rows import ARRIVING
 from fieldcam.store.store import Store
 from fieldcam.sync.log_text import RowsRefused, header_of, parse_log
 from fieldcam.sync.names import LOG_FOLDER, OBJECT_FOLDER, LogName, object_path
 from fieldcam.sync.transport import Transport
 from fieldcam.values import DataKind, EntryId
 
-ARRIVING = "arriving"
 AT_ONCE = 20
 """Logs that are fetched together: up to 60 MB."""
 MAX_ASKED = 5
@@ -85,7 +84,7 @@ def take(store: Store, transport: Transport, admits: Callable[[EntryId], bool]) 
 @contextmanager
 def _arriving(store: Store) -> Iterator[Path]:
     """Where files lie that have not been looked at; a transfer that was cut goes on from them."""
-    folder = store.folder.path / MEMORY_FOLDER / ARRIVING
+    folder = store.folder.path / ARRIVING
     make_folder(folder)
     lock = FolderLock(folder)
     try:

@@ -10,6 +10,10 @@ from synced_folders import Laptop, Office, images
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
+from fieldcam.store.folder import database_in
+from fieldcam.store.recovery.mending import recover
+from fieldcam.store.recovery.verifying import verify
+from fieldcam.store.recovery.words import recovery_lines
 from fieldcam.sync.names import ReceiptName
 from fieldcam.sync.office import device_standings
 
@@ -193,3 +197,19 @@ def test_only_names_of_receipts_are_read() -> None:
     assert ReceiptName.parse(name.path) == name
     for path in ("receipts/x.json", f"receipts/../{name.device}.json", f"{name.path}x"):
         assert ReceiptName.parse(path) is None
+
+
+def test_a_recovery_makes_up_no_pairs_of_what_was_taken_in(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    """Images come in any order, so that their times say nothing."""
+    office.walk(21)
+    office.ingest(tmp_path / "inbox")
+    database_in(office.path).unlink()
+    said = " ".join(recovery_lines(recover(office.path)))
+    assert office.standing().pictures == 1
+    assert "`fieldcam office ingest`" in said
+    office.admit(laptop)
+    office.ingest(tmp_path / "inbox")
+    assert office.standing().pictures == 3
+    assert verify(office.path).is_sound

@@ -13,6 +13,7 @@ from fieldcam.disk.durable import PARTS
 from fieldcam.store.connection import rows
 from fieldcam.store.objects import CALIBRATION_SUFFIX, FACTS_SUFFIX
 from fieldcam.store.rows.walk import Capture, ObjectFile, ObjectRole
+from fieldcam.store.sent_rows import ARRIVING
 from fieldcam.store.store import Store
 from fieldcam.values import DataKind, EntryId, PixelFormat
 
@@ -27,6 +28,11 @@ def sweep(folder: Path) -> int:
     for path in left_over:
         path.unlink(missing_ok=True)
     return len(left_over)
+
+
+def took_in_files(folder: Path) -> bool:
+    """Whether some may be of other machines: those come in any order, and without facts."""
+    return (folder / ARRIVING / "objects").is_dir()
 
 
 def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:

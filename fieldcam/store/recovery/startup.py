@@ -21,7 +21,7 @@ from fieldcam.store.recovery.integrity import (
     named_files,
     quick_check,
 )
-from fieldcam.store.recovery.orphans import adopt_pairs, keep_loose, orphans, sweep
+from fieldcam.store.recovery.orphans import adopt_pairs, keep_loose, orphans, sweep, took_in_files
 from fieldcam.store.recovery.rebuilding import rebuild
 from fieldcam.store.seals import (
     DamagedReading,
@@ -52,6 +52,8 @@ class TakenUp:
     """Files without a row whose content is not what their name says; left alone."""
     left: int = 0
     """Files that wait for a start with room on the disk."""
+    of_others: bool = False
+    """Whether the loose ones may have been taken in, so that their rows lie elsewhere."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +118,7 @@ def leave_out_damaged(store: Store) -> tuple[DamagedReading, ...]:
 def _take_up(store: Store) -> TakenUp:
     try:
         swept = sweep(store.folder.path)
-        found = orphans(store)
+        found, of_others = orphans(store), took_in_files(store.folder.path)
         intact = [path for path in found if store.objects.is_intact(path.name)]
         broken = [
             FileProblem(None, p.name, FileFault.CHANGED) for p in found if p not in set(intact)
@@ -124,7 +126,7 @@ def _take_up(store: Store) -> TakenUp:
         try:
             lost = intact or _let_go_without_row(store)
             rebuilt = rebuild(store, all_facts(store.objects)) if lost else ()
-            left_over = set(orphans(store))
+            left_over = set() if of_others else set(orphans(store))
             paired = adopt_pairs(store, (path for path in intact if path in left_over))
             left_over = set(orphans(store))
             loose = keep_loose(store, (path for path in intact if path in left_over))
@@ -133,7 +135,7 @@ def _take_up(store: Store) -> TakenUp:
             return TakenUp(swept, broken=tuple(broken), left=len(orphans(store)) - len(broken))
     except OSError as error:
         raise storage_error(Path(error.filename or store.folder.path), error) from error
-    return TakenUp(swept, rebuilt + paired, loose, tuple(broken))
+    return TakenUp(swept, rebuilt + paired, loose, tuple(broken), of_others=of_others)
 
 
 def _let_go_without_row(store: Store) -> bool:
@@ -158,7 +160,12 @@ def _clock_behind(store: Store, clock: Clock) -> timedelta | None:
 
 def _sentences(report: StartupReport) -> Iterator[str]:
     taken_up = report.taken_up
-    if taken_up.loose:
+    if taken_up.loose and taken_up.of_others:
+        yield (
+            f"Images kept without a picture: {len(taken_up.loose)}. Where they came from others,"
+            " `fieldcam sync --pull` or `fieldcam office ingest` brings their rows back."
+        )
+    elif taken_up.loose:
         yield f"Single images kept without their other eye: {len(taken_up.loose)}."
     broken = [*taken_up.broken, *(p for p in report.problems if p.fault is FileFault.CHANGED)]
     if broken:

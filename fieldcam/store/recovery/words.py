@@ -12,7 +12,7 @@ def recovery_lines(found: Recovered) -> Iterator[str]:
         yield f"The database as it was is kept as {found.kept_as}."
     if found.mended is not None:
         yield _salvaged(found.mended)
-    elif not found.pictures:
+    elif not found.pictures and not found.report.taken_up.loose:
         yield "The database is whole."
     if found.pictures:
         yield (
