@@ -25,6 +25,7 @@ from fieldcam.store.objects import Objects
 from fieldcam.store.queries.devices import StoredObject, stored_objects, taken_logs
 from fieldcam.store.sent_rows import ARRIVING
 from fieldcam.store.store import Store
+from fieldcam.sync.folder import plain_bytes
 from fieldcam.sync.log_text import RowsRefused, header_of, parse_log
 from fieldcam.sync.names import LOG_FOLDER, OBJECT_FOLDER, LogName, object_path
 from fieldcam.sync.transport import Transport
@@ -112,9 +113,15 @@ def kind_of_tree(transport: Transport) -> DataKind | None:
 
 
 def missing_objects(database: Database, data: Path) -> tuple[StoredObject, ...]:
-    """Files that rows rest on and that are not here, once for each row."""
-    there = {path.name for path in Objects(data).names()}
-    return tuple(each for each in stored_objects(database) if each.name not in there)
+    """Files that rows rest on and that are not here or of another size, once for each row."""
+    objects = Objects(data)
+    return tuple(
+        each
+        for each in stored_objects(database)
+        # A row may be wrong about a whole file, and 0 is the size of what is not there.
+        if not 0 < plain_bytes(objects.path(each.name)) == each.bytes
+        and not objects.is_intact(each.name)
+    )
 
 
 def _new_logs(

@@ -213,3 +213,17 @@ def test_a_recovery_makes_up_no_pairs_of_what_was_taken_in(
     office.ingest(tmp_path / "inbox")
     assert office.standing().pictures == 3
     assert verify(office.path).is_sound
+
+
+def test_what_is_cut_short_at_the_office_is_not_confirmed_and_comes_again(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    inbox = tmp_path / "inbox"
+    office.ingest(inbox)
+    shutil.rmtree(inbox / "objects")
+    next(office.path.glob("objects/*/*.pgm")).write_bytes(b"")
+    for confirmed in (1, 2):
+        office.ingest(inbox)
+        laptop.send(inbox)
+        assert laptop.standing().confirmed == confirmed
+    assert verify(office.path).is_sound
