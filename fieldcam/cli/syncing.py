@@ -69,7 +69,7 @@ def _forget(data: Path, target: str | None) -> None:
     known = "`fieldcam sync --status` lists the known ones."
     if target is None:
         raise BadInput("Which target is to be forgotten?", known)
-    name = full_name(target)
+    name = target if target in known_targets(data) else full_name(target)
     if name not in known_targets(data):
         raise BadInput(f"Nothing was synced to {name} from here.", known)
     forget(data, name)

@@ -14,6 +14,7 @@ _OBJECT_STORE = "s3://"
 _HOST = re.compile(r"(?:[\w.-]+@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:]+\]):(?!//)[^:]*", re.ASCII)
 """As rsync and scp know it; nothing that begins with a dash, which would be an option."""
 _ADDRESS = re.compile(r"[A-Za-z][\w+.-]*://.*", re.ASCII)
+_PASSWORD = re.compile(r"[\w+.-]+://[^/]*:.*@")
 _END = re.compile(r"(?<=[^:/])/+$")
 """`office:inbox/` is `office:inbox`."""
 _KINDS = "Give a folder, HOST:FOLDER for ssh, or s3://BUCKET/FOLDER."
@@ -43,6 +44,11 @@ def full_name(text: str) -> str:
     """The same from whichever folder it is asked for; raises BadInput where it can be no target."""
     if not text.strip():
         raise BadInput("The target has no name.", _KINDS)
+    if _PASSWORD.match(text):
+        raise BadInput(
+            "The address holds a password or key, which would show on screens and in logs.",
+            "Keys of an object store belong in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+        )
     if _ADDRESS.fullmatch(text) and not text.startswith(_OBJECT_STORE):
         raise BadInput(f"{text} is an address of a kind that is not known here.", _KINDS)
     folder = expanded(Path(text)).absolute()

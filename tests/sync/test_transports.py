@@ -164,3 +164,12 @@ def test_only_places_are_targets(tmp_path: Path) -> None:
     with pytest.raises(BadInput, match="is not there"):
         existing_name(str(tmp_path / "gone"))
     assert full_name("-oProxyCommand=x:") == str(Path("-oProxyCommand=x:").absolute())
+
+
+@pytest.mark.parametrize(
+    "text", ["s3://id:sesame@bucket/x", "s3://id:a/sesame@bucket", "sftp://crew:sesame@office/x"]
+)
+def test_a_secret_in_an_address_is_neither_kept_nor_repeated(text: str) -> None:
+    with pytest.raises(BadInput) as refused:
+        full_name(text)
+    assert "sesame" not in str(refused.value)
