@@ -186,6 +186,8 @@ def _reached(target: TargetStanding) -> str:
 def taken_lines(found: Taken) -> Iterator[str]:
     """What came of a look into a tree, for the person who waits."""
     yield f"Took in {number_of(found.new, 'row')} and {number_of(found.files, 'image')}."
+    if not found.devices:
+        yield "No rows of any laptop lie there: is it the very folder that they sync to?"
     if found.contradicting:
         rows = number_of(found.contradicting, "row")
         yield f"{rows} said something else than known ones, which stay."

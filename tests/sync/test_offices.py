@@ -227,3 +227,13 @@ def test_what_is_cut_short_at_the_office_is_not_confirmed_and_comes_again(
         laptop.send(inbox)
         assert laptop.standing().confirmed == confirmed
     assert verify(office.path).is_sound
+
+
+@pytest.mark.parametrize("command", ["office ingest", "sync --pull"])
+def test_a_place_that_nobody_synced_to_is_called_so(
+    tmp_path: Path, office: Office, command: str, capsys: Capture
+) -> None:
+    """As the top of a stick, where the folder on it was meant."""
+    for place in (tmp_path, tmp_path / "inbox"):
+        assert main(["--data", str(office.path), *command.split(), str(place)]) == ExitCode.OK
+        assert ("No rows of any laptop" in capsys.readouterr().err) == (place == tmp_path)
