@@ -33,9 +33,11 @@ from fieldcam.sync.log_text import DAMAGED
 from fieldcam.sync.names import RECEIPT_FOLDER, LogName, ReceiptName, RowNumbers, object_path
 from fieldcam.sync.places import check_tree, marked_place, place_of, way_between
 from fieldcam.sync.receipts import Receipt, dump_receipt, read_receipt
-from fieldcam.sync.taking import MISNAMED, Taken, kind_of_tree, missing_objects, take
+from fieldcam.sync.taking import MISNAMED, UNNAMED, Taken, kind_of_tree, missing_objects, take
 from fieldcam.sync.transport import Inbox
 from fieldcam.values import DataKind, EntryId
+
+NAMED_SINCE = "what came before it was named; `fieldcam office ingest` of that inbox takes it in"
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,10 +157,15 @@ def device_standings(database: Database, data: Path) -> tuple[DeviceStanding, ..
             # A copy goes on with the numbers of its original.
             gaps=() if device in copies else numbers.gaps(device),
             missing=missed[device],
-            refused=tuple(sorted(set(answers.get(device, Receipt()).refused.values()))),
+            refused=_reasons(answers.get(device, Receipt()), named=device in names),
         )
         for device in sorted({*names, *answers}, key=lambda each: (names.get(each, ""), each))
     )
+
+
+def _reasons(receipt: Receipt, *, named: bool) -> tuple[str, ...]:
+    said = receipt.refused.values()
+    return tuple(sorted({NAMED_SINCE if named and why == UNNAMED else why for why in said}))
 
 
 def answers_of(data: Path) -> dict[EntryId, Receipt]:

@@ -237,3 +237,14 @@ def test_a_place_that_nobody_synced_to_is_called_so(
     for place in (tmp_path, tmp_path / "inbox"):
         assert main(["--data", str(office.path), *command.split(), str(place)]) == ExitCode.OK
         assert ("No rows of any laptop" in capsys.readouterr().err) == (place == tmp_path)
+
+
+def test_a_device_that_was_named_is_called_unknown_no_longer(
+    tmp_path: Path, laptop: Laptop, capsys: Capture
+) -> None:
+    office = Office(tmp_path / "office")
+    office.ingest(tmp_path / "inbox")
+    office.admit(laptop)
+    assert main(["office", "status", "--db", str(office.path)]) == ExitCode.OK
+    said = capsys.readouterr().out
+    assert "does not know" not in said and "`fieldcam office ingest`" in said
