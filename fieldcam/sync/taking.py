@@ -28,6 +28,7 @@ from fieldcam.store.store import Store
 from fieldcam.sync.folder import plain_bytes
 from fieldcam.sync.log_text import RowsRefused, header_of, parse_log
 from fieldcam.sync.names import LOG_FOLDER, OBJECT_FOLDER, LogName, object_path
+from fieldcam.sync.suspects import suspects
 from fieldcam.sync.transport import Transport
 from fieldcam.values import DataKind, EntryId
 
@@ -113,14 +114,17 @@ def kind_of_tree(transport: Transport) -> DataKind | None:
 
 
 def missing_objects(database: Database, data: Path) -> tuple[StoredObject, ...]:
-    """Files that rows rest on and that are not here or of another size, once for each row."""
-    objects = Objects(data)
+    """Files that rows rest on and that are not here, or known to be damaged; once for each row."""
+    objects, doubted = Objects(data), suspects(data)
+
+    def looks_whole(each: StoredObject) -> bool:
+        return each.name not in doubted and 0 < plain_bytes(objects.path(each.name)) == each.bytes
+
+    # The content decides: a row may be wrong about a whole file.
     return tuple(
         each
         for each in stored_objects(database)
-        # A row may be wrong about a whole file, and 0 is the size of what is not there.
-        if not 0 < plain_bytes(objects.path(each.name)) == each.bytes
-        and not objects.is_intact(each.name)
+        if not looks_whole(each) and not objects.is_intact(each.name)
     )
 
 

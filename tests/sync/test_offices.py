@@ -248,3 +248,19 @@ def test_a_device_that_was_named_is_called_unknown_no_longer(
     assert main(["office", "status", "--db", str(office.path)]) == ExitCode.OK
     said = capsys.readouterr().out
     assert "does not know" not in said and "`fieldcam office ingest`" in said
+
+
+def test_what_verify_finds_changed_at_the_office_is_not_confirmed_and_comes_again(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    inbox = tmp_path / "inbox"
+    office.ingest(inbox)
+    shutil.rmtree(inbox / "objects")
+    image = next(office.path.glob("objects/*/*.pgm"))
+    image.write_bytes(image.read_bytes()[::-1])
+    assert main(["--data", str(office.path), "verify"]) == 4
+    for confirmed in (1, 2):
+        office.ingest(inbox)
+        laptop.send(inbox)
+        assert laptop.standing().confirmed == confirmed
+    assert verify(office.path).is_sound

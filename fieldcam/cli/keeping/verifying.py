@@ -16,7 +16,7 @@ from fieldcam.words import number_of
 if TYPE_CHECKING:
     from fieldcam.store.recovery.verifying import Verified
 
-SUMMARY = "check every stored file, row and reading; nothing is written"
+SUMMARY = "check every stored file, row and reading; none of them is changed"
 TO_DO = (
     "Copy the files back from another copy of this data folder; `fieldcam recover` mends its"
     " database."
@@ -30,9 +30,11 @@ def register(commands: Subparsers[Parser]) -> None:
 def _verify(arguments: argparse.Namespace) -> None:
     """The exit status tells a timer too."""
     from fieldcam.store.folder import data_path
+    from fieldcam.sync.suspects import note_suspects
 
     path = data_path(arguments.data)
     found = _verified(path)
+    note_suspects(path, found.problems)
     emit_either(arguments.json, _document(found), _lines(found))
     if not found.is_sound:
         raise StorageDamaged(f"{path} is not as it was written.", TO_DO)

@@ -1,0 +1,33 @@
+"""Files that `fieldcam verify` found changed, in a folder whose word others rely on.
+
+An office hashes what arrives, and later goes by sizes: to hash a season takes minutes.
+These are hashed each time, so that they are confirmed no longer, and fetched again.
+"""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from fieldcam.disk.durable import write_durably
+from fieldcam.errors import StorageError
+from fieldcam.store.recovery.integrity import FileFault, FileProblem
+from fieldcam.store.recovery.orphans import took_in_files
+from fieldcam.store.sent_rows import MEMORY_FOLDER
+
+_FILE = f"{MEMORY_FOLDER}/suspects.txt"
+
+
+def note_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
+    """In place of earlier ones; a folder that takes no writing gives no receipts either."""
+    changed = [each.name for each in problems if each.fault is FileFault.CHANGED]
+    if changed and took_in_files(data):
+        with suppress(StorageError):
+            write_durably(data / _FILE, "\n".join(changed).encode(errors="replace"))
+
+
+def suspects(data: Path) -> frozenset[str]:
+    """Their names; some may have been mended since."""
+    try:
+        return frozenset((data / _FILE).read_text("utf-8", "replace").split())
+    except OSError:
+        return frozenset()
