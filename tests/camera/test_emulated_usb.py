@@ -1,5 +1,6 @@
 """The emulated camera behind real libusb and real pyusb, in processes of their own."""
 
+import os
 import random
 import subprocess
 import sys
@@ -20,7 +21,7 @@ from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape
 from emulated_camera.uevents import murmur_hash
 from emulated_camera.usbfs import IN_PIECES, WHOLE
 
-TESTS = Path(__file__).parents[1]
+HERE = Path(__file__).parent
 OPEN_FILES = Path("/proc/self/fd")
 SOURCE = gradients(1440, 1080)
 PATIENCE_S = 60
@@ -30,7 +31,7 @@ class Client:
     """A script in a process under the preload; it and the test take turns, line by line."""
 
     def __init__(self, served: PluggedBus, script: str) -> None:
-        environment = {**served.environment, "PYTHONPATH": str(TESTS)}
+        environment = {**served.environment, "PYTHONPATH": f"{HERE}{os.pathsep}{HERE.parent}"}
         self._process = subprocess.Popen(
             [sys.executable, "-u", "-c", PREAMBLE + script],
             env=environment,

@@ -90,7 +90,7 @@ def test_thirty_triggered_pairs_a_second(
     stereo_head(served_bus.bus, shape, gradients(1440, 1080), Sensor()).plug()
     (tmp_path / "camera.toml").write_text(QUICK)
     done = subprocess.run(
-        [sys.executable, str(ROOT / "tests" / "head_rate.py"), str(tmp_path), str(SECONDS)],
+        [sys.executable, str(ROOT / "tests/camera/head_rate.py"), str(tmp_path), str(SECONDS)],
         env={**served_bus.environment, "PYTHONPATH": str(ROOT), "XDG_CACHE_HOME": str(tmp_path)},
         capture_output=True,
         text=True,

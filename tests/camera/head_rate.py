@@ -1,6 +1,6 @@
 """Takes pairs with the head that this process sees over libusb, and prints how it went.
 
-python tests/head_rate.py DATA SECONDS
+python tests/camera/head_rate.py DATA SECONDS
 """
 
 import json
