@@ -65,20 +65,20 @@ measure: $(VENV)/.test-ready
 	PYTHONPATH=tests $(BIN)/python -m measuring $(MEASURE_ARGS)
 
 sweep-calibrations: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m sweep_calibrations
+	PYTHONPATH=tests $(BIN)/python -m measuring.sweep_calibrations
 
 study: $(VENV)/.test-ready
 	$(BIN)/python -m export.study_captures $(STUDY_ARGS)
 	$(BIN)/python -m export.study $(STUDY_ARGS)
 
 coverage: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m growth_coverage $(COVERAGE_ARGS)
+	PYTHONPATH=tests $(BIN)/python -m measuring.growth_coverage $(COVERAGE_ARGS)
 
 coverage-sizes: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m size_coverage $(COVERAGE_ARGS)
+	PYTHONPATH=tests $(BIN)/python -m measuring.size_coverage $(COVERAGE_ARGS)
 
 growth-speed: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m growth_speed
+	PYTHONPATH=tests $(BIN)/python -m measuring.growth_speed
 
 clean:
 	rm -rf $(VENV) build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import numpy as np
 from made_readings import encoded, made_fruitlet, made_reading
-from size_coverage import walked
+from measuring.size_coverage import walked
 from stored_walks import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.by_sizes.walked import SizeSample

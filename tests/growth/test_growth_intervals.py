@@ -5,8 +5,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from checked_pages import words_of
-from growth_coverage import Case, coverage, trial
 from made_records import NOT_SEEN, fast_ones, made_block, made_fruitlet, on
+from measuring.growth_coverage import Case, coverage, trial
 from planned_blocks import Measuring, day_date, measured_block
 
 from fieldcam.cli.over_days.growth_words import growth_lines

@@ -1,1 +1,1 @@
-"""How fast and how small the app is; `make measure` prints it."""
+"""Programs that print figures: speed and size of the app, intervals, calibrations, the sync."""

@@ -1,6 +1,6 @@
 """How fast pictures go home.
 
-PYTHONPATH=tests python -m sync_speed FOLDER [ROUNDS] [CAPTURES] [PAIRS]
+PYTHONPATH=tests python -m measuring.sync_speed FOLDER [ROUNDS] [CAPTURES] [PAIRS]
 
 Beside rsync, which copies the same files to the same disk: plain it waits for nothing. The disk
 and other programs are not the same from minute to minute, so the three take turns.
