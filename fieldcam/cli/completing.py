@@ -24,9 +24,7 @@ def register(commands: Subparsers[Parser]) -> None:
 def _completion(arguments: argparse.Namespace) -> None:
     import shtab
 
-    from fieldcam.cli.main import build_parser
-
-    parser = build_parser()
+    parser: Parser = arguments.whole_parser
     for action in _actions(parser):
         if action.type in _OF_FILES:
             setattr(action, "complete", shtab.FILE)  # noqa: B010 (argparse does not know it)

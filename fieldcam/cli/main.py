@@ -127,7 +127,7 @@ def build_parser() -> Parser:
         prog="fieldcam",
         description="Sizes tagged apple fruitlet clusters from a flash stereo camera.",
     )
-    parser.set_defaults(handler=None)
+    parser.set_defaults(handler=None, whole_parser=parser)
     parser.add_argument("--version", action="version", version=f"fieldcam {__version__}")
     parser.add_argument(
         "--data",
