@@ -41,6 +41,16 @@ _PASSING = (*_BUSY, sqlite3.SQLITE_PROTOCOL)
 """The last one also for a moment after another process was killed."""
 
 
+def log_of(path: Path) -> Path:
+    """SQLite's write-ahead log beside a database."""
+    return path.with_name(f"{path.name}-wal")
+
+
+def log_index_of(path: Path) -> Path:
+    """SQLite's index of that log."""
+    return path.with_name(f"{path.name}-shm")
+
+
 def connect(path: Path) -> Database:
     """A connection that may write; the file is made when it is missing.
 
@@ -74,9 +84,9 @@ def check_disk(folder: Path) -> None:
         finally:
             database.close()
     finally:
-        for end in ("", "-wal", "-shm"):
+        for part in (path, log_of(path), log_index_of(path)):
             with suppress(OSError):
-                path.with_name(path.name + end).unlink(missing_ok=True)
+                part.unlink(missing_ok=True)
 
 
 def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Database:
@@ -89,7 +99,7 @@ def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Dat
         except sqlite3.OperationalError:
             # Without write access to the folder SQLite cannot share a WAL; where none
             # is left over, nobody writes and the file can be read as it is.
-            if path.with_name(f"{path.name}-wal").exists():
+            if log_of(path).exists():
                 raise
             return _open_to_read(path, "immutable=1", busy_timeout_s)
 
@@ -99,7 +109,7 @@ def connect_untouched(path: Path) -> Database:
 
     Without a log nobody writes. A log whose index is gone, as in a copy, gets a new one.
     """
-    log, index = (path.with_name(path.name + end).exists() for end in ("-wal", "-shm"))
+    log, index = log_of(path).exists(), log_index_of(path).exists()
     how = f"mode=ro&readonly_shm={int(index)}" if log else "immutable=1"
     with storage_errors(path):
         return _open_to_read(path, how, BUSY_TIMEOUT_S)

@@ -13,20 +13,18 @@ from tempfile import TemporaryDirectory
 from sqlite_utils import Database
 
 from fieldcam.disk.durable import disk_errors
-from fieldcam.store.connection import connect, connect_untouched
+from fieldcam.store.connection import connect, connect_untouched, log_index_of, log_of
 from fieldcam.store.migrations import is_present, migrate
 from fieldcam.store.queries.devices import this_device
 from fieldcam.store.seals import DamagedReading, leave_out
 
-_LOG = "-wal"
 _FOUND_BESIDE = ("objects", "elsewhere", "calibrations")
 """Folders that are looked for where the database lies."""
 
 
 def lacks_index(file: Path) -> bool:
     """Whether SQLite would make one of the log beside a database, as in a copy after a crash."""
-    log, index = (file.with_name(file.name + end) for end in (_LOG, "-shm"))
-    return file.is_file() and log.exists() and not index.exists()
+    return file.is_file() and log_of(file).exists() and not log_index_of(file).exists()
 
 
 @contextmanager
@@ -53,9 +51,9 @@ class PrivateCopy:
         try:
             with disk_errors(copy):
                 shutil.copyfile(file, copy)
-                log = file.with_name(file.name + _LOG)
+                log = log_of(file)
                 if log.exists():
-                    shutil.copyfile(log, copy.with_name(log.name))
+                    shutil.copyfile(log, log_of(copy))
                 for name in _FOUND_BESIDE:
                     copy.with_name(name).symlink_to(file.parent.resolve() / name)
             self.database: Database = connect(copy)

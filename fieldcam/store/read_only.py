@@ -13,7 +13,7 @@ from pathlib import Path
 from sqlite_utils import Database
 
 from fieldcam.errors import StorageDamaged, StorageError
-from fieldcam.store.connection import connect_read_only, rows
+from fieldcam.store.connection import connect_read_only, log_of, rows
 from fieldcam.store.folder import DataFolder, database_in, known_data_folder
 from fieldcam.store.migrations import check_version, is_present
 from fieldcam.store.objects import Objects
@@ -50,7 +50,7 @@ class ReadOnlyStore:
         file = database_in(self.folder.path)
         if self._copy is None:
             return file.stat().st_ino
-        log = file.with_name(f"{file.name}-wal")
+        log = log_of(file)
         files = (file, log) if log.exists() else (file,)
         return hash(tuple((each.stat().st_ino, each.stat().st_mtime_ns) for each in files))
 

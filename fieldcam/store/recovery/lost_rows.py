@@ -14,7 +14,7 @@ from pathlib import Path
 from sqlite_utils import Database
 
 from fieldcam.errors import ImagesLost, RowsLost, StorageError
-from fieldcam.store.connection import connect_untouched, rows
+from fieldcam.store.connection import connect_untouched, log_of, rows
 from fieldcam.store.elsewhere import images_elsewhere
 from fieldcam.store.facts import all_facts
 from fieldcam.store.folder import database_in
@@ -97,7 +97,7 @@ _HINT = (
 
 def _seen(path: Path, file: Path, lost: int, images: int) -> str:
     pictures = number_of((images + 1) // 2, "picture")
-    log = _log(file).name
+    log = log_of(file).name
     if not file.is_file():
         return f"{path} holds {pictures} and no database: is {file.name}, with {log}, missing?"
     which = "any" if lost == images else str((lost + 1) // 2)
@@ -105,13 +105,9 @@ def _seen(path: Path, file: Path, lost: int, images: int) -> str:
     return f"{seen} was {log} beside it, and was it copied too?"
 
 
-def _log(file: Path) -> Path:
-    return file.with_name(f"{file.name}-wal")
-
-
 def _has_log(file: Path) -> bool:
     try:
-        return _log(file).stat().st_size > 0
+        return log_of(file).stat().st_size > 0
     except OSError:
         return False
 

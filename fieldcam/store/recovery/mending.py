@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 
 from fieldcam.disk.durable import fsync_folder, storage_error
 from fieldcam.errors import RowsLost, StorageBusy, StorageDamaged, StorageError
-from fieldcam.store.connection import connect_untouched
+from fieldcam.store.connection import connect_untouched, log_index_of, log_of
 from fieldcam.store.facts import all_facts
 from fieldcam.store.folder import DATABASE_NAME, DataFolder, database_in, kind_of
 from fieldcam.store.lock import FolderLock
@@ -26,9 +26,6 @@ from fieldcam.store.recovery.startup import StartupReport, startup_check
 from fieldcam.store.space import Space
 from fieldcam.store.store import Store, open_unchecked
 from fieldcam.values import DataKind
-
-_LOG = "-wal"
-_INDEX = "-shm"
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,9 +120,9 @@ def _made_anew(path: Path, kind: DataKind) -> tuple[Mended, str]:
                 mended = _filled(store, file, folder / "old")
             _sync(folder / DATABASE_NAME)
             kept_as = _kept(file)
-            for end in (_LOG, _INDEX):
+            for part in (log_of(file), log_index_of(file)):
                 # The old log would be taken for the new file's.
-                file.with_name(file.name + end).unlink(missing_ok=True)
+                part.unlink(missing_ok=True)
             (folder / DATABASE_NAME).replace(file)
             fsync_folder(path)
     except OSError as error:
@@ -148,10 +145,8 @@ def _kept(file: Path) -> str:
     number = 1
     while (copy := file.with_name(f"{file.name}.old-{number}")).exists():
         number += 1
-    for end in ("", _LOG):
-        part = file.with_name(file.name + end)
+    for part, target in ((file, copy), (log_of(file), log_of(copy))):
         if part.exists():
-            target = copy.with_name(copy.name + end)
             try:
                 shutil.copyfile(part, target)
                 _sync(target)

@@ -16,11 +16,11 @@ from typing import Any
 
 from sqlite_utils import Database
 
+from fieldcam.store.connection import log_of
 from fieldcam.store.journal import insert
 
 COMMAND = "sqlite3"
 DEADLINE_S = 600.0
-_LOG = "-wal"
 _REPLACED = "\ufffd"
 """Stands for bytes that are no text."""
 Row = dict[str, Any]
@@ -29,7 +29,7 @@ Row = dict[str, Any]
 def readable_copy(damaged: Path, folder: Path) -> Database:
     """A copy in `folder` of what can be read of a database; the file itself is left alone."""
     copy = folder / damaged.name
-    for path in (damaged, damaged.with_name(damaged.name + _LOG)):
+    for path in (damaged, log_of(damaged)):
         if path.exists():
             shutil.copyfile(path, folder / path.name)
     recovered = _recovered(copy, folder / "recovered.db")
