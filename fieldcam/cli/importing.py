@@ -13,7 +13,6 @@ from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, a
 from fieldcam.cli.card_size import add_tag_size
 from fieldcam.cli.console import emit, emit_json, narrate
 from fieldcam.cli.networks import checked_models
-from fieldcam.cli.over_days.stored_block import check_season
 from fieldcam.cli.progress import progress
 from fieldcam.errors import BadInput
 from fieldcam.values import Status
@@ -98,12 +97,11 @@ def _outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Iterator[O
 def _doubt_the_days(database: Database, name: str, found: CaptureFolder) -> None:
     """Those of the folder together with those that the block has."""
     from fieldcam.growth.warnings.dates import doubtful_dates
-    from fieldcam.store.queries.blocks import block_named, visits
+    from fieldcam.session.set_up.named_block import check_season, days_walked
 
     taken = {capture.day for capture in found.captures}
     check_season(database, name, taken)
-    block = block_named(database, name)
-    days = taken.union(visit.day for visit in (visits(database, block.id) if block else ()))
+    days = taken | days_walked(database, name)
     for doubt in doubtful_dates(sorted(days), date.today()):
         narrate(doubt.text)
 

@@ -8,7 +8,6 @@ from pathlib import Path
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, add_group
 from fieldcam.cli.console import emit
-from fieldcam.cli.over_days.stored_block import check_season
 
 
 def register(commands: Subparsers[Parser]) -> None:
@@ -22,6 +21,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 def _import(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.route_table import read_route
+    from fieldcam.session.set_up.named_block import check_season
     from fieldcam.session.set_up.planning import keep_route
     from fieldcam.store.folder import data_path
     from fieldcam.store.rows.orchard import Block

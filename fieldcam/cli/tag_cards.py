@@ -18,7 +18,6 @@ from fieldcam.cli.arguments import (
 )
 from fieldcam.cli.card_size import add_tag_size
 from fieldcam.cli.console import emit_either, narrate
-from fieldcam.cli.over_days.stored_block import check_season
 from fieldcam.errors import BadInput
 from fieldcam.values import HIGHEST_TAG_ID, TAG_SIZE_MM
 
@@ -55,6 +54,7 @@ def _print(arguments: argparse.Namespace) -> None:
 
 def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
     """The walk will take the cards for what they are."""
+    from fieldcam.session.set_up.named_block import check_season
     from fieldcam.store.folder import data_path
     from fieldcam.store.queries.blocks import block_named, tag_size_mm
     from fieldcam.store.rows.orchard import Block, BlockSetting

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from datetime import date
 from typing import TYPE_CHECKING
 
 from fieldcam.cli.console import narrate
@@ -37,24 +35,6 @@ def stored_block(database: Database, wanted: str | None, visits: int = 0) -> Blo
         which = "" if wanted is None else f' "{wanted}"'
         raise BadInput(f"There is no block{which} in the data folder.", f"Blocks: {known}.")
     return chosen
-
-
-def check_season(database: Database, wanted: str, days: Iterable[date]) -> None:
-    """Raises BadInput where what is of these days would go into a block of another season."""
-    from fieldcam.growth.warnings.dates import LONGEST_SEASON
-    from fieldcam.store.queries.blocks import block_named, visits
-
-    block = block_named(database, wanted)
-    known = {visit.day for visit in (visits(database, block.id) if block else ())}
-    for day in sorted(days) if known else ():
-        if min(abs(day - walked) for walked in known) > LONGEST_SEASON:
-            last = max(known)
-            raise BadInput(
-                f"{day} is not of the season of block {wanted}, last walked on {last}:"
-                " a block is one season.",
-                "Give the other season's a name of its own, such as"
-                f' --block "{wanted} {day.year + (day.year == last.year)}".',
-            )
 
 
 def _walked(database: Database, block: BlockSummary) -> int:

@@ -1,0 +1,30 @@
+"""What holds of a block that is given by its name, and may be new."""
+
+from collections.abc import Iterable
+from datetime import date
+
+from sqlite_utils import Database
+
+from fieldcam.errors import BadInput
+from fieldcam.growth.warnings.dates import LONGEST_SEASON
+from fieldcam.store.queries.blocks import block_named, visits
+
+
+def days_walked(database: Database, name: str) -> set[date]:
+    """Those of its visits; a new block has none."""
+    block = block_named(database, name)
+    return {visit.day for visit in visits(database, block.id)} if block else set()
+
+
+def check_season(database: Database, name: str, days: Iterable[date]) -> None:
+    """Raises BadInput where what is of these days would go into a block of another season."""
+    known = days_walked(database, name)
+    for day in sorted(days) if known else ():
+        if min(abs(day - walked) for walked in known) > LONGEST_SEASON:
+            last = max(known)
+            raise BadInput(
+                f"{day} is not of the season of block {name}, last walked on {last}:"
+                " a block is one season.",
+                "Give the other season's a name of its own, such as"
+                f' --block "{name} {day.year + (day.year == last.year)}".',
+            )
