@@ -54,22 +54,17 @@ def _print(arguments: argparse.Namespace) -> None:
 
 def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
     """The walk will take the cards for what they are."""
-    from fieldcam.session.set_up.named_block import check_season
+    from fieldcam.session.set_up.named_block import card_size_mm, check_season, set_up_cards
     from fieldcam.store.folder import data_path
-    from fieldcam.store.queries.blocks import block_named, tag_size_mm
-    from fieldcam.store.rows.orchard import Block, BlockSetting
+    from fieldcam.store.rows.orchard import Block
     from fieldcam.store.store import open_store
-    from fieldcam.values import DataKind, Setting
+    from fieldcam.values import DataKind
 
     with open_store(data_path(arguments.data), DataKind.FIELD) as store:
         check_season(store.database, arguments.block, [date.today()])
-        known = block_named(store.database, arguments.block)
-        set_up_mm = TAG_SIZE_MM if known is None else tag_size_mm(store.database, known.id)
-        size_mm = arguments.tag_size_mm or set_up_mm
+        size_mm = arguments.tag_size_mm or card_size_mm(store.database, arguments.block)
         _write(arguments, last, size_mm)
-        block = store.block(Block(arguments.block))
-        if size_mm != set_up_mm:
-            store.append(BlockSetting(block, Setting.TAG_SIZE_MM, size_mm))
+        set_up_cards(store, Block(arguments.block), size_mm)
 
 
 def _write(arguments: argparse.Namespace, last: int, size_mm: float) -> None:

@@ -14,14 +14,14 @@ from fieldcam.exchange.checksums import Checksums
 from fieldcam.exchange.pair_files import PairFiles, read_pair_files
 from fieldcam.session.intake import Fate, Intake, StoredPair
 from fieldcam.session.reading import Keeping, Pardoned, Reader
+from fieldcam.session.set_up.named_block import set_up_cards
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.captures import refuse_other_kind
-from fieldcam.store.queries.blocks import tag_size_mm as size_of_cards
 from fieldcam.store.queries.history import capture_record
 from fieldcam.store.rows.judgements import Decision
-from fieldcam.store.rows.orchard import Block, BlockSetting
+from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store
-from fieldcam.values import Action, EntryId, Setting, Status, Verdict
+from fieldcam.values import Action, EntryId, Status, Verdict
 from fieldcam.values.events import VerdictReady
 
 OPERATOR = "import"
@@ -75,7 +75,7 @@ def import_pairs(
     store.sign_in(OPERATOR)
     terms = terms or ImportTerms()
     if terms.tag_size_mm is not None:
-        _set_up_cards(store, store.block(block), terms.tag_size_mm)
+        set_up_cards(store, block, terms.tag_size_mm)
     intake = Intake(store, block)
     analysed = partial(_analysed, intake, reader, terms.accepting)
     late: list[tuple[CaptureFile, StoredPair]] = []
@@ -94,11 +94,6 @@ def import_pairs(
             late.append((file, taken))
     # A machine that was busy may have time now.
     yield from (analysed(file, taken) for file, taken in late)
-
-
-def _set_up_cards(store: Store, block: EntryId, size_mm: float) -> None:
-    if size_mm != size_of_cards(store.database, block):
-        store.append(BlockSetting(block, Setting.TAG_SIZE_MM, size_mm))
 
 
 def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:

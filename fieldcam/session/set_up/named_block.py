@@ -7,7 +7,10 @@ from sqlite_utils import Database
 
 from fieldcam.errors import BadInput
 from fieldcam.growth.warnings.dates import LONGEST_SEASON
-from fieldcam.store.queries.blocks import block_named, visits
+from fieldcam.store.queries.blocks import block_named, tag_size_mm, visits
+from fieldcam.store.rows.orchard import Block, BlockSetting
+from fieldcam.store.store import Store
+from fieldcam.values import TAG_SIZE_MM, Setting
 
 
 def days_walked(database: Database, name: str) -> set[date]:
@@ -28,3 +31,16 @@ def check_season(database: Database, name: str, days: Iterable[date]) -> None:
                 "Give the other season's a name of its own, such as"
                 f' --block "{name} {day.year + (day.year == last.year)}".',
             )
+
+
+def card_size_mm(database: Database, name: str) -> float:
+    """Side of the black square of its cards; a new block has the usual ones."""
+    block = block_named(database, name)
+    return TAG_SIZE_MM if block is None else tag_size_mm(database, block.id)
+
+
+def set_up_cards(store: Store, block: Block, size_mm: float) -> None:
+    """Its cards have this size from now on; the block is made when it is new."""
+    key = store.block(block)
+    if size_mm != tag_size_mm(store.database, key):
+        store.append(BlockSetting(key, Setting.TAG_SIZE_MM, size_mm))
