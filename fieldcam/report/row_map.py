@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 WIDTH_IN, HEIGHTS_IN = 5.4, (1.7, 2.4)
 LONGEST_STEP = 1.8
 """Times the usual one: further on begins another row."""
-MOST_NAMED = 40
+MAX_NAMED = 40
 """Of more trees the names would cover each other."""
 SCALES_M = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000)
 
@@ -126,7 +126,7 @@ def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
                 facecolors=mark.colour if mark.filled else "none", edgecolors=mark.colour,
                 label=f"{mark.words} ({len(chosen)})", clip_on=False,
             )  # fmt: skip
-    for spot in spots if len(spots) <= MOST_NAMED else ():
+    for spot in spots if len(spots) <= MAX_NAMED else ():
         axes.annotate(
             _told(spot.tree), (spot.x_m, spot.y_m), (0, 9), textcoords="offset points",
             ha="center",

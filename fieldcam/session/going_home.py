@@ -24,7 +24,7 @@ from fieldcam.sync.standing import home_standing
 from fieldcam.sync.targets import open_target
 from fieldcam.values.state import Homeward
 
-LEAST_PRIORITY = 19
+NICENESS = 19
 TOLD_EVERY_S = 1.0
 PATIENCE_S = 3.0
 
@@ -90,7 +90,7 @@ class GoingHome:
 
     def _run(self, targets: Sequence[str]) -> None:
         with suppress(OSError):
-            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), LEAST_PRIORITY)
+            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), NICENESS)
         for target in targets:
             try:
                 self._send(target)

@@ -20,7 +20,7 @@ from fieldcam.words import number_of
 Screens = Sequence[Sequence[Binding]]
 """For each screen the commands that are there together."""
 _KNOWN = frozenset(key.value for key in Keys)
-MOST_TOLD = 5
+MAX_TOLD = 5
 """Problems; a file of something else has one in each line."""
 _SPELLED = {
     **{alias: key for key, aliases in KEY_ALIASES.items() for alias in aliases},
@@ -73,9 +73,9 @@ def read_keys(path: Path, screens: Screens) -> OwnKeys:
         del wanted[name]
         told = f"{name} keeps its usual key, since {key_name(key)} is {other}"
         problems.append(f"{path.name}: {told}.")
-    if len(problems) > MOST_TOLD:
-        more = number_of(len(problems) - MOST_TOLD, "more line")
-        problems[MOST_TOLD:] = [f"{path.name}: {more} cannot be followed."]
+    if len(problems) > MAX_TOLD:
+        more = number_of(len(problems) - MAX_TOLD, "more line")
+        problems[MAX_TOLD:] = [f"{path.name}: {more} cannot be followed."]
     return OwnKeys({name: ",".join(keys) for name, keys in wanted.items()}, tuple(problems))
 
 

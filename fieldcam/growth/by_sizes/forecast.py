@@ -30,7 +30,7 @@ ENOUGH_DAYS = 7
 the truth in 75 % of simulated blocks."""
 FEWEST_CLUSTERS = 20
 """On each walk; fewer say nothing of the others."""
-LEAST_APART = 1.0
+MIN_APART = 1.0
 """Between the mean sizes of the two groups, in standard deviations of the first walk's sizes."""
 WIDEST_POINTS = 30.0
 """An interval that is wider says no more than that some will fall."""
@@ -80,7 +80,7 @@ class SizeForecast:
         low, high = self.interval90_pct
         return (
             self.days < ENOUGH_DAYS
-            or apart_mm < LEAST_APART * self.before.diameters_mm.std()
+            or apart_mm < MIN_APART * self.before.diameters_mm.std()
             or high - low > WIDEST_POINTS
         )
 

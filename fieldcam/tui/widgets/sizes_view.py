@@ -16,7 +16,7 @@ BAR_COLOURS = ("foreground", "secondary")
 CHOSEN_COLOUR = "primary"
 THIN = "="
 WORDED = {MarkKind.KING: "king", MarkKind.HIDDEN: "hidden"}
-BAR_LEAST, MARGIN = 6, 3
+MIN_BAR, MARGIN = 6, 3
 
 
 class SizesView(Words):
@@ -86,7 +86,7 @@ class SizesView(Words):
             return Text(text, "" if seen.living else "strike")
         room = max(len(self._told(each)) for each in self._target if _is_sized(each))
         longest = self.size.width - MARGIN - room
-        if seen.diameter_mm is None or longest < BAR_LEAST:
+        if seen.diameter_mm is None or longest < MIN_BAR:
             return Text(text)
         # Full blocks of neighbouring rows touch; without colours they would be one.
         glyph = THIN if self.app.no_color else BLOCK
