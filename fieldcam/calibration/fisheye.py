@@ -21,6 +21,7 @@ def fits_fisheye(
 ) -> bool:
     """Whether a fisheye lens explains one eye's corners far better than to `rms_px`.
 
+    Of each view, `boards` has the corners (N, 3) and `places` where they were seen (N, 2).
     `size_px` is the picture's width and height.
     """
     return any(

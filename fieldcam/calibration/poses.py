@@ -87,7 +87,7 @@ def find_pose(
 
 
 def usual_pose(board_mm: Pixels, places_px: Pixels, size_px: tuple[int, int]) -> BoardPose | None:
-    """Near enough for advice, before the camera is known."""
+    """Of corners (N, 3) seen at (N, 2): near enough for advice, before the camera is known."""
     matrix = centred(USUAL_FOCAL * size_px[0], size_px)
     return find_pose(board_mm, places_px, matrix, np.zeros(5))
 

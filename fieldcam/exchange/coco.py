@@ -29,7 +29,10 @@ STRAIGHT_PX = 0.25
 
 
 def coco_files(pictures: Iterable[tuple[CheckedPicture, ImageU8]]) -> Iterator[tuple[str, bytes]]:
-    """Names and contents of a data set's files; pictures come with their rectified left image."""
+    """Names and contents of a data set's files.
+
+    Pictures come with their rectified left image (H, W, 3).
+    """
     images: list[Json] = []
     annotations: list[Json] = []
     for number, (picture, left) in enumerate(pictures, 1):

@@ -23,7 +23,10 @@ _TYPES = {"<f4": "float", "|u1": "uchar", "<i2": "short"}
 
 
 def ply_files(pictures: Iterable[tuple[CheckedPicture, ImageU8]]) -> Iterator[tuple[str, bytes]]:
-    """A name and a content for each picture with depth, given with its rectified left image."""
+    """A name and a content for each picture with depth.
+
+    Pictures come with their rectified left image (H, W, 3).
+    """
     for picture, left in pictures:
         if picture.reading.window is not None:
             yield f"{picture.name}.ply", picture_ply(picture, picture.reading.window, left)

@@ -155,7 +155,7 @@ def draw_shot(
 def stand(
     plan: ClusterPlan, tag_center_mm: F32, day: float, view: int, calibration: Calibration
 ) -> EyePose:
-    """Where the camera is when `capture` takes this picture."""
+    """Where the camera is when `capture` takes this picture of a tag with its centre at (3,)."""
     return _aim(_shot_random(plan, day, view), tag_center_mm, calibration, Faults())
 
 

@@ -54,7 +54,10 @@ def stem_directions(rng: np.random.Generator, count: int, along: F32) -> F32:
 def hang(
     rng: np.random.Generator, sizes: list[TrueSize], directions: F32, stems_mm: Floats, sag: float
 ) -> list[HungFruitlet]:
-    """Put fruitlets at the ends of their stems, let them sag, and push them apart."""
+    """Put fruitlets at the ends of their stems, let them sag, and push them apart.
+
+    The stems have `directions` (N, 3) and lengths (N,).
+    """
     down = np.array([0, 1.0, 0])
     bent = np.stack(
         [_unit(d + sag * s.diameter_mm / 12 * down) for d, s in zip(directions, sizes, strict=True)]
@@ -83,7 +86,7 @@ def fruitlet_meshes(
     skin: F32,
     segments: int,
 ) -> list[Mesh]:
-    """The fruitlet, its calyx and its stem, placed in the spur's frame."""
+    """The fruitlet, its calyx and its stem, placed in the spur's frame; `skin` is RGB (3,)."""
     size = placed.size
     rotation = _to_axis(placed.axis, rng.uniform(0, 2 * np.pi))
     parts = [
@@ -117,7 +120,7 @@ def fruitlet_meshes(
 
 
 def leaf_meshes(rng: np.random.Generator, style: Style, along: F32, count: int) -> list[Mesh]:
-    """Leaves on petioles around the spur, leaning away from its direction."""
+    """Leaves on petioles around the spur, leaning away from its direction `along` (3,)."""
     first, second = _frame(along)
     meshes = []
     for _ in range(count):

@@ -177,7 +177,7 @@ def draw_line(
     colour: Colour,
     dash: int | None = None,
 ) -> None:
-    """From one small pixel to another; `dash` pixels on and as many off."""
+    """From one pixel of `small` (h, w, 3) to another; `dash` pixels on and as many off."""
     steps = int(max(abs(end[0] - start[0]), abs(end[1] - start[1]))) + 1
     along = np.linspace(0, 1, steps + 1)
     if dash is not None:
