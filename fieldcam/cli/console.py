@@ -68,6 +68,17 @@ def narrate(text: str) -> None:
         sys.stderr.flush()
 
 
+def can_be_asked() -> bool:
+    """Whether somebody sits at a keyboard."""
+    return sys.stdin is not None and sys.stdin.isatty()
+
+
+def says_yes(question: str) -> bool:
+    """Whether the whole word is typed: what follows cannot be taken back."""
+    narrate(f"{question} Type yes:")
+    return sys.stdin.readline().strip().lower() == "yes"
+
+
 def printable(text: str) -> str:
     """One line that a device or a file's name brought, without what commands the terminal."""
     return "".join(each if each.isprintable() or each == _NO_BREAK else "?" for each in text)

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import argparse
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from itertools import groupby
 from typing import TYPE_CHECKING
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_command
-from fieldcam.cli.console import emit, narrate
+from fieldcam.cli.console import can_be_asked, emit, narrate, says_yes
 from fieldcam.cli.progress import progress
 from fieldcam.words import number_of
 
@@ -59,10 +58,7 @@ def _delete(store: Store, found: Prunable) -> None:
 
 
 def _said_yes() -> bool:
-    if sys.stdin is None or not sys.stdin.isatty():
-        return False
-    narrate("Delete their images on this machine? Type yes:")
-    return sys.stdin.readline().strip().lower() == "yes"
+    return can_be_asked() and says_yes("Delete their images on this machine?")
 
 
 def _listed(database: Database, found: Prunable) -> Iterator[str]:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import argparse
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
-from fieldcam.cli.console import emit_either, narrate
+from fieldcam.cli.console import can_be_asked, emit_either, narrate, says_yes
 from fieldcam.cli.keeping.verifying import verified_lines
 from fieldcam.cli.progress import reading
 from fieldcam.errors import WHAT_RECOVERING_DOES, BadInput
@@ -47,7 +46,7 @@ def _recover(arguments: argparse.Namespace) -> None:
 
 def _may_recover(path: Path) -> bool:
     """Ask whoever sits here, with what is the matter; a folder may be half restored."""
-    if sys.stdin is None or not sys.stdin.isatty():
+    if not can_be_asked():
         raise BadInput("Nothing was written: only a typed yes, or --yes in a script, recovers.")
     lines = list(verified_lines(path))
     for line in lines[:MAX_SHOWN]:
@@ -55,8 +54,7 @@ def _may_recover(path: Path) -> bool:
     if len(lines) > MAX_SHOWN:
         narrate(f"And {len(lines) - MAX_SHOWN} more lines: `fieldcam verify` prints all.")
     narrate(f"{WHAT_RECOVERING_DOES} Where files are still being copied here, wait for them first.")
-    narrate(f"Recover {path}? Type yes:")
-    return sys.stdin.readline().strip().lower() in ("y", "yes")
+    return says_yes(f"Recover {path}?")
 
 
 def _read(path: Path) -> tuple[CaughtUp, ...]:
