@@ -9,6 +9,8 @@ from collections import Counter, defaultdict
 from itertools import chain
 from pathlib import Path
 
+import networkx as nx
+
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
 MAX_MODULES = 25
@@ -100,6 +102,18 @@ def test_a_public_class_has_a_name_of_its_own() -> None:
             if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
                 places[node.name].append(path)
     assert not {name: found for name, found in places.items() if len(found) > 1}
+
+
+def test_no_modules_import_each_other_in_a_circle() -> None:
+    imports: nx.DiGraph[str] = nx.DiGraph()
+    for path in PACKAGE.rglob("*.py"):
+        module = ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
+        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+            if isinstance(node, ast.ImportFrom):
+                for name in (f"{node.module}.{each.name}" for each in node.names):
+                    is_module = (ROOT / f"{name.replace('.', '/')}.py").exists()
+                    imports.add_edge(module, name if is_module else str(node.module))
+    assert next(nx.simple_cycles(imports), None) is None
 
 
 def test_sql_is_written_in_the_store_alone() -> None:
