@@ -15,13 +15,13 @@ from functools import partial
 from types import FrameType
 from typing import Any, Generic, TextIO, TypeVar, cast
 
-from textual.app import App
 from textual.driver import Driver
 from textual.drivers import linux_driver
 from textual.drivers.linux_driver import LinuxDriver
 from textual.worker import WorkerFailed
 
 from fieldcam.errors import Stopped
+from fieldcam.tui.keys_in_turn import KeysInTurn
 from fieldcam.tui.text.ascii_only import has_utf8, in_ascii
 
 Result = TypeVar("Result")
@@ -68,7 +68,7 @@ class TerminalDriver(LinuxDriver):
         super().start_application_mode()  # type: ignore[no-untyped-call]
 
 
-class EndableApp(App[Result], Generic[Result]):
+class EndableApp(KeysInTurn[Result], Generic[Result]):
     """An app that can be told to end at any moment, also before it runs."""
 
     _loop_of_app: asyncio.AbstractEventLoop | None = None

@@ -1,0 +1,57 @@
+"""Keys that arrive in one burst, as over a slow line, do what they would do one by one.
+
+Textual hands all of them to whatever has the focus before the first one has moved it.
+"""
+
+from collections import deque
+from collections.abc import Iterator
+from typing import Generic
+
+from textual.app import App, ReturnType
+from textual.dom import DOMNode
+from textual.events import Event, Key, Paste
+
+ROUNDS = 3
+"""From the focus up to the app: the key, what its widget says of it, and the screen that opens."""
+
+
+class KeysInTurn(App[ReturnType], Generic[ReturnType]):
+    """A key waits until the one before it has had its effect."""
+
+    def __init__(self, ansi_color: bool | None = None) -> None:
+        super().__init__(ansi_color=ansi_color)
+        self._typed: deque[Key | Paste] = deque()
+        """The first one is on its way."""
+
+    async def on_event(self, event: Event) -> None:
+        if isinstance(event, Key | Paste) and not event.is_forwarded:
+            self._typed.append(event)
+            if len(self._typed) == 1:
+                await self._hand_on()
+        else:
+            await super().on_event(event)
+
+    def simulate_key(self, key: str) -> None:
+        """It stands for the key that is on its way, so it goes before those that wait."""
+        if self._typed:
+            self._typed.insert(1, Key(key, None))
+        else:
+            super().simulate_key(key)
+
+    async def _hand_on(self) -> None:
+        await super().on_event(self._typed[0])
+        self._queue_behind(self._way())
+
+    def _way(self) -> Iterator[DOMNode]:
+        for _ in range(ROUNDS):
+            yield from (self.focused or self.screen).ancestors_with_self
+
+    def _queue_behind(self, way: Iterator[DOMNode]) -> None:
+        """Behind all that each of them has to do; those that are closed are passed over."""
+        if not any(node.call_later(self._queue_behind, way) for node in way):
+            self.call_later(self._next_turn)
+
+    async def _next_turn(self) -> None:
+        self._typed.popleft()
+        if self._typed:
+            await self._hand_on()

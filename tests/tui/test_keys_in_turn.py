@@ -1,0 +1,46 @@
+"""Keys that arrive in one burst do what they would do one by one."""
+
+import asyncio
+
+import pytest
+from made_states import AIM
+from screens import SMALL, Driven, drive
+from textual.events import Key
+
+from fieldcam.tui.questions.forms import AskForm, Field
+from fieldcam.values.commands import SkipCluster, WriteNote
+
+NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
+
+
+async def burst(driven: Driven, text: str) -> None:
+    """Returns when D, which comes last, has changed the colours."""
+    theme = driven.app.theme
+    for each in f"{text}d":
+        driven.app.post_message(Key(NAMES.get(each, each), each))
+    async with asyncio.timeout(20):
+        while driven.app.theme == theme:
+            await driven.settle()
+
+
+@pytest.mark.parametrize("text", ["North\rHome\rGala\r", "Norx\bth\tHome\tGala\r"])
+def test_each_text_gets_into_its_field(text: str) -> None:
+    taken: list[object] = []
+
+    async def script(driven: Driven) -> None:
+        form = AskForm("Which?", [Field(label) for label in "abc"], lambda *texts: texts)
+        await driven.app.push_screen(form, taken.append)
+        await driven.settle()
+        await burst(driven, text)
+
+    drive(SMALL, script)
+    assert taken == [("North", "Home", "Gala")]
+
+
+@pytest.mark.parametrize("key", ["n", "N"])
+def test_the_letters_of_a_note_are_no_commands(key: str) -> None:
+    async def script(driven: Driven) -> None:
+        await driven.tell(AIM)
+        await burst(driven, f"{key}Some rust\rk1")
+
+    assert drive(SMALL, script).walk.asked == [WriteNote("Some rust"), SkipCluster("Card is gone")]
