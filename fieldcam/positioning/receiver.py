@@ -14,6 +14,8 @@ from fieldcam.values import GeoPoint, GpsStatus, Position
 
 MAX_AGE_S = 5.0
 """Whoever walks is elsewhere after that."""
+REPEATED_S = 2.0
+"""A clock that says the same for longer stands still."""
 REOPEN_EVERY_S = 2.0
 FASTEST_M_PER_S = 30.0
 """Of a crew that drives to the next block."""
@@ -113,7 +115,8 @@ class Receiver:
             return NOT_BELIEVED
         before = self._last
         if before is not None and fix.clock and fix.clock == before.fix.clock:
-            return STANDS_STILL
+            # One moment may be told several times, once for each sentence on it.
+            return STANDS_STILL if _now_s() - before.at_s > REPEATED_S else self._doubt
         self._last = heard = _Heard(fix, _now_s())
         if before is not None and not heard.may_follow(before):
             self._kept_since_s = heard.at_s

@@ -83,6 +83,18 @@ def test_what_cannot_be_is_never_a_position(
     assert trouble in found.trouble
 
 
+def test_a_moment_that_is_told_twice_is_no_trouble() -> None:
+    def source() -> Iterator[Fix | None]:
+        for n in count():
+            yield lie(TRACK[0], n // 2)
+            sleep(0.1)
+
+    receiver = Receiver(source)
+    first = next(each for each in reports(receiver) if each.position or each.trouble)
+    receiver.close()
+    assert (at(first.position), first.trouble) == (place(TRACK[0]), "")
+
+
 def test_a_wrong_first_fix_is_not_believed() -> None:
     receiver = Receiver(told([lie(FAR, 0), *WALK]))
     first = next(each.position for each in reports(receiver) if each.position)
