@@ -146,6 +146,17 @@ def test_every_line_is_changed_and_undone(north: SetUp, tmp_path: Path) -> None:
     drive(SMALL, script, setup=north)
 
 
+def test_the_apples_of_a_tree_are_not_taken_for_those_of_a_cm2(north: SetUp) -> None:
+    async def script(driven: Driven) -> None:
+        await driven.press("e")
+        await choose(driven, Subject.DENSITY)
+        await driven.type("100")
+        assert "No trunk should carry 100 apples" in driven.text
+
+    drive(SMALL, script, setup=north)
+    assert north.state().number(Setting.TARGET_FRUIT_PER_CM2) is None
+
+
 def test_trunks_and_prices_are_taken_as_written(north: SetUp) -> None:
     north.set_trees(2)
 

@@ -244,14 +244,14 @@ def _refuse_picture_options(arguments: argparse.Namespace) -> None:
 
 def _plan(arguments: argparse.Namespace) -> CropPlan | None:
     from fieldcam.growth.crop import CropPlan, trunk_cm2
-    from fieldcam.session.set_up.trunks import girth_mm
+    from fieldcam.session.set_up.trunks import checked_load, girth_mm
 
     trunk = None if arguments.trunk is None else trunk_cm2(girth_mm(arguments.trunk))
     target = arguments.target
     if arguments.per_cm2 is not None:
         if trunk is None:
             raise BadInput("--per-cm2 needs the tree's trunk.", "Name its girth with --trunk.")
-        target = target or arguments.per_cm2 * trunk
+        target = target or checked_load(arguments.per_cm2) * trunk
     if arguments.bloom_clusters is not None:
         return CropPlan(arguments.bloom_clusters, target, trunk, arguments.price)
     if target is not None or trunk is not None or arguments.price is not None:

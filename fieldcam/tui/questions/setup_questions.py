@@ -17,7 +17,7 @@ from fieldcam.session.set_up.setting_up import (
     check_new_block,
     check_trees,
 )
-from fieldcam.session.set_up.trunks import girth_mm, usual_load
+from fieldcam.session.set_up.trunks import checked_load, girth_mm, usual_load
 from fieldcam.tui.questions import answers
 from fieldcam.tui.questions.asking import AskYes
 from fieldcam.tui.questions.file_picker import AskFile
@@ -169,7 +169,9 @@ class Questions:
         """Counts where nobody said how many each tree should carry."""
         usual = "" if self.state.block is None else usual_load(self.state.block.variety)
         asked = f"Apples for each cm\N{SUPERSCRIPT TWO} of trunk?{usual}"
-        self._wanted(asked, Setting.TARGET_FRUIT_PER_CM2)
+        name = Setting.TARGET_FRUIT_PER_CM2
+        known = self.state.number(name)
+        self._number(asked, name, known, lambda text: checked_load(answers.above_zero(text)))
 
     def price(self) -> None:
         asked = "What does an apple bring at harvest? The number alone, in your own money."
