@@ -111,9 +111,15 @@ def _keys(name: str, value: object) -> Iterator[str]:
     for word in words:
         key = word.strip().lower() if isinstance(word, str) else ""
         key = _SPELLED.get(key, key)
-        if len(key) != 1 and key not in _KNOWN and key_to_character(key) is None:
+        if len(key) != 1 and key not in _KNOWN and not _names_a_sign(key):
             raise BadInput(f"{name} keeps its usual key, since there is no key {word!r}.")
         yield from (each.key for each in Binding.make_bindings([Binding(key, "nothing")]))
+
+
+def _names_a_sign(key: str) -> bool:
+    """Such as full_stop; Textual would take any name of Unicode, and wait for that key in vain."""
+    sign = key_to_character(key)
+    return sign is not None and sign.isascii() and key.isidentifier()
 
 
 def _taken_twice(

@@ -44,6 +44,8 @@ def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
         ('skip = "space"', "skip keeps its usual key, since Space is Capture."),
         ('capture = "f5"\nskip = "space"', "skip keeps its usual key, since Space is Capture."),
         ('accept = "retrun"', "accept keeps its usual key, since there is no key 'retrun'."),
+        ('accept = "camera"', "there is no key 'camera'"),
+        ('accept = "full stop"', "there is no key 'full stop'"),
         ('accept = ""', "there is no key ''"),
         ('note = "ctrl+m"', "note keeps its usual key, since Enter is Accept."),
         ("accept = 5", 'accept needs a key in quotes, such as accept = "f5".'),
