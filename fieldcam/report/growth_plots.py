@@ -123,7 +123,7 @@ def _mark_target(axes: Axes, plan: CropPlan | None) -> None:
         return
     axes.axhline(plan.target_fruit, color=GOOD, linestyle="--", linewidth=1.6)
     axes.annotate(
-        f"target {plan.target_fruit:g}", (1.0, plan.target_fruit), (-3, 3), ha="right",
+        f"target {round(plan.target_fruit, 1):g}", (1.0, plan.target_fruit), (-3, 3), ha="right",
         xycoords=("axes fraction", "data"), textcoords="offset points", color=GOOD,
     )  # fmt: skip
 

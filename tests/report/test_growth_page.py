@@ -118,3 +118,9 @@ def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
     assert colourful.any() and colourful.mean() < 0.2
     empty = cv2.imdecode(np.frombuffer(cluster_thumbnail(left[..., 0], {}), np.uint8), 1)
     assert empty is not None and np.ptp(empty) < 10
+
+
+def test_plot_and_words_round_the_target_alike() -> None:
+    block = measured()
+    text = words_of(growth_page(outlook(block, in_size_order(block), plan=CropPlan(100, 90.1873))))
+    assert "target of 90.2" in text and "target 90.2" in text
