@@ -120,7 +120,7 @@ def test_pictures_that_are_not_read_are_no_missing_measurements() -> None:
 
 def test_a_cluster_whose_fruitlets_shrank_may_be_another_one() -> None:
     swapped = [made_fruitlet(60, name, {0: 12.0, 4: 15.0, 8: 11.0}) for name in "abc"]
-    assert "mixed_up_clusters" in codes(made_block([*many_clusters(), *swapped]), 4, 8)
+    assert told_of([*many_clusters(), *swapped])["mixed_up_clusters"].endswith("tag 60.")
     one = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: 14.0}) for name in "ab"]
     assert "mixed_up_clusters" not in codes(
         made_block([*many_clusters(), *one, *swapped[:1]]), 4, 8
@@ -137,7 +137,7 @@ def test_two_of_four_that_shrank_may_be_of_another_cluster() -> None:
 def test_a_cluster_that_lost_everything_at_once_may_not_have_been_measured() -> None:
     gone = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: FALLEN}) for name in "abc"]
     told = told_of([*many_clusters(), *gone])
-    assert "1 cluster" in told["emptied_clusters"] and told["emptied_clusters"].endswith("60.")
+    assert "1 cluster" in told["emptied_clusters"] and told["emptied_clusters"].endswith("tag 60.")
     assert "tags_changed" not in told
     left = made_fruitlet(60, "d", {0: 8.0, 4: 11.0, 8: 14.0})
     assert "emptied_clusters" not in told_of([*many_clusters(), *gone, left])

@@ -31,14 +31,14 @@ def tag_warnings(found: Forecast) -> Iterator[Warning]:
         yield Warning(
             "mixed_up_clusters",
             f"Fruitlets of {number_of(len(odd), 'cluster')} shrank by more than any measuring"
-            f" error: was a tag moved or swapped? {named(odd)}.",
+            f" error: was a tag moved or swapped? See tag {named(odd)}.",
         )
     emptied = _emptied(found)
     if emptied:
         yield Warning(
             "emptied_clusters",
             f"All fruitlets of {number_of(len(emptied), 'cluster')} count as fallen since"
-            f" {found.start}: were they measured on {found.end}? {named(emptied)}.",
+            f" {found.start}: were they measured on {found.end}? See tag {named(emptied)}.",
         )
     if strange := _strange_pictures(found):
         yield Warning(
