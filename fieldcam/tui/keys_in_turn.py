@@ -5,6 +5,7 @@ Textual hands all of them to whatever has the focus before the first one has mov
 
 from collections import deque
 from collections.abc import Iterator
+from functools import partial
 from typing import Generic
 
 from textual.app import App, ReturnType
@@ -13,6 +14,8 @@ from textual.events import Event, Key, Paste
 
 ROUNDS = 3
 """From the focus up to the app: the key, what its widget says of it, and the screen that opens."""
+MAX_TURN_S = 2.0
+"""A widget that never answers must not take the keyboard with it."""
 
 
 class KeysInTurn(App[ReturnType], Generic[ReturnType]):
@@ -39,19 +42,22 @@ class KeysInTurn(App[ReturnType], Generic[ReturnType]):
             super().simulate_key(key)
 
     async def _hand_on(self) -> None:
-        await super().on_event(self._typed[0])
-        self._queue_behind(self._way())
+        key = self._typed[0]
+        await super().on_event(key)
+        self._queue_behind(key, self._way())
+        self.set_timer(MAX_TURN_S, partial(self._end_turn, key))
 
     def _way(self) -> Iterator[DOMNode]:
         for _ in range(ROUNDS):
             yield from (self.focused or self.screen).ancestors_with_self
 
-    def _queue_behind(self, way: Iterator[DOMNode]) -> None:
+    def _queue_behind(self, key: Event, way: Iterator[DOMNode]) -> None:
         """Behind all that each of them has to do; those that are closed are passed over."""
-        if not any(node.call_later(self._queue_behind, way) for node in way):
-            self.call_later(self._next_turn)
+        if not any(node.call_later(self._queue_behind, key, way) for node in way):
+            self.call_later(self._end_turn, key)
 
-    async def _next_turn(self) -> None:
-        self._typed.popleft()
-        if self._typed:
-            await self._hand_on()
+    async def _end_turn(self, key: Event) -> None:
+        if self._typed and self._typed[0] is key:
+            self._typed.popleft()
+            if self._typed:
+                await self._hand_on()

@@ -44,3 +44,21 @@ def test_the_letters_of_a_note_are_no_commands(key: str) -> None:
         await burst(driven, f"{key}Some rust\rk1")
 
     assert drive(SMALL, script).walk.asked == [WriteNote("Some rust"), SkipCluster("Card is gone")]
+
+
+def test_a_turn_that_never_ends_does_not_hold_the_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("fieldcam.tui.keys_in_turn.MAX_TURN_S", 0.05)
+
+    async def script(driven: Driven) -> None:
+        theme = driven.app.theme
+        with monkeypatch.context() as deaf:
+            deaf.setattr(driven.app.screen, "call_later", lambda *asked: True)
+            for key in "7d":
+                driven.app.post_message(Key(key, key))
+            for _ in range(500):
+                await asyncio.sleep(0.01)
+                if driven.app.theme != theme:
+                    break
+        assert driven.app.theme != theme
+
+    drive(SMALL, script)
