@@ -39,7 +39,7 @@ STATES = {
     FruitletState.PERSIST: "stays",
     FruitletState.ABSCISE: "will fall",
     FruitletState.FALLEN: "has fallen",
-    FruitletState.NOT_SEEN: "not seen",
+    FruitletState.NOT_SEEN: "unsized",
     FruitletState.NEW: "new, not counted",
     FruitletState.IGNORED: "left out",
 }
@@ -281,7 +281,7 @@ def _method(found: Forecast) -> Iterator[str]:
     if measured != used:
         yield (
             f"As measured, the fastest grew {measured:.2f} mm/day; the reference of {used:.2f}"
-            " mm/day allows for measuring errors and for fruitlets that were not seen."
+            " mm/day allows for measuring errors and for fruitlets that were not sized."
         )
 
 

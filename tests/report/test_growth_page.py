@@ -106,7 +106,7 @@ def test_who_hangs_there_without_a_size_is_not_called_unseen() -> None:
     text = words_of(growth_page(found))
     assert "4: \N{EN DASH} → 14.3 no first size" in text
     assert "5: 8.0 → \N{EN DASH} no second size" in text
-    assert "6: 8.0 → \N{EN DASH} not seen" in text
+    assert "6: 8.0 → \N{EN DASH} unsized" in text
 
 
 def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
