@@ -34,7 +34,7 @@ GOLDEN = Path(__file__).parent / "golden"
 WRITE = "FIELDCAM_WRITE_GOLDEN"
 ABOUT_TO_DRAW_S = 2 / 60
 """Two frames of Textual: the next one may have been put off."""
-MOST_FRAMES = 30
+MAX_FRAMES = 30
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
 """Two that wait at once would keep each other's loop busy."""
 
@@ -63,7 +63,7 @@ async def until_still(least_s: float = 0, most_s: float = 30) -> None:
     loop: Any = asyncio.get_running_loop()
     async with _WAITING.setdefault(loop, asyncio.Lock()):
         end, frames = loop.time() + most_s, 0
-        while loop.time() < end and frames < MOST_FRAMES:
+        while loop.time() < end and frames < MAX_FRAMES:
             await asyncio.sleep(0)
             if loop._ready:
                 continue

@@ -13,7 +13,7 @@ from fieldcam.errors import BadInput
 Document = dict[str, Any]
 LEVELS = 5
 """Of the pyramid that proposals come from: p2 to p6."""
-MOST_BASES = 8
+MAX_BASES = 8
 """Configurations that a configuration may rest on."""
 
 DEFAULTS: dict[str, Any] = {
@@ -95,7 +95,7 @@ def read_config(path: Path) -> Detectron2Config:
     Raises:
         BadInput: a file cannot be read, or describes a network of another kind.
     """
-    said = _flat(_merged(path, MOST_BASES))
+    said = _flat(_merged(path, MAX_BASES))
     for name, (default, known) in NEEDED.items():
         if (found := said.get(name, default)) != known:
             raise BadInput(f"{path} says {name}: {found}, and only {known} is known here.")

@@ -33,7 +33,7 @@ EXPECTED = (
     "Pairs are expected as <n>_left.png and <n>_right.png, or of the same names in the folders"
     " left and right; a data folder of fieldcam will do too."
 )
-LEAST_SIDE_PX = 128
+MIN_SIDE_PX = 128
 BENCHMARKS = Naming(
     re.compile(r"(?<![A-Za-z])(?:image_(?=[23])|im(?=[26])|view(?=[15]))(?P<eye>\d)(?!\d)"),
     {"2": "left", "3": "right", "6": "right", "1": "left", "5": "right"},
@@ -124,7 +124,7 @@ def own_pairs(data: Path) -> tuple[OwnPair, ...]:
 
 def _sample(pair: StereoPair, disparity: FloatMap | None = None) -> StereoSample:
     height, width = pair.left.shape[:2]
-    if min(height, width) < LEAST_SIDE_PX:
+    if min(height, width) < MIN_SIDE_PX:
         raise BadInput(f"{width} x {height} pixels are too few to learn from.")
     if disparity is None:
         disparity = np.full((height, width), np.nan, np.float32)

@@ -42,7 +42,7 @@ KEPT_PAIRS = 12
 """That were read last; a pair of a stereo head takes 17 MB."""
 COARSE = 4
 """Pairs are looked through this much smaller, to know at which disparities something is."""
-LARGEST_SIDE, LEAST_STEP = 224, 32
+MAX_SIDE, MIN_STEP = 224, 32
 """Of a window that a held-back pair is judged by, in px of the network's input."""
 
 
@@ -149,7 +149,7 @@ def unlabelled(samples: Sequence[StereoSample]) -> UnlabelledBatch:
 def judged_windows(pair: WholePair) -> Iterator[StereoSample]:
     """Squares side by side, each around its middle disparity, in px of the network's input."""
     height, width = pair.sample.disparity.shape
-    side = min(LARGEST_SIDE, int(min(height, width) / SHRINK) // LEAST_STEP * LEAST_STEP)
+    side = min(MAX_SIDE, int(min(height, width) / SHRINK) // MIN_STEP * MIN_STEP)
     step = round(SHRINK * side)
     for y in range(0, height - step + 1, step):
         for x in range(0, width - step + 1, step):

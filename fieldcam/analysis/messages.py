@@ -27,7 +27,7 @@ from fieldcam.values import (
 from fieldcam.values.status import Setup
 
 _LENGTH = struct.Struct(">I")
-LONGEST_BYTES = 64 << 20
+MAX_BYTES = 64 << 20
 """A reading takes about one megabyte; whatever announces more than this is none."""
 
 
@@ -160,7 +160,7 @@ def _error_class(name: str) -> type[FieldcamError]:
 
 def frame(document: bytes) -> bytes:
     """One document as it travels."""
-    if not 0 < len(document) <= LONGEST_BYTES:
+    if not 0 < len(document) <= MAX_BYTES:
         raise MessageInvalid(f"No reply has {len(document)} bytes.")
     return _LENGTH.pack(len(document)) + document
 
@@ -184,6 +184,6 @@ class Frames:
         if len(self._buffer) < _LENGTH.size:
             return _LENGTH.size + 1
         length: int = _LENGTH.unpack_from(self._buffer)[0]
-        if not 0 < length <= LONGEST_BYTES:
+        if not 0 < length <= MAX_BYTES:
             raise MessageInvalid(f"A frame announces {length} bytes.")
         return _LENGTH.size + length

@@ -9,7 +9,7 @@ from fieldcam.values import Calibration
 
 BASELINE_RANGE_MM = (10.0, 1000.0)
 """Outside it the file's unit of length is surely not what it is taken for."""
-LONGEST_UNSAID_MM = 100.0
+MAX_UNSAID_MM = 100.0
 """Of a hand-held head, where OpenCV's T comes without a unit: 0.6 may be metres or squares."""
 
 FEW_SQUARES = 10.0
@@ -88,7 +88,7 @@ def check_translation(document: CalibrationDocument, translation: Array) -> None
     if abs(translation[0]) < abs(translation[1]):
         raise document.refuse("describes a pair with one eye above the other.")
     length = float(np.copysign(np.linalg.norm(translation), -translation[0]))
-    check_baseline(document, length, None if document.text("units") else LONGEST_UNSAID_MM)
+    check_baseline(document, length, None if document.text("units") else MAX_UNSAID_MM)
 
 
 def check_baseline(

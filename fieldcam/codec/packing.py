@@ -22,7 +22,7 @@ CLOUD_STEPS_PER_MM = 100
 UNKNOWN = 0
 """Stored in place of a disparity that is not known."""
 
-LARGEST_STORED = int(np.iinfo(np.uint16).max)
+MAX_STORED = int(np.iinfo(np.uint16).max)
 
 COMPRESSION_LEVEL = 3
 """Above it zlib takes several times longer for a few per cent."""
@@ -55,7 +55,7 @@ def encode_disparity(disparity_px: FloatMap) -> dict[str, Any]:
     known = np.isfinite(disparity_px)
     lowest = _floor_of_stored(float(disparity_px[known].min())) if known.any() else 0
     span = float(disparity_px[known].max()) - lowest if known.any() else 0.0
-    steps_per_px = min(DISPARITY_STEPS_PER_PX, (LARGEST_STORED - 1) / max(span, 1.0))
+    steps_per_px = min(DISPARITY_STEPS_PER_PX, (MAX_STORED - 1) / max(span, 1.0))
     above = np.where(known, disparity_px.astype(np.float64) - lowest, 0.0)
     steps = np.where(known, np.rint(above * steps_per_px) + 1, UNKNOWN).astype(np.uint16)
     return {

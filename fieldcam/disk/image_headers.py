@@ -10,7 +10,7 @@ import struct
 import zlib
 from dataclasses import dataclass
 
-from fieldcam.foreign.bounds import LONGEST_PNM_HEADER_BYTES, MAX_IMAGE_PARTS, MAX_JPEG_SCANS
+from fieldcam.foreign.bounds import MAX_IMAGE_PARTS, MAX_JPEG_SCANS, MAX_PNM_HEADER_BYTES
 
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 JPEG_SIGNATURE = b"\xff\xd8"
@@ -117,7 +117,7 @@ def _jpeg_header(data: bytes) -> ImageHeader:
 
 
 def _pnm_header(data: bytes) -> ImageHeader:
-    match = PNM_HEADER.match(data[:LONGEST_PNM_HEADER_BYTES])
+    match = PNM_HEADER.match(data[:MAX_PNM_HEADER_BYTES])
     if match is None:
         raise BrokenImage(DAMAGED)
     width, height, largest = (int(number) for number in match.groups()[1:])

@@ -19,7 +19,7 @@ GNU_LINE = re.compile(r"\\?([0-9a-fA-F]{32,128}) [ *]?(.+)")
 BSD_LINE = re.compile(r"[A-Za-z0-9-]+ \((.+)\) = ([0-9a-fA-F]{32,128})")
 ALGORITHMS = {32: "md5", 40: "sha1", 56: "sha224", 64: "sha256", 96: "sha384", 128: "sha512"}
 """By the length of a sum."""
-LARGEST_BYTES = 1 << 24
+MAX_BYTES = 1 << 24
 """A longer file is no list of a season's pictures."""
 
 
@@ -75,7 +75,7 @@ def read_checksums(folder: Path) -> Checksums:
 
 def _read(path: Path) -> Iterator[tuple[Path, Listed]]:
     with path.open("rb") as stream:
-        text = stream.read(LARGEST_BYTES).decode("utf-8-sig", errors="surrogateescape")
+        text = stream.read(MAX_BYTES).decode("utf-8-sig", errors="surrogateescape")
     for line in text.splitlines():
         name, digest = _parsed(line.strip())
         if len(digest) in ALGORITHMS:

@@ -59,7 +59,7 @@ MAX_IMAGE_PARTS = 100_000
 """Chunks of a PNG, segments of a JPEG; 10,000 are many."""
 MAX_JPEG_SCANS = 100
 """Each is a pass over all pixels; a progressive picture has about ten."""
-LONGEST_PNM_HEADER_BYTES = 4096
+MAX_PNM_HEADER_BYTES = 4096
 
 MAX_YAML_PARTS = 50_000
 """Scalars, lists and mappings of a calibration, each use of an alias counted."""
@@ -69,7 +69,7 @@ MAX_FEATURE_ELEMENTS = 100_000
 """Of a feature file, structures spelt out; the largest seen has 29,000."""
 DEEPEST_ELEMENTS = 32
 """Of a feature file, and of a workbook's XML."""
-LONGEST_FORMULA, MAX_FORMULA_TEXT = 20_000, 500_000
+MAX_FORMULA_CHARS, MAX_FORMULA_TEXT = 20_000, 500_000
 """Characters, of one and of all; the longest one seen in a camera's file has 2,052."""
 MAX_VISITS = 100_000
 """Of a feature file's nodes, for one answer; the hungriest feature seen takes 1,141."""

@@ -7,7 +7,7 @@ import numpy as np
 
 ENOUGH = 20
 """Fruitlets measured both ways that allow a first honest statement."""
-FEWEST = 10
+MIN_CASES = 10
 """Fewer cases than this have a mean of their own: nothing is stated of them but their number."""
 NORMAL95 = 1.96
 """Standard deviations on either side of the mean that hold 95 %."""
@@ -25,7 +25,7 @@ class Agreement:
 
     @property
     def stated_bias_mm(self) -> float | None:
-        """None where fewer than FEWEST were measured both ways."""
+        """None where fewer than MIN_CASES were measured both ways."""
         return stated(self.bias_mm, self.n)
 
     @property
@@ -40,8 +40,8 @@ class Agreement:
 
 
 def stated(figure: float | None, cases: int) -> float | None:
-    """A mean, a share or a fit; None where it rests on fewer than FEWEST cases."""
-    return None if cases < FEWEST else figure
+    """A mean, a share or a fit; None where it rests on fewer than MIN_CASES cases."""
+    return None if cases < MIN_CASES else figure
 
 
 def stated_share_pct(right: int, cases: int) -> float | None:

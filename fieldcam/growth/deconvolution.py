@@ -15,12 +15,12 @@ from fieldcam.growth.noise import SizingNoise
 from fieldcam.values import Floats
 
 EM_STEPS = 15
-FEWEST_RATES, MAX_RATES = 24, 96
+MIN_RATES, MAX_RATES = 24, 96
 """Of the grid, whose step else is half the typical error of a rate."""
 _CHUNK = 8
 MIN_SD_MM = 0.01
 """Whatever is said of two sizes, their difference is not known better."""
-_LEAST = np.float32(1e-30)
+_FLOOR = np.float32(1e-30)
 F32 = npt.NDArray[np.float32]
 """What is drawn is far less certain than its last digits, and takes half the time."""
 
@@ -29,7 +29,7 @@ def rate_grid(growth: Sequence[Growth], noise: SizingNoise) -> Floats:
     """(G,) true rates that are thought possible, evenly spaced, mm/day."""
     rates = np.array([each.rate_mm_per_day for each in growth])
     sds, shares = _errors(growth, noise)
-    steps = int(np.clip(2.0 * np.ptp(rates) / np.median(sds @ shares), FEWEST_RATES, MAX_RATES))
+    steps = int(np.clip(2.0 * np.ptp(rates) / np.median(sds @ shares), MIN_RATES, MAX_RATES))
     return np.linspace(rates.min(), rates.max(), steps)
 
 
@@ -41,7 +41,7 @@ def likelihoods(growth: Sequence[Growth], noise: SizingNoise, grid: Floats) -> F
     for sd, share in zip(sds.T[:, :, None], shares, strict=True):
         total += share / sd * np.exp(-0.5 * (off / sd) ** 2)
     relative = total / total.max(axis=1, keepdims=True)
-    return np.asarray(np.maximum(relative, _LEAST), np.float32)
+    return np.asarray(np.maximum(relative, _FLOOR), np.float32)
 
 
 def _errors(growth: Sequence[Growth], noise: SizingNoise) -> tuple[Floats, Floats]:
@@ -96,7 +96,7 @@ def _drawn(
     """(R, N) rates; between the grid's points all are as likely."""
     own = distribution * likelihood
     own *= shares / own.sum(axis=2, keepdims=True)
-    rising = np.cumsum(np.maximum(distribution - own, _LEAST) * likelihood, axis=2)
+    rising = np.cumsum(np.maximum(distribution - own, _FLOOR) * likelihood, axis=2)
     drawn = rng.random(rising.shape[:2]) * rising[:, :, -1]
     places = (rising < drawn[:, :, None]).sum(axis=2)
     step = grid[1] - grid[0]

@@ -7,7 +7,7 @@ import numpy.typing as npt
 
 CLIPPED = 250
 """Grey levels from which a channel may have been brighter than it says."""
-FEWEST_PIXELS = 20
+MIN_PIXELS = 20
 """Fewer say nothing of a surface."""
 
 
@@ -31,7 +31,7 @@ def red_over_green(pixels: npt.NDArray[np.uint8]) -> ColourRatio | None:
     """
     red, green = pixels[:, 0].astype(np.float64), pixels[:, 1].astype(np.float64)
     known = (red < CLIPPED) & (green < CLIPPED) & (green > 0)
-    if known.sum() < FEWEST_PIXELS or (pixels == pixels[:, :1]).all():
+    if known.sum() < MIN_PIXELS or (pixels == pixels[:, :1]).all():
         return None
     low, middle, high = np.percentile(red[known] / green[known], (25, 50, 75))
     return ColourRatio(float(middle), float(high - low))

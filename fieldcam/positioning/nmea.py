@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 SPEEDS = (9_600, 4_800, 38_400, 115_200)
 """In baud; the usual one first. On USB most receivers take any."""
-LONGEST = 200
+MAX_SENTENCE_BYTES = 200
 """Bytes of a sentence, with room for those of receivers that do not keep to 82."""
 FOREIGN_BYTES = 1_000
 """So much without a sentence, and it is another language or speed."""
@@ -59,7 +59,7 @@ def _spoken(line: Serial) -> Iterator[Fix | None]:
     """Ends where nothing of it is NMEA."""
     foreign, error_m = 0, None
     while foreign < FOREIGN_BYTES:
-        if not (said := line.read_until(b"\n", LONGEST)):
+        if not (said := line.read_until(b"\n", MAX_SENTENCE_BYTES)):
             raise TimeoutError
         sentence = _parsed(said)
         if sentence is None:

@@ -29,7 +29,7 @@ _BARS = {
     "not counted": ((FruitletState.NEW, FruitletState.IGNORED), QUIET, "..."),
 }
 """By the words of the legend: states, colour, and a pattern for grey prints."""
-_FEWEST_BINS, _MAX_BINS = 8, 40
+_MIN_BINS, _MAX_BINS = 8, 40
 
 
 def trend_plot(
@@ -155,7 +155,7 @@ def bin_edges(rates: Floats, cutoff: float) -> Floats:
     low, high = float(rates.min()), float(rates.max())
     span = max(high, cutoff) - min(low, cutoff) or 1.0
     wanted = len(np.histogram_bin_edges(rates, "fd")) - 1
-    width = span / int(np.clip(wanted, _FEWEST_BINS, _MAX_BINS))
+    width = span / int(np.clip(wanted, _MIN_BINS, _MAX_BINS))
     below = int(np.ceil((cutoff - min(low, cutoff)) / width))
     above = int(np.ceil((max(high, cutoff) - cutoff) / width)) + 1
     return np.asarray(cutoff + width * np.arange(-below, above + 1))

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 WIDTH_IN, HEIGHTS_IN = 5.4, (1.7, 2.4)
-LONGEST_STEP = 1.8
+MAX_STEP = 1.8
 """Times the usual one: further on begins another row."""
 MAX_NAMED = 40
 """Of more trees the names would cover each other."""
@@ -110,7 +110,7 @@ def _rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
     steps = [math.hypot(two.x_m - one.x_m, two.y_m - one.y_m) for one, two in pairwise(spots)]
     row = [spots[0]]
     for spot, step in zip(spots[1:], steps, strict=True):
-        if step > LONGEST_STEP * median(steps):
+        if step > MAX_STEP * median(steps):
             yield row
             row = []
         row.append(spot)

@@ -23,7 +23,7 @@ RULER_HEIGHT_MM = 18.0
 LINE_MM = 0.15
 ARM_MM = 1.5
 """Of the crosses."""
-SMALLEST_TAG_MM = 5.0
+MIN_TAG_MM = 5.0
 
 
 class Paper(Enum):
@@ -102,10 +102,10 @@ class SheetLayout:
 
 def tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperSheet, ...]:
     """As many pages as it takes."""
-    if layout.tag_size_mm < SMALLEST_TAG_MM or not layout.per_page:
+    if layout.tag_size_mm < MIN_TAG_MM or not layout.per_page:
         raise BadInput(
             f"Tags of {layout.tag_size_mm:g} mm cannot be printed on {layout.paper.name.lower()}.",
-            f"Choose a size from {SMALLEST_TAG_MM:g} mm to what the paper is wide enough for.",
+            f"Choose a size from {MIN_TAG_MM:g} mm to what the paper is wide enough for.",
         )
     ids = range(first, first + count)
     steps = range(0, count, layout.per_page)

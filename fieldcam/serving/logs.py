@@ -5,7 +5,7 @@ from contextlib import suppress
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
 
-LARGEST_BYTES = 1 << 20
+MAX_BYTES = 1 << 20
 _TALKERS = ("aiohttp", "asyncio", "textual")
 
 
@@ -16,7 +16,7 @@ def keep_terminal_quiet(data: Path) -> None:
         if data.is_dir():
             (data / "logs").mkdir(exist_ok=True)
             file = data / "logs" / "serve.log"
-            handler = RotatingFileHandler(file, maxBytes=LARGEST_BYTES, backupCount=1)
+            handler = RotatingFileHandler(file, maxBytes=MAX_BYTES, backupCount=1)
             handler.setFormatter(logging.Formatter("%(asctime)s %(name)s %(message)s"))
     for name in _TALKERS:
         logger = logging.getLogger(name)

@@ -27,8 +27,8 @@ ALIVE_S = 15.0
 """How often a browser is asked whether it is still there."""
 CELLS = (10, 400)
 """Fewest and most columns or rows that a browser may ask for."""
-LONGEST_MESSAGE_BYTES = 1 << 16
-LONGEST_FORM_BYTES = 1 << 12
+MAX_MESSAGE_BYTES = 1 << 16
+MAX_FORM_BYTES = 1 << 12
 HEADERS = {
     "Content-Security-Policy": "default-src 'self'; style-src 'self' 'unsafe-inline';"
     " connect-src 'self' ws: wss:; frame-ancestors 'none'",
@@ -50,7 +50,7 @@ class PhoneServer:
 
     def application(self) -> web.Application:
         """All routes, behind one guard."""
-        app = web.Application(middlewares=[self._guard], client_max_size=LONGEST_FORM_BYTES)
+        app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)
         app.router.add_get("/", self._page)
         app.router.add_get("/phone.js", self._script)
         app.router.add_get("/here", self._here)
@@ -106,7 +106,7 @@ class PhoneServer:
     async def _screen(self, request: web.Request) -> web.StreamResponse:
         if len(self._open) >= MAX_SCREENS:
             return web.Response(status=503, text="Too many browsers are open.")
-        socket = web.WebSocketResponse(heartbeat=ALIVE_S, max_msg_size=LONGEST_MESSAGE_BYTES)
+        socket = web.WebSocketResponse(heartbeat=ALIVE_S, max_msg_size=MAX_MESSAGE_BYTES)
         await socket.prepare(request)
 
         async def close() -> None:

@@ -19,7 +19,7 @@ from fieldcam.words import is_name
 
 HIGHEST_TURN = 10**15
 """A turn near the end of SQLite's numbers would leave none for the rows that follow."""
-LONGEST_TEXT = 100_000
+MAX_TEXT_CHARS = 100_000
 """Characters of what people write and cameras say; notes are the longest."""
 YEARS = range(1900, 3000)
 """A clock that lost its battery begins in 1970; at the ends of the calendar no time has a day."""
@@ -113,7 +113,7 @@ def _check_values(row: LoggedRow, made: Row) -> None:
     if any(each.year not in YEARS for each in (written, *taken, *days)):
         raise ValueError(row.at_utc)
     texts = (row.why, row.boot, *(said[name] for name in said if name != "document"))
-    if any(len(each) > LONGEST_TEXT for each in texts if isinstance(each, str)):
+    if any(len(each) > MAX_TEXT_CHARS for each in texts if isinstance(each, str)):
         raise ValueError(row.kind)
     if isinstance(made, _NAMING) and not _can_be_typed(said):
         raise ValueError(row.kind)

@@ -9,7 +9,7 @@ from fieldcam.words import number_of
 
 KEYS = "1234567890"
 """One for each line."""
-LONGEST = 60
+MAX_CHARS = 60
 """Characters that fit a line of a small terminal."""
 
 
@@ -69,9 +69,9 @@ def read_words(path: Path, usual: tuple[str, ...]) -> ReadyWords:
     except (OSError, UnicodeDecodeError):
         return ReadyWords(usual, f"{path} cannot be read: the usual ones are offered.")
     lines = tuple(" ".join(line.split()) for line in found if line.strip() and line[0] != "#")
-    used = tuple(n for n in lines if len(n) <= LONGEST and n.isprintable())[: len(KEYS)]
+    used = tuple(n for n in lines if len(n) <= MAX_CHARS and n.isprintable())[: len(KEYS)]
     if used == lines:
         return ReadyWords(lines)
     left_out = number_of(len(lines) - len(used), "line")
-    room = f"there is room for {len(KEYS)}, of {LONGEST} letters each"
+    room = f"there is room for {len(KEYS)}, of {MAX_CHARS} letters each"
     return ReadyWords(used, f"{path.name}: {left_out} left out, since {room}.")

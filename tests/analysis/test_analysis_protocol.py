@@ -15,7 +15,7 @@ from made_readings import TAG, made_fruitlet, made_reading
 
 from fieldcam import errors
 from fieldcam.analysis.messages import (
-    LONGEST_BYTES,
+    MAX_BYTES,
     Analyse,
     FindTags,
     Frames,
@@ -113,7 +113,7 @@ def test_a_reading_that_is_none_is_refused(reading: object) -> None:
         decode_reply(json.dumps({"is": "reading", "reading": reading}).encode())
 
 
-@pytest.mark.parametrize("length", [0, LONGEST_BYTES + 1, 2**32 - 1])
+@pytest.mark.parametrize("length", [0, MAX_BYTES + 1, 2**32 - 1])
 def test_a_length_that_no_reading_has_is_refused_at_once(length: int) -> None:
     with pytest.raises(MessageInvalid):
         list(Frames().feed(struct.pack(">I", length)))

@@ -274,7 +274,7 @@ def test_one_missing_eye_is_named(bench: Bench) -> None:
 def test_a_camera_that_fell_silent_is_soon_given_back_and_works_again(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(bootstrap, "_SHORTEST_RESPONSE_S", 0.01)
+    monkeypatch.setattr(bootstrap, "_MIN_RESPONSE_S", 0.01)
     finder = bench.finder
     with bench.opened() as head:
         head.capture(DEADLINE_S)

@@ -18,7 +18,7 @@ from fieldcam.camera.head.opening import choose
 from fieldcam.camera.head.pairing import layout_doubt, told_by_image
 from fieldcam.camera.head.pictures import (
     GREY,
-    LONGEST_PREVIEW_US,
+    MAX_PREVIEW_US,
     brightness,
     flash_fired,
     next_exposure_us,
@@ -205,14 +205,14 @@ def test_a_refused_write_names_its_feature() -> None:
         features.enumeration("TriggerMode").value = "On"
 
 
-@given(st.floats(0, 255), st.floats(20, LONGEST_PREVIEW_US))
+@given(st.floats(0, 255), st.floats(20, MAX_PREVIEW_US))
 def test_the_preview_comes_to_its_brightness_and_stays_there(light: float, start: float) -> None:
     per_us, exposure_us = light / 1000, start
     for _ in range(6):
         exposure_us = next_exposure_us(exposure_us, min(255.0, per_us * exposure_us))
     mean = per_us * exposure_us
-    reachable = per_us * LONGEST_PREVIEW_US > GREY
-    assert 20 <= exposure_us <= LONGEST_PREVIEW_US
+    reachable = per_us * MAX_PREVIEW_US > GREY
+    assert 20 <= exposure_us <= MAX_PREVIEW_US
     assert GREY / 1.5 < mean < GREY * 1.5 or not reachable or exposure_us <= 20
 
 

@@ -30,7 +30,7 @@ SECONDS = float(os.environ.get("SOAK_SECONDS", "60"))
 OPEN_FILES = Path("/proc/self/fd")
 ROOT = Path(__file__).parents[2]
 WARM_CYCLES = 50
-LONGEST_PULL_S = 0.5
+MAX_PULL_S = 0.5
 PATIENCE_S = 15.0
 GROWTH_BYTES = 8 << 20
 LATENCY_MS = 60.0
@@ -44,7 +44,7 @@ def pages() -> int:
 def one_cycle(bench: Bench, rng: random.Random) -> int:
     """Uses the head until the plug is pulled; gives how many pairs came before."""
     pairs = 0
-    pulled = threading.Timer(rng.uniform(0, LONGEST_PULL_S), bench.emulated.unplug)
+    pulled = threading.Timer(rng.uniform(0, MAX_PULL_S), bench.emulated.unplug)
     pulled.start()
     ends_s = time.monotonic() + PATIENCE_S
     try:

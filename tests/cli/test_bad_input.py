@@ -34,7 +34,7 @@ P: [{c.focal_px}, 0.0, {c.cx_px}, {shift}, 0.0, {c.focal_px}, {c.cy_px}, 0.0, 0.
 GREY = 110
 CARD_MM = 38.0
 """Side of what is left of the tag's card, white border included."""
-FEWEST_OF_60 = 30
+MIN_OF_60 = 30
 Reading = dict[str, Any]
 Size = Callable[..., Reading]
 
@@ -247,7 +247,7 @@ def test_eyes_that_do_not_belong_together_are_never_accepted(
 
 def test_sixty_fruitlets_are_read(size: Size, scene: SimulatedCapture) -> None:
     reading = size(crowded(scene), scene.calibration)
-    assert len(reading["fruitlets"]) >= FEWEST_OF_60
+    assert len(reading["fruitlets"]) >= MIN_OF_60
     for fruitlet in reading["fruitlets"]:
         assert (fruitlet["diameter_mm"] is None) == bool(fruitlet["flags"])
 

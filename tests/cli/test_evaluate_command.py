@@ -44,7 +44,7 @@ def caliper_table(
 def test_clusters_that_only_one_side_has_are_named(
     capsys: Capture, field: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(beside_calipers, "FEWEST_CLUSTERS", 1)
+    monkeypatch.setattr(beside_calipers, "MIN_CLUSTERS", 1)
     table = caliper_table(tmp_path / "calipers.csv")
     rows = table.read_text().splitlines()
     kept = [re.sub(r",12,(\d),.*", r",99,\1,9.0", row) for row in rows]

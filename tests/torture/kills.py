@@ -41,7 +41,7 @@ from torture.treacherous import TREACHEROUS
 LIMITS = Limits(pair_s=0.4, first_pair_s=30.0, restarts=100_000)
 LIVES_IN_A_FOLDER = 20
 KEYS = " " * 12 + "\r" * 6 + "rfhsukyd\t"
-LONGEST_S = 0.8
+MAX_S = 0.8
 
 
 @dataclass(slots=True)
@@ -107,7 +107,7 @@ def _walk(terminal: Terminal, chance: Random) -> None:
     """Press keys for a while."""
     for _ in range(chance.randint(0, 16)):
         terminal.press(chance.choice(KEYS))
-        terminal.look_on(chance.uniform(0, LONGEST_S / 16))
+        terminal.look_on(chance.uniform(0, MAX_S / 16))
 
 
 def _kill_app(terminal: Terminal) -> None:

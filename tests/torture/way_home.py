@@ -23,7 +23,7 @@ from fieldcam.sync.sending import send
 
 TAGS = st.lists(st.sampled_from([11, 12, 21, 22]), min_size=1, max_size=2, unique=True)
 WHICH = st.integers(0, 1)
-MOST_LAPTOPS = 4
+MAX_LAPTOPS = 4
 HAPPENED: Counter[str] = Counter()
 """In all runs of this process, for the table of `make torture`."""
 
@@ -67,7 +67,7 @@ class WayHome(RuleBasedStateMachine):
         self._laptops[which].walk(*tags)
         self._images |= images(self._laptops[which].path)
 
-    @precondition(lambda self: len(self._laptops) < MOST_LAPTOPS)
+    @precondition(lambda self: len(self._laptops) < MAX_LAPTOPS)
     @rule(which=WHICH)
     def a_disk_is_copied(self, which: int) -> None:
         """The new laptop counts its rows as the old one does."""

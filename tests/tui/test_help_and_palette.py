@@ -8,7 +8,7 @@ from screens import SMALL, Driven, drive
 
 from fieldcam.tui.looks import Look, in_theme
 from fieldcam.tui.remembered import remember_theme, remembered_theme
-from fieldcam.tui.screens.page import LEAST
+from fieldcam.tui.screens.page import MIN_SIZE
 from fieldcam.tui.themes import CONSOLE, DARK, LIGHT
 from fieldcam.values.commands import Accept, SkipCluster, UndoLast
 
@@ -47,7 +47,7 @@ def test_help_explains_the_screen_that_it_is_pressed_on(title: str) -> None:
             assert told in driven.text
         assert "Any key closes this page." in driven.text
         assert ("S      Second view" in driven.text) is (title == "Walk")
-        assert len(lines) <= LEAST[1]
+        assert len(lines) <= MIN_SIZE[1]
 
     drive(SMALL, script)
 

@@ -6,7 +6,7 @@ import pytest
 from made_states import AIM
 from screens import SMALL, Driven, drive
 
-from fieldcam.tui.ready_words import LONGEST, ReadyWords, read_words
+from fieldcam.tui.ready_words import MAX_CHARS, ReadyWords, read_words
 from fieldcam.values.commands import SkipCluster, WriteNote
 
 USUAL = ("Scab",)
@@ -23,7 +23,7 @@ def test_the_list_of_the_file_is_used(tmp_path: Path) -> None:
     ("content", "lines", "why"),
     [
         (b"x\n" * 12, ("x",) * 10, "notes.txt: 2 lines left out, since there is room for 10"),
-        (b"Hail\n" + b"long " * LONGEST, ("Hail",), "1 line left out"),
+        (b"Hail\n" + b"long " * MAX_CHARS, ("Hail",), "1 line left out"),
         (b"bell \x07 rings\nHail", ("Hail",), "1 line left out"),
         (b"\xef\xbb\xbfHail", ("Hail",), ""),
         (b"\xff\xfe", USUAL, "cannot be read"),

@@ -15,7 +15,7 @@ from fieldcam.errors import CalibrationInvalid
 
 CALIBRATION_NAMES = ("calibration.yml", "calibration.yaml")
 """Of the one file that describes both eyes; the first is written."""
-LARGEST_SIDE_PX = 20_000
+MAX_SIDE_PX = 20_000
 UNITS = re.compile(r"(?:([0-9]{1,9}(?:\.[0-9]{1,9})?) ?)?([a-z]{1,20})", re.ASCII)
 
 MILLIMETRES_PER_UNIT = {
@@ -139,7 +139,7 @@ class CalibrationDocument:
         if width.size != 1 or height.size != 1:
             raise self.refuse("gives its image size as a list.")
         size = int(width[0]), int(height[0])
-        if not all(0 < side <= LARGEST_SIDE_PX for side in size):
+        if not all(0 < side <= MAX_SIDE_PX for side in size):
             raise self.refuse(f"gives an impossible image size of {size[0]} x {size[1]} pixels.")
         return size
 

@@ -16,7 +16,7 @@ Number = int | float
 
 LOWEST_INT = -(2**63)
 HIGHEST_INT = 2**63 - 1
-LARGEST_FLOAT = sys.float_info.max
+MAX_FLOAT = sys.float_info.max
 _MODULUS = 2**64
 _WORD_BITS = 64
 

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from fieldcam.camera.genapi.arithmetic import HIGHEST_INT, LARGEST_FLOAT, LOWEST_INT, Number
+from fieldcam.camera.genapi.arithmetic import HIGHEST_INT, LOWEST_INT, MAX_FLOAT, Number
 from fieldcam.errors import FeatureFileInvalid
 
 HIGHEST_ADDRESS = 2**64 - 1
@@ -58,7 +58,7 @@ def number(element: Element) -> Number:
     try:
         return whole_number(element)
     except FeatureFileInvalid:
-        return max(-LARGEST_FLOAT, min(LARGEST_FLOAT, _float(element)))
+        return max(-MAX_FLOAT, min(MAX_FLOAT, _float(element)))
 
 
 def _integer(element: Element) -> int:

@@ -16,8 +16,8 @@ from fieldcam.camera.genapi.arithmetic import (
     CONSTANTS,
     FUNCTIONS,
     HIGHEST_INT,
-    LARGEST_FLOAT,
     LOWEST_INT,
+    MAX_FLOAT,
     UNARY,
     Number,
     nearest_int,
@@ -26,7 +26,7 @@ from fieldcam.camera.genapi.arithmetic import (
     wrap,
 )
 from fieldcam.errors import FeatureFileInvalid, FeatureRefused
-from fieldcam.foreign.bounds import LONGEST_FORMULA
+from fieldcam.foreign.bounds import MAX_FORMULA_CHARS
 
 LEVELS: tuple[frozenset[str], ...] = (
     frozenset({"||"}),
@@ -121,7 +121,7 @@ WHOLE = Domain(
     limits=(LOWEST_INT, HIGHEST_INT),
 )
 """Of integer nodes: 64-bit integers; fractions of the result are cut off."""
-REAL = Domain(float, float, float, limits=(-LARGEST_FLOAT, LARGEST_FLOAT))
+REAL = Domain(float, float, float, limits=(-MAX_FLOAT, MAX_FLOAT))
 """Of float nodes: every number is a float."""
 
 
@@ -157,7 +157,7 @@ def parse_formula(text: str, domain: Domain) -> Formula:
 
     Raises FeatureFileInvalid.
     """
-    if len(text) > LONGEST_FORMULA:
+    if len(text) > MAX_FORMULA_CHARS:
         raise FeatureFileInvalid(f"A formula has {len(text)} characters.")
     parser = _Parser(text, domain)
     try:

@@ -22,7 +22,7 @@ from fieldcam.foreign.bounds import MAX_LISTING_CPU_S
 Entry = dict[str, Any]
 Found = TypeVar("Found")
 
-LONGEST_REGISTER_BYTES = 256
+MAX_REGISTER_BYTES = 256
 """What a longer register holds is a file, or a table, and no setting."""
 
 
@@ -126,7 +126,7 @@ def _finite(value: float | None) -> float | None:
 
 
 def _hexadecimal(feature: RegisterFeature) -> str | None:
-    return feature.value.hex() if feature.length <= LONGEST_REGISTER_BYTES else None
+    return feature.value.hex() if feature.length <= MAX_REGISTER_BYTES else None
 
 
 def _known(ask: Callable[[], Found]) -> Found | None:

@@ -11,10 +11,10 @@ from fieldcam.camera.genapi.sources import HandedOnNumber
 from fieldcam.camera.genapi.stretch import InRegister
 from fieldcam.errors import FeatureFileInvalid
 
-LONGEST_INTEGER_BYTES = 8
+MAX_INTEGER_BYTES = 8
 LAYOUTS = {4: "f", 8: "d"}
 """IEEE 754, by the register's bytes."""
-LARGEST_SINGLE = float(2**128 - 2**104)
+MAX_SINGLE = float(2**128 - 2**104)
 
 
 class Integer(HandedOnNumber[int], IntegerFeature):
@@ -69,7 +69,7 @@ class IntReg(InRegister, IntegerFeature):
     def _bits(self) -> int:
         """Of the whole register."""
         length = self.length
-        if length > LONGEST_INTEGER_BYTES:
+        if length > MAX_INTEGER_BYTES:
             raise FeatureFileInvalid(
                 f"The camera's feature file gives the integer {self.name} {length} bytes."
             )
@@ -121,7 +121,7 @@ class FloatReg(InRegister, FloatFeature):
 
     def _bound(self, end: int) -> Number:
         single = self._layout().endswith("f")
-        return (-LARGEST_SINGLE, LARGEST_SINGLE)[end] if single else super()._bound(end)
+        return (-MAX_SINGLE, MAX_SINGLE)[end] if single else super()._bound(end)
 
     def _layout(self) -> str:
         if self.length not in LAYOUTS:

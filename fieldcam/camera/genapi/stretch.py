@@ -8,7 +8,7 @@ from fieldcam.camera.genapi.feature import Feature, Numeric, one_of
 from fieldcam.camera.genapi.registers import Caching, RegisterRange, Registers
 from fieldcam.errors import FeatureFileInvalid, FeatureRefused
 
-LONGEST_REGISTER_BYTES = 2**20
+MAX_REGISTER_BYTES = 2**20
 
 
 class InRegister(Feature):
@@ -24,7 +24,7 @@ class InRegister(Feature):
         """Bytes."""
         found = self._answer("length", lambda: self._number_under("Length"))
         length = 0 if found is None else self._whole(found)
-        if not 0 < length <= LONGEST_REGISTER_BYTES:
+        if not 0 < length <= MAX_REGISTER_BYTES:
             raise FeatureFileInvalid(
                 f"The camera's feature file gives the register {self.name} {length} bytes."
             )

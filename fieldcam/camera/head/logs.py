@@ -7,7 +7,7 @@ from logging.handlers import RotatingFileHandler
 from pathlib import Path
 
 LOGGER = "fieldcam.camera.head"
-LARGEST_BYTES = 1 << 20
+MAX_BYTES = 1 << 20
 
 
 class _QuietHandler(RotatingFileHandler):
@@ -21,9 +21,7 @@ class _QuietHandler(RotatingFileHandler):
 def camera_log(folder: Path) -> Iterator[None]:
     """Temperatures, link errors and troubles go to `camera.log` in this folder meanwhile."""
     folder.mkdir(parents=True, exist_ok=True)
-    handler = _QuietHandler(
-        folder / "camera.log", maxBytes=LARGEST_BYTES, backupCount=1, delay=True
-    )
+    handler = _QuietHandler(folder / "camera.log", maxBytes=MAX_BYTES, backupCount=1, delay=True)
     handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
     logger = logging.getLogger(LOGGER)
     level, logger.propagate = logger.level, False

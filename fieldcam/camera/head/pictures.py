@@ -13,7 +13,7 @@ LIT = 1.5
 """So many times brighter than the light of the day alone is what the flash lit."""
 GREY = 90.0
 """Mean grey value that the preview is steered to."""
-LONGEST_PREVIEW_US, SHORTEST_PREVIEW_US = 50_000.0, 20.0
+MAX_PREVIEW_US, MIN_PREVIEW_US = 50_000.0, 20.0
 _MAX_STEP = 8.0
 _STRIDE = 8
 
@@ -41,7 +41,7 @@ def next_exposure_us(exposure_us: float, mean: float) -> float:
     change = min(max(GREY / max(mean, 1.0), 1 / _MAX_STEP), _MAX_STEP)
     if 0.7 < change < 1.4:
         return exposure_us
-    return min(max(exposure_us * change, SHORTEST_PREVIEW_US), LONGEST_PREVIEW_US)
+    return min(max(exposure_us * change, MIN_PREVIEW_US), MAX_PREVIEW_US)
 
 
 def shrunk(image: ImageU8, pixel_format: PixelFormat) -> tuple[ImageU8, int]:

@@ -20,10 +20,10 @@ _TIMESTAMP = 0x1F0
 _TIMESTAMP_LATCH = 0x1F8
 _HAS_SIRM = 1 << 0
 _HAS_EIRM = 1 << 1
-_SHORTEST_RESPONSE_S = 1.0
+_MIN_RESPONSE_S = 1.0
 """Some cameras answer later than they say."""
-_LONGEST_PACKET_BYTES = 1 << 16
-_LARGEST_ALIGNMENT_LOG2 = 16
+_MAX_PACKET_BYTES = 1 << 16
+_MAX_ALIGNMENT_LOG2 = 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,9 +68,9 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
         if length < overhead + 4:
             raise CameraUnsupported(f"The camera says that its packets hold {length} bytes.")
     limits = ChannelLimits(
-        min(command_bytes, _LONGEST_PACKET_BYTES),
-        min(ack_bytes, _LONGEST_PACKET_BYTES),
-        max(read_u32(registers, 0x1CC) / 1000, _SHORTEST_RESPONSE_S),
+        min(command_bytes, _MAX_PACKET_BYTES),
+        min(ack_bytes, _MAX_PACKET_BYTES),
+        max(read_u32(registers, 0x1CC) / 1000, _MIN_RESPONSE_S),
     )
     return Bootstrap(
         _text(registers, 0x144),
@@ -84,7 +84,7 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
 def read_sirm(registers: Registers, address: int) -> Sirm:
     """Read anew whenever a feature that changes the image's size was set."""
     alignment_log2 = read_u32(registers, address) >> 24
-    if alignment_log2 > _LARGEST_ALIGNMENT_LOG2:
+    if alignment_log2 > _MAX_ALIGNMENT_LOG2:
         raise CameraUnsupported(f"The camera aligns its transfers to 2^{alignment_log2} bytes.")
     return Sirm(
         1 << alignment_log2,

@@ -41,7 +41,7 @@ from fieldcam.words import number_of
 ATTEMPTS = 5
 """As many as aravis makes; one only of a camera that answered none of them, until it does."""
 BUSY_PAUSE_S = 0.02
-LONGEST_PENDING_S = 30.0
+MAX_PENDING_S = 30.0
 """A camera that asks for more time again and again, beyond this, has hung."""
 
 _HIGHEST_REQUEST_ID = 0xFFFF
@@ -183,7 +183,7 @@ class ControlChannel:
                 continue
             if ack.pending_s is None:
                 return ack
-            deadline_s = min(time.monotonic() + ack.pending_s, start_s + LONGEST_PENDING_S)
+            deadline_s = min(time.monotonic() + ack.pending_s, start_s + MAX_PENDING_S)
         raise TransferTimeout("The camera did not answer a command in time.")
 
     def _receive(self, ack_bytes: int, timeout_s: float) -> Ack | None:

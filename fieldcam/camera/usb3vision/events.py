@@ -20,7 +20,7 @@ EVENT_COMMAND = 0x0C00
 
 _EVENT = struct.Struct("<HHQ")
 """What each event begins with: its number and the camera's time, behind two unused bytes."""
-_LONGEST_EVENT_BYTES = 1 << 16
+_MAX_EVENT_BYTES = 1 << 16
 
 
 def is_event(packet: bytes) -> bool:
@@ -40,7 +40,7 @@ class EventChannel:
         self._pipe = pipe
         self._registers = registers
         self._address = address
-        longest = min(max(read_u32(registers, address + 0x04), 1), _LONGEST_EVENT_BYTES)
+        longest = min(max(read_u32(registers, address + 0x04), 1), _MAX_EVENT_BYTES)
         self._buffer = np.empty(round_up(longest, MAX_PACKET_BYTES), np.uint8)
 
     def enable(self) -> None:

@@ -21,7 +21,7 @@ LEADER_BYTES = _LEADER.size + _IMAGE.size
 """Of an image's leader."""
 TRAILER_BYTES = _TRAILER.size + _HEIGHT.size
 """Of an image's trailer."""
-_LONGEST_TRAILER_BYTES = 64
+_MAX_TRAILER_BYTES = 64
 _IMAGES = (0x0001, 0x4001)
 """Payload types: an image, and one with chunks behind it."""
 
@@ -108,6 +108,6 @@ def trailer_at_end(tail: bytes) -> tuple[Trailer, int] | None:
     Where the data fill their last packet, nothing on the bus parts them from the
     trailer, and one read gets both.
     """
-    start = tail.rfind(TRAILER_PREFIX.to_bytes(4, "little"), -_LONGEST_TRAILER_BYTES)
+    start = tail.rfind(TRAILER_PREFIX.to_bytes(4, "little"), -_MAX_TRAILER_BYTES)
     trailer = None if start < 0 else parse_trailer(tail[start:])
     return None if trailer is None else (trailer, start)

@@ -20,7 +20,7 @@ from fieldcam.camera.usb3vision.assembly import (
 from fieldcam.camera.usb3vision.bootstrap import read_sirm, read_u32
 from fieldcam.camera.usb3vision.frames import FramePool, UsbFrame
 from fieldcam.camera.usb3vision.transfer_plan import (
-    LARGEST_TRANSFER_BYTES,
+    MAX_TRANSFER_BYTES,
     TransferPlan,
     plan_transfers,
     switch_stream,
@@ -42,9 +42,9 @@ MID_FRAME_S = 0.5
 MAX_FAULTS = 6
 """In a row, before the fault is the caller's."""
 _QUIET_S = 0.01
-_LONGEST_DRAIN_S = 0.5
+_MAX_DRAIN_S = 0.5
 _DRAIN_BYTES = 64 << 10
-_SMALLEST_TRANSFER_BYTES = 64 << 10
+_MIN_TRANSFER_BYTES = 64 << 10
 
 
 class ImageStream:
@@ -57,7 +57,7 @@ class ImageStream:
         self._pipe = pipe
         self._registers = registers
         self._address = address
-        self._largest_transfer = LARGEST_TRANSFER_BYTES
+        self._largest_transfer = MAX_TRANSFER_BYTES
         self._assembler: FrameAssembler | None = None
         self._faults = 0
 
@@ -108,7 +108,7 @@ class ImageStream:
         Before a trigger, so that the late frame of one that was given up is not taken
         for the answer. Ends after half a second where a camera runs by itself.
         """
-        deadline_s = time.monotonic() + _LONGEST_DRAIN_S
+        deadline_s = time.monotonic() + _MAX_DRAIN_S
         count = 0
         with suppress(CaptureTimeout):
             while time.monotonic() < deadline_s:
@@ -155,7 +155,7 @@ class ImageStream:
     def _arm_anew(self, fault: TransferFault) -> None:
         if isinstance(fault, TransferOverflow):
             halved = self._largest_transfer // 2
-            self._largest_transfer = max(halved, _SMALLEST_TRANSFER_BYTES)
+            self._largest_transfer = max(halved, _MIN_TRANSFER_BYTES)
         counts = self.counts
         self.arm()
         self._armed().counts = counts
@@ -170,7 +170,7 @@ class ImageStream:
     def _drain(self) -> None:
         """Read until nothing comes, so that no old picture passes for a new one."""
         scratch = np.empty(_DRAIN_BYTES, np.uint8)
-        deadline_s = time.monotonic() + _LONGEST_DRAIN_S
+        deadline_s = time.monotonic() + _MAX_DRAIN_S
         with suppress(TransferFault):
             while time.monotonic() < deadline_s:
                 self._pipe.read(scratch, _QUIET_S)

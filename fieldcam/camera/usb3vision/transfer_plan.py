@@ -13,10 +13,10 @@ from fieldcam.camera.usb3vision.leaders import LEADER_BYTES, TRAILER_BYTES
 from fieldcam.camera.usb3vision.transport import MAX_PACKET_BYTES, round_up
 from fieldcam.errors import CameraUnsupported
 
-LARGEST_TRANSFER_BYTES = 1 << 20
+MAX_TRANSFER_BYTES = 1 << 20
 """Far below the 16 MiB that usbfs grants to all transfers of a machine."""
-LARGEST_PAYLOAD_BYTES = 256 << 20
-_LARGEST_LEADER_BYTES = 64 << 10
+MAX_PAYLOAD_BYTES = 256 << 20
+_MAX_LEADER_BYTES = 64 << 10
 
 _CONTROL = 0x04
 _SIZES = 0x18
@@ -46,11 +46,11 @@ class TransferPlan:
         return sum(self.windows)
 
 
-def plan_transfers(sirm: Sirm, largest_transfer: int = LARGEST_TRANSFER_BYTES) -> TransferPlan:
+def plan_transfers(sirm: Sirm, largest_transfer: int = MAX_TRANSFER_BYTES) -> TransferPlan:
     """Raises CameraUnsupported where the camera asks for what cannot be."""
-    if not 1 <= sirm.payload_bytes <= LARGEST_PAYLOAD_BYTES:
+    if not 1 <= sirm.payload_bytes <= MAX_PAYLOAD_BYTES:
         raise CameraUnsupported(f"The camera wants to send pictures of {sirm.payload_bytes} bytes.")
-    if max(sirm.leader_bytes, sirm.trailer_bytes) > _LARGEST_LEADER_BYTES:
+    if max(sirm.leader_bytes, sirm.trailer_bytes) > _MAX_LEADER_BYTES:
         raise CameraUnsupported("The camera wants to send more about a picture than can be.")
     unit = max(sirm.alignment_bytes, MAX_PACKET_BYTES)
     payload = max(unit, largest_transfer - largest_transfer % unit)

@@ -22,7 +22,7 @@ INDENT = "  "
 MIN_ROOM = 20
 """Characters for values, however narrow the terminal is."""
 INTEGER_RANGE = [-(2**63), 2**63 - 1]
-LARGEST_SINGLE = 3.4e38
+MAX_SINGLE = 3.4e38
 """Ranges that reach so far say nothing but the type."""
 
 
@@ -140,7 +140,7 @@ def _bounded(entry: Entry) -> bool:
     ends = [entry["min"], entry["max"]]
     if entry["type"] == "integer":
         return ends not in ([None, None], INTEGER_RANGE)
-    return any(end is not None and abs(end) < LARGEST_SINGLE for end in ends)
+    return any(end is not None and abs(end) < MAX_SINGLE for end in ends)
 
 
 def _range(entry: Entry, unknown: str) -> str:

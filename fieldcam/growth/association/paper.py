@@ -16,7 +16,7 @@ REACHES_MM = (30.0, 3.0)
 ITERATIONS = 2000
 STILL = 1e-6
 """A step that changes rotation (rad) and shift (mm) by less than this is the last."""
-FEWEST_POINTS = 3
+MIN_POINTS = 3
 
 
 def match_by_paper(first: Points, second: Points) -> F64:
@@ -46,7 +46,7 @@ def _icp(source: F64, target: F64) -> tuple[F64, F64]:
         for _ in range(ITERATIONS):
             distance, nearest = tree.query(source @ rotation.T + shift)
             near = np.asarray(distance < reach_mm)
-            if near.sum() < FEWEST_POINTS:
+            if near.sum() < MIN_POINTS:
                 break
             turned, step = rigid(source[near], target[np.asarray(nearest)[near]])
             change = max(np.abs(turned - rotation).max(), np.abs(step - shift).max())

@@ -21,14 +21,14 @@ from fieldcam.growth.resampling import RESAMPLES, Interval, cluster_weights, int
 from fieldcam.values import Floats
 from fieldcam.words import number_of, span
 
-LARGEST_SHARE = 0.1
+MAX_SHARE = 0.1
 """Of a day's fruitlets, which the published rule compares all others with."""
 HALF_WEIGHT = 0.5 ** (1 / 3)
 """Diameter of a fruitlet of half the weight, in diameters of the whole."""
 ENOUGH_DAYS = 7
 """Between the walks; the published answer takes about eight. After 4 to 6 days the interval held
 the truth in 75 % of simulated blocks."""
-FEWEST_CLUSTERS = 20
+MIN_CLUSTERS = 20
 """On each walk; fewer say nothing of the others."""
 MIN_APART = 1.0
 """Between the mean sizes of the two groups, in standard deviations of the first walk's sizes."""
@@ -97,7 +97,7 @@ class SizeForecast:
         """By the published rule, of those that hung there on the second walk: who weighs more
         than half as much as the largest tenth of that day."""
         sizes = np.sort(self.after.diameters_mm)
-        largest = sizes[-max(1, round(LARGEST_SHARE * len(sizes))) :].mean()
+        largest = sizes[-max(1, round(MAX_SHARE * len(sizes))) :].mean()
         return float(100.0 * (sizes > HALF_WEIGHT * largest).mean())
 
 
@@ -107,10 +107,10 @@ def size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
     if days <= 0:
         raise BadInput(f"The walk of {after.day} is not after that of {before.day}.")
     for sample in (before, after):
-        if sample.sized < FEWEST_CLUSTERS:
+        if sample.sized < MIN_CLUSTERS:
             raise BadInput(
                 f"The walk of {sample.day} has sizes of {number_of(sample.sized, 'cluster')};"
-                f" without tags a forecast needs {FEWEST_CLUSTERS}, and better {ENOUGH_CLUSTERS}."
+                f" without tags a forecast needs {MIN_CLUSTERS}, and better {ENOUGH_CLUSTERS}."
             )
     rng = np.random.default_rng(_SEED)
     weights = _weights(rng, before, after)

@@ -31,7 +31,7 @@ _USUAL_ODDS = np.array([0.0, 0.8]).reshape(2, 1, 1)
 of any block: larger fruitlets stay more often."""
 _USUAL_ODDS_SD = np.array([2.0, 0.4]).reshape(2, 1, 1)
 """How sure that is."""
-_LEAST = 1e-9
+_FLOOR = 1e-9
 Spectra = npt.NDArray[np.complex128]
 
 
@@ -150,7 +150,7 @@ def _standardised(counts: Floats) -> Floats:
     """(R, B) sizes of the bins in standard deviations from the mean of the counts."""
     size = np.arange(counts.shape[1])
     mean, square = _sums(counts * size, counts * size**2)
-    return np.asarray((size - mean) / np.sqrt(np.maximum(square - mean**2, _LEAST)))
+    return np.asarray((size - mean) / np.sqrt(np.maximum(square - mean**2, _FLOOR)))
 
 
 def _within(values: Floats, limits: tuple[tuple[float, float], ...], days: int) -> Floats:
@@ -164,4 +164,4 @@ def _spectra(of_bins: Floats) -> Spectra:
 
 def _back(spectra: Spectra, bins: int) -> Floats:
     """Counts, of which none is negative; an empty group keeps a trace."""
-    return np.maximum(np.fft.irfft(spectra, bins), _LEAST)
+    return np.maximum(np.fft.irfft(spectra, bins), _FLOOR)

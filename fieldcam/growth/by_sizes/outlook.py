@@ -15,7 +15,7 @@ from fieldcam.growth.warnings.warning import Warning
 from fieldcam.values import BlockRecord
 from fieldcam.words import number_of
 
-FEWEST = 0.05
+MIN_GROUP_SHARE = 0.05
 """Share of the second walk's fruitlets below which a group is not seen."""
 
 
@@ -86,12 +86,12 @@ def warnings_by_sizes(found: SizeForecast) -> Iterator[Warning]:
             f"The fruitlets measured {start_mm:.1f} mm on average on the first walk; below"
             f" {MIN_START_MM:.0f} mm it is too early.",
         )
-    if found.slow_share > 1 - FEWEST:
+    if found.slow_share > 1 - MIN_GROUP_SHARE:
         yield Warning(
             "no_fast_group",
             "Hardly any fruitlet grew: nearly all will fall, or the days were too cold to tell.",
         )
-    elif found.slow_share < FEWEST:
+    elif found.slow_share < MIN_GROUP_SHARE:
         yield Warning(
             "no_slow_group",
             "No group of fruitlets that have stopped growing is seen: none will fall, or it is too"

@@ -3,11 +3,11 @@
 from collections.abc import Collection, Iterator
 from datetime import date
 
-from fieldcam.growth.agreement import ENOUGH, FEWEST
+from fieldcam.growth.agreement import ENOUGH, MIN_CASES
 from fieldcam.growth.evaluation.sizing import SizingScore
 from fieldcam.words import number_of
 
-FEWEST_CLUSTERS = 10
+MIN_CLUSTERS = 10
 """On which forecasts by camera and by calipers are compared: of fewer one fruitlet alone moves the
 share by points."""
 NEXT_DAYS = 3
@@ -18,18 +18,18 @@ def refused_sizes(score: SizingScore) -> Iterator[str]:
     """Of all days' sizes; a sentence for each statement that is not made."""
     n = 0 if score.agreement is None else score.agreement.n
     shared = f"camera and calipers share {number_of(n, 'size')}"
-    if n < FEWEST:
-        yield f"No errors and no bias are stated: {shared}, and {FEWEST} are needed."
+    if n < MIN_CASES:
+        yield f"No errors and no bias are stated: {shared}, and {MIN_CASES} are needed."
     if n < ENOUGH:
         yield f"No 95 % limits are stated: {shared}, and {ENOUGH} are needed."
 
 
 def refused_forecasts(clusters: int) -> Iterator[str]:
     """`clusters` are those that camera and calipers share."""
-    if clusters < FEWEST_CLUSTERS:
+    if clusters < MIN_CLUSTERS:
         yield (
             f"The forecasts by camera and by calipers are not compared: they share"
-            f" {number_of(clusters, 'cluster')}, and {FEWEST_CLUSTERS} are needed."
+            f" {number_of(clusters, 'cluster')}, and {MIN_CLUSTERS} are needed."
         )
 
 

@@ -22,7 +22,7 @@ from fieldcam.words import number_of
 
 MIN_START_MM = 6.0
 MIN_DAYS_AFTER_SPRAY = 9
-FEWEST_CLUSTERS = 50
+MIN_CLUSTERS = 50
 MAX_NOT_SEEN = 0.1
 REFERENCE_MM_PER_DAY = (0.3, 1.5)
 MAX_APART_POINTS = 3.0
@@ -77,11 +77,11 @@ def _early(found: Forecast) -> Iterator[Warning]:
 
 def _few(found: Forecast) -> Iterator[Warning]:
     clusters, counts = len(visits_of(found.block)[0].clusters), found.counts
-    if clusters < FEWEST_CLUSTERS:
+    if clusters < MIN_CLUSTERS:
         yield Warning(
             "few_clusters",
             f"The first visit holds only {number_of(clusters, 'cluster')}; with fewer than"
-            f" {FEWEST_CLUSTERS} the forecast says little about the other trees.",
+            f" {MIN_CLUSTERS} the forecast says little about the other trees.",
         )
     if found.reference.n < FASTEST:
         yield Warning(

@@ -10,9 +10,9 @@ from fieldcam.words import number_of
 
 EARLIEST_YEAR = 1990
 """No older table is in use; two figures, or a slip, make such years."""
-LONGEST_INTERVAL = timedelta(days=60)
+MAX_INTERVAL = timedelta(days=60)
 """Between two visits; fruitlets are thinned, and have fallen, within weeks of bloom."""
-LONGEST_SEASON = timedelta(days=150)
+MAX_SEASON = timedelta(days=150)
 """Between two visits of one block; more is another season."""
 
 
@@ -30,10 +30,10 @@ def doubtful_dates(days: Sequence[date], today: date | None = None) -> Iterator[
         text = f"{_listed(early)} {_lie(early)} long ago. Is the year right?"
         yield Warning("odd_year", text)
     for before, after in pairwise(days):
-        if after - before > LONGEST_SEASON:
+        if after - before > MAX_SEASON:
             text = f"{_gap(before, after)}: a block is one season. Is a year wrong?"
             yield Warning("two_seasons", text)
-        elif after - before > LONGEST_INTERVAL:
+        elif after - before > MAX_INTERVAL:
             text = f"{_gap(before, after)}, and fruitlets fall within weeks. Is a date wrong?"
             yield Warning("long_interval", text)
 

@@ -12,7 +12,7 @@ from fieldcam.words import number_of
 
 MAX_SHRUNK_MM = 1.0
 """Of a cluster's median fruitlet: more than any measuring error."""
-FEWEST = 2
+MIN_FRUITLETS = 2
 """Fruitlets of a cluster that say more together than one by itself."""
 STRANGE_SHARE = 0.25
 """Of a cluster's fruitlets that two visits share: so few may be matched by chance."""
@@ -89,7 +89,7 @@ def _hanging(found: Forecast) -> Mapping[int, Hanging]:
 
 def _strange_visits(hanging: Hanging) -> list[BlockVisit]:
     """Visits that share nearly nothing with any other; of only two the second one."""
-    several = {visit: names for visit, names in hanging.items() if len(names) >= FEWEST}
+    several = {visit: names for visit, names in hanging.items() if len(names) >= MIN_FRUITLETS}
     strange = [
         visit
         for visit, names in several.items()
@@ -109,7 +109,7 @@ def _are_strangers(some: frozenset[str], others: frozenset[str]) -> bool:
 def _are_others(fruitlets: Sequence[FruitletForecast]) -> bool:
     grown_mm = [each.growth.grown_mm for each in fruitlets if each.growth is not None]
     shrunk = sum(Doubt.SHRUNK in each.doubts for each in fruitlets)
-    half = max(FEWEST, len(grown_mm) / 2)
+    half = max(MIN_FRUITLETS, len(grown_mm) / 2)
     return shrunk >= half or bool(grown_mm and median(grown_mm) < -MAX_SHRUNK_MM)
 
 
@@ -118,7 +118,7 @@ def _emptied(found: Forecast) -> list[int]:
     return [
         tag
         for tag, fruitlets in found.by_tag.items()
-        if len(hung := [each for each in fruitlets if _hung(each, found)]) >= FEWEST
+        if len(hung := [each for each in fruitlets if _hung(each, found)]) >= MIN_FRUITLETS
         and all(each.state is FruitletState.FALLEN for each in hung)
     ]
 

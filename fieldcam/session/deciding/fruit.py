@@ -16,7 +16,7 @@ from fieldcam.values.commands import NameFruit
 
 MAX_MM = 100.0
 """No apple in its first weeks is larger."""
-LONGEST_NAME = 20
+MAX_NAME_CHARS = 20
 FAR_MM = 3.0
 FAR_SHARE = 1 / 3
 """A size by caliper that differs from the camera's by more than both is asked about."""
@@ -35,8 +35,8 @@ def name_fruit(view: WalkView, said: NameFruit, insist: bool) -> str:
     names = names_in(view.store.database, reading.id)
     typed = fruit_name(" ".join(said.fruit.split()))
     name = typed or names.get(said.fruitlet) or _next_number(view, record.tag_id)
-    if len(name) > LONGEST_NAME or not name.isprintable():
-        raise NotNow(f"A fruit's name has at most {LONGEST_NAME} letters.")
+    if len(name) > MAX_NAME_CHARS or not name.isprintable():
+        raise NotNow(f"A fruit's name has at most {MAX_NAME_CHARS} letters.")
     of_living = {each: names[each] for each in living if each in names}
     doubts = [
         *_doubts_on_name(reading, of_living, said.fruitlet, name),

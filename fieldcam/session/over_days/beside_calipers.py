@@ -9,7 +9,7 @@ from sqlite_utils import Database
 from fieldcam.errors import BadInput
 from fieldcam.exchange.calipers.caliper_tables import CaliperTable
 from fieldcam.growth.evaluation.carried import (
-    FEWEST_CLUSTERS,
+    MIN_CLUSTERS,
     refused_days,
     refused_forecasts,
     refused_sizes,
@@ -103,7 +103,7 @@ class _Forecasts:
 
     def persist_pct(self, block: BlockRecord) -> float | None:
         """None where there is none, and why is among `whys`, or where so few clusters have one."""
-        if self._interval is None or len(self._shared_tags) < FEWEST_CLUSTERS:
+        if self._interval is None or len(self._shared_tags) < MIN_CLUSTERS:
             return None
         try:
             return forecast(block.only(self._shared_tags), *self._interval).set_pct

@@ -6,7 +6,7 @@ from datetime import date
 from sqlite_utils import Database
 
 from fieldcam.errors import BadInput
-from fieldcam.growth.warnings.dates import LONGEST_SEASON
+from fieldcam.growth.warnings.dates import MAX_SEASON
 from fieldcam.store.queries.blocks import block_named, tag_size_mm, visits
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store
@@ -23,7 +23,7 @@ def check_season(database: Database, name: str, days: Iterable[date]) -> None:
     """Raises BadInput where what is of these days would go into a block of another season."""
     known = days_walked(database, name)
     for day in sorted(days) if known else ():
-        if min(abs(day - walked) for walked in known) > LONGEST_SEASON:
+        if min(abs(day - walked) for walked in known) > MAX_SEASON:
             last = max(known)
             raise BadInput(
                 f"{day} is not of the season of block {name}, last walked on {last}:"

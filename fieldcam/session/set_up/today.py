@@ -5,7 +5,7 @@ from datetime import date, datetime, timedelta
 
 from fieldcam import RELEASED
 from fieldcam.exchange.capture_folder import recording_day
-from fieldcam.growth.warnings.dates import LONGEST_SEASON
+from fieldcam.growth.warnings.dates import MAX_SEASON
 from fieldcam.store.clock import Moment
 
 
@@ -35,7 +35,7 @@ def clock_doubt(day: date, walked: Iterable[date]) -> str | None:
 def season_doubt(block: str, day: date, walked: Iterable[date]) -> str | None:
     """Why a block may be that of another season; `walked` are the days of its own visits."""
     last = max(walked, default=day)
-    if day - last <= LONGEST_SEASON:
+    if day - last <= MAX_SEASON:
         return None
     return (
         f"Block {block} was last walked on {told(last)}, and a block is one season. Is today's"

@@ -17,7 +17,7 @@ _HOW = "Write the girth with its unit, as in 12.6 cm, or the diameter, as in d 4
 USUAL_PER_CM2 = {"Gala": 6, "McIntosh": 6, "Empire": 6, "Honeycrisp": 4, "Fuji": 4}
 """Of trees in their second to seventh leaf: crop load guide of UMass Extension (Clements 2017),
 after the thinning gauge of Cornell."""
-MOST_PER_CM2 = 30
+MAX_PER_CM2 = 30
 """Five times the usual; more is a slip, or meant for the whole tree."""
 
 
@@ -39,7 +39,7 @@ def girth_mm(text: str) -> float:
 
 def checked_load(per_cm2: float) -> float:
     """Raises BadInput for a target that no trunk should carry."""
-    if per_cm2 > MOST_PER_CM2:
+    if per_cm2 > MAX_PER_CM2:
         raise BadInput(
             f"No trunk should carry {per_cm2:g} apples a cm\N{SUPERSCRIPT TWO}:"
             " is that the number for a whole tree?"

@@ -8,7 +8,7 @@ from fieldcam.errors import BadInput
 from fieldcam.user_folders import expanded
 from fieldcam.words import is_name
 
-LONGEST_NAME = 60
+MAX_NAME_CHARS = 60
 TAG_SIZES_MM = (5.0, 200.0)
 """Smaller ones cannot be read at 30 cm."""
 
@@ -18,8 +18,8 @@ def name(text: str, what: str) -> str:
     found = " ".join(text.split())
     if not is_name(found):
         raise BadInput(f"{what} needs a name.")
-    if len(found) > LONGEST_NAME:
-        raise BadInput(f"{what}: at most {LONGEST_NAME} letters.")
+    if len(found) > MAX_NAME_CHARS:
+        raise BadInput(f"{what}: at most {MAX_NAME_CHARS} letters.")
     return found
 
 

@@ -16,7 +16,7 @@ from fieldcam.tui.widgets.buttons import BigButton
 from fieldcam.tui.widgets.steady_text import Words
 
 Kind = Literal["text", "integer", "number"]
-LONGEST = 200
+MAX_NOTE_CHARS = 200
 """Characters of a note."""
 
 
@@ -68,7 +68,7 @@ class AskText(Ask[str]):
 
     def body(self) -> ComposeResult:
         yield Words(self._question)
-        field = Input(type=self._kind, max_length=LONGEST)
+        field = Input(type=self._kind, max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
         yield field
         yield Words("Enter: take it      Escape: back")

@@ -10,7 +10,7 @@ from textual.containers import Horizontal
 from textual.widgets import DirectoryTree, Input
 
 from fieldcam.errors import BadInput
-from fieldcam.tui.questions.asking import LONGEST
+from fieldcam.tui.questions.asking import MAX_NOTE_CHARS
 from fieldcam.tui.questions.dialog import Ask
 from fieldcam.tui.widgets.buttons import BigButton
 from fieldcam.tui.widgets.steady_text import Words
@@ -65,7 +65,7 @@ class AskFile(Ask[Answer]):
 
     def body(self) -> ComposeResult:
         yield Words(self._question)
-        field = Input(placeholder="Type its name, or choose it below", max_length=LONGEST)
+        field = Input(placeholder="Type its name, or choose it below", max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
         yield field
         yield Folders(self._start, self._suffixes)

@@ -11,7 +11,7 @@ from textual.widgets import Input, Label, OptionList
 from textual.widgets.option_list import Option
 
 from fieldcam.errors import BadInput
-from fieldcam.tui.questions.asking import LONGEST
+from fieldcam.tui.questions.asking import MAX_NOTE_CHARS
 from fieldcam.tui.questions.dialog import Ask
 from fieldcam.tui.widgets.buttons import BigButton
 from fieldcam.tui.widgets.steady_text import Words
@@ -48,7 +48,7 @@ class AskForm(Ask[Answer]):
         for field in self._fields:
             with Horizontal(classes="field"):
                 yield Label(field.label, markup=False)
-                yield Input(field.first, max_length=LONGEST)
+                yield Input(field.first, max_length=MAX_NOTE_CHARS)
         yield Words(id="wrong")
         with Horizontal(classes="keys"):
             yield BigButton("NEXT  Enter", id="next", action="app.focus_next")

@@ -25,7 +25,7 @@ from fieldcam.values.commands import Walk
 from fieldcam.values.state import WalkState
 
 _Found = TypeVar("_Found")
-LEAST = (80, 24)
+MIN_SIZE = (80, 24)
 """Columns and rows that a screen needs."""
 WIDE = 160
 """Columns from which on a screen may show more."""
@@ -36,7 +36,7 @@ LOW_DISK_BYTES = 1_000_000_000
 class FullScreen(Screen[None]):
     """A full screen: its bar, its body, its footer."""
 
-    least: ClassVar[tuple[int, int]] = LEAST
+    least: ClassVar[tuple[int, int]] = MIN_SIZE
     about: ClassVar[str] = ""
     """What the screen is for, on its help page."""
 

@@ -13,7 +13,7 @@ from fieldcam.tui.keys import key
 from fieldcam.tui.text.letters import BLOCK
 from fieldcam.words import number_of
 
-LONGEST_TREE = 6
+MAX_TREE_CHARS = 6
 """Letters of a tree's label that fit."""
 CLUSTERS = ("tag", "tree", "first", "stay", "fall", "without")
 MATCHES = ("tag", "tree", "fruit", "", "sure")
@@ -87,7 +87,7 @@ def match_lines(matches: Sequence[DoubtfulMatch]) -> Iterator[str]:
     rows = (
         (
             str(each.tag_id),
-            (each.tree or "")[:LONGEST_TREE],
+            (each.tree or "")[:MAX_TREE_CHARS],
             each.fruitlet,
             states.get(each.state, "-"),
             f"{each.certainty:.0%}",
@@ -125,7 +125,7 @@ def _cluster(set_pct: float, each: ClusterInfluence) -> tuple[str, ...]:
     counts = each.counts
     return (
         str(each.tag_id),
-        (each.tree or "")[:LONGEST_TREE],
+        (each.tree or "")[:MAX_TREE_CHARS],
         *(str(n) for n in (counts.initial, counts.persist, counts.abscise)),
         f"{set_pct - each.influence_points:.0f} %",
     )

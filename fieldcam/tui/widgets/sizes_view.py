@@ -9,7 +9,7 @@ from fieldcam.tui.widgets.steady_text import Words
 from fieldcam.values import FruitletSeen, MarkKind, ReadingSummary
 from fieldcam.words import give_or_take
 
-LONGEST_MM = 25.0
+MAX_MM = 25.0
 """Of a full bar."""
 BAR_COLOURS = ("foreground", "secondary")
 """In turn, since full blocks touch; neither means anything."""
@@ -90,7 +90,7 @@ class SizesView(Words):
             return Text(text)
         # Full blocks of neighbouring rows touch; without colours they would be one.
         glyph = THIN if self.app.no_color else BLOCK
-        bar = glyph * max(1, round(min(1.0, seen.diameter_mm / LONGEST_MM) * longest))
+        bar = glyph * max(1, round(min(1.0, seen.diameter_mm / MAX_MM) * longest))
         return Text(text.ljust(room + 1)).append(bar, colour)
 
     def _told(self, seen: FruitletSeen) -> str:

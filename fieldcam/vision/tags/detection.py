@@ -23,7 +23,7 @@ HALF_PIXEL = 0.5
 LOWEST_DECISION_MARGIN = 4.0
 """Grey levels; real tags stay above it down to a contrast of 10 grey levels."""
 
-SMALLEST_SIDE_PX = 10
+MIN_IMAGE_SIDE_PX = 10
 """A tag has ten cells to a side; the library's C code crashes on images of one or two pixels."""
 
 
@@ -95,7 +95,7 @@ def detect_tags(
 
     Without a calibration the tags have no pose.
     """
-    if min(image.shape[:2]) < SMALLEST_SIDE_PX:
+    if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
         return ()
     grey = np.ascontiguousarray(as_grey(image))
     return tuple(

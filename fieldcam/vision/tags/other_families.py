@@ -10,7 +10,7 @@ from fieldcam.images.grey import as_grey
 from fieldcam.values import ImageU8
 from fieldcam.vision.tags.detection import (
     LOWEST_DECISION_MARGIN,
-    SMALLEST_SIDE_PX,
+    MIN_IMAGE_SIDE_PX,
     SharedDetector,
 )
 
@@ -30,7 +30,7 @@ def other_family(image: ImageU8) -> str:
 
     `image` is (H, W, 3) or (H, W).
     """
-    if min(image.shape[:2]) < SMALLEST_SIDE_PX:
+    if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
         return ""
     whole = np.ascontiguousarray(as_grey(image))
     clear = [
