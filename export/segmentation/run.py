@@ -17,10 +17,9 @@ from typing import Any
 
 import torch
 from torch import Tensor
-from torch.optim import AdamW
 
 from export.checkpoints.long_run import append_line, left_by_a_run, save_checkpoint, told_to_stop
-from export.learning import fix_norms, update_average
+from export.learning import Muon, fix_norms, update_average
 from export.segmentation.data import (
     Batch,
     CropStream,
@@ -109,7 +108,7 @@ def rate_share(progress: Progress, cooling_steps: int) -> float:
 
 def build_optimizer(
     model: FruitletMaskRCNN, stage: Stage, rate: float, keep_features: bool = False
-) -> AdamW:
+) -> Muon:
     """Parameter groups of a stage with their highest rate; all else is frozen."""
     masks = list(model.masks.parameters())
     features = [] if keep_features else model.backbone.later_features()
@@ -127,7 +126,7 @@ def build_optimizer(
         {"params": learnt, "top": rate},
         {"params": gentle, "top": rate * GENTLE_SHARE},
     ]
-    return AdamW(groups, lr=rate, weight_decay=WEIGHT_DECAY)
+    return Muon(groups, lr=rate, weight_decay=WEIGHT_DECAY)
 
 
 def as_floats(batch: Batch) -> tuple[Tensor, list[dict[str, Tensor]]]:
@@ -171,7 +170,7 @@ class Run:
         if self.checkpoint.exists():
             self.load()
 
-    def _new_optimizer(self) -> AdamW:
+    def _new_optimizer(self) -> Muon:
         recipe = self.recipe
         return build_optimizer(self.model, self.progress.stage, recipe.rate, recipe.keep_features)
 
