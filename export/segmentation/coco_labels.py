@@ -93,7 +93,10 @@ class CocoReader:
         for each in content.annotations:
             if each.category_id in classes:
                 labels.setdefault(each.image_id, []).append(each)
-        known = {p.name: p for p in self.folder.rglob("*") if p.suffix.lower() in PICTURES}
+        known: dict[str, list[Path]] = {}
+        for file in self.folder.rglob("*"):
+            if file.suffix.lower() in PICTURES and file.is_file():
+                known.setdefault(file.name, []).append(file)
         for image in content.images:
             found = self._find(path, image, known)
             if found is not None:
@@ -116,13 +119,19 @@ class CocoReader:
             )
         return chosen
 
-    def _find(self, path: Path, image: CocoImage, known: Mapping[str, Path]) -> Path | None:
+    def _find(self, path: Path, image: CocoImage, known: Mapping[str, list[Path]]) -> Path | None:
         name = Path(image.file_name.replace("\\", "/"))
-        places = (path.parent / name, self.folder / name, known.get(name.name))
-        found = next((p for p in places if p is not None and p.is_file()), None)
-        if found is None:
-            self.told["pictures are missing"] += 1
-        return found
+        for place in (path.parent / name, self.folder / name):
+            if place.is_file():
+                return place
+        fits = {file: _fit(file, name, path) for file in known.get(name.name, ())}
+        best = [file for file, fit in fits.items() if fit == max(fits.values())]
+        if len(best) == 1:
+            return best[0]
+        self.told[
+            "pictures have a name that fits several files" if best else "pictures are missing"
+        ] += 1
+        return None
 
     def _picture(self, path: Path, labels: Sequence[CocoAnnotation]) -> CocoPicture:
         image = decoded(path)
@@ -154,6 +163,19 @@ class CocoReader:
             self.told["outlines have fewer than three points, or are damaged"] += 1
             return None
         return packed if coco_mask.area(packed) else None
+
+
+def _fit(file: Path, name: Path, labels: Path) -> tuple[int, int, bool]:
+    """How well a file fits a name in a COCO file: by the end of its path, by lying near, and by
+    its subset, as `train/` has `instances_train.json`.
+    """
+    ending, near = _alike(file.parts[::-1], name.parts[::-1]), _alike(file.parts, labels.parts)
+    return ending, near, labels.stem.removeprefix("instances_") in file.parts[near:]
+
+
+def _alike(one: Sequence[str], other: Sequence[str]) -> int:
+    """With how many equal parts both begin."""
+    return sum(one[:end] == other[:end] for end in range(1, len(one) + 1))
 
 
 def _packed(

@@ -249,3 +249,24 @@ def test_a_network_that_knows_no_outlines_learns_none_from_boxes(
     assert main([str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]) == 2
     assert "Boxes alone teach no outlines" in capsys.readouterr().err
     assert not (tmp_path / "out").exists() and has_masks(own_pictures(labels)[0]) is False
+
+
+@pytest.mark.parametrize(
+    ("labels", "name"),
+    [("{}-labels.json", "{}/1.png"), ("annotations/instances_{}.json", "1.png")],
+)
+def test_pictures_of_one_name_keep_their_labels(tmp_path: Path, labels: str, name: str) -> None:
+    (tmp_path / "annotations").mkdir()
+    for part in ("train", "val"):
+        picture(tmp_path / "images" / part / "1.png")
+        document = {"images": [{"id": 1, "file_name": name.format(part)}], "annotations": [label()]}
+        (tmp_path / labels.format(part)).write_text(json.dumps(document))
+    assert [each.path.parent.name for each in own_pictures(tmp_path)] == ["train", "val"]
+
+
+def test_a_name_of_two_files_is_not_guessed(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    picture(tmp_path / "overlays" / "b.png")
+    assert len(own_pictures(coco(tmp_path, label()))) == 1
+    assert "fits several files" in capsys.readouterr().err
