@@ -99,8 +99,10 @@ class CocoReader:
                 known.setdefault(file.name, []).append(file)
         for image in content.images:
             found = self._find(path, image, known)
-            if found is not None:
-                yield self._picture(found, labels.get(image.id, []))
+            if found is not None and (size := self._size(found, image)):
+                yield self._picture(found, labels.get(image.id, []), *size)
+        for absent in labels.keys() - {image.id for image in content.images}:
+            self.told["labels are of no picture that their file lists"] += len(labels[absent])
 
     def _classes(self, path: Path, content: CocoFile) -> set[int | str]:
         used = {each.category_id for each in content.annotations}
@@ -133,9 +135,20 @@ class CocoReader:
         ] += 1
         return None
 
-    def _picture(self, path: Path, labels: Sequence[CocoAnnotation]) -> CocoPicture:
+    def _size(self, path: Path, said: CocoImage) -> tuple[int, int] | None:
+        """Height and width; none where the labels cannot be laid on this file."""
         image = decoded(path)
-        height, width = (0, 0) if image is None else image.shape[:2]
+        if image is None:
+            return None
+        height, width = image.shape[:2]
+        if said.height not in (0, height) or said.width not in (0, width):
+            self.told["pictures were resized or turned since they were labelled"] += 1
+            return None
+        return height, width
+
+    def _picture(
+        self, path: Path, labels: Sequence[CocoAnnotation], height: int, width: int
+    ) -> CocoPicture:
         masks: list[Mapping[str, Any]] = []
         boxes: list[Box] = []
         unknown: list[Box] = []
@@ -185,7 +198,9 @@ def _packed(
         if list(segmentation["size"]) != [height, width]:
             return None
         if isinstance(segmentation["counts"], str):
-            return {"size": [height, width], "counts": segmentation["counts"].encode("ascii")}
+            runs = {"size": [height, width], "counts": segmentation["counts"].encode("ascii")}
+            # Where runs end too early, pycocotools leaves in the mask what was in memory.
+            return runs if coco_mask.encode(coco_mask.decode(runs)) == runs else None
         if sum(segmentation["counts"]) != height * width:
             return None
         packed: Mapping[str, Any] = coco_mask.frPyObjects(segmentation, height, width)

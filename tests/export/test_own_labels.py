@@ -8,6 +8,7 @@ import cv2
 import numpy as np
 import pytest
 import torch
+from pycocotools import mask as coco_mask
 
 from export.segmentation import own_training
 from export.segmentation import window as windows
@@ -94,6 +95,9 @@ def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
         (label(segmentation=None, bbox=[200, 10, 5, 5]), "outside"),
         (label(segmentation=[[200, 0, 210, 0, 210, 9]], bbox=[200, 0, 10, 9]), "outside"),
         (label(segmentation=None, bbox=[]), "enclose nothing"),
+        (label(segmentation={"size": [SIDE, SIDE], "counts": "12"}), "or are damaged"),
+        (label(segmentation={"size": [SIDE, SIDE], "counts": "1ooo1"}), "or are damaged"),
+        (label(image_id=9), "of no picture"),
         (label(), "1 pictures are missing"),
     ],
 )
@@ -270,3 +274,23 @@ def test_a_name_of_two_files_is_not_guessed(
     picture(tmp_path / "overlays" / "b.png")
     assert len(own_pictures(coco(tmp_path, label()))) == 1
     assert "fits several files" in capsys.readouterr().err
+
+
+def test_packed_run_lengths_are_read(tmp_path: Path) -> None:
+    (runs,) = coco_mask.frPyObjects([SQUARE], SIDE, SIDE)
+    as_text = runs | {"counts": runs["counts"].decode()}
+    assert read(coco(tmp_path, label(segmentation=as_text))).masks == (runs,)
+
+
+def test_labels_lie_on_no_resized_or_broken_picture(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    path = coco(tmp_path, *(label(image_id=n) for n in (1, 2, 3))) / "labels.json"
+    document = json.loads(path.read_text())
+    document["images"][0] |= {"width": SIDE, "height": SIDE}
+    document["images"][1] |= {"width": 2 * SIDE, "height": 2 * SIDE}
+    path.write_text(json.dumps(document))
+    (tmp_path / "gone.png").write_bytes(b"no picture")
+    assert [each.path.name for each in own_pictures(tmp_path)] == ["a.png"]
+    told = capsys.readouterr().err
+    assert "resized or turned" in told and "outside" not in told
