@@ -84,6 +84,8 @@ class CocoReader:
     fruit: Sequence[str] = ()
     """Names of the classes that are fruitlets; none where there is only one."""
     told: Counter[str] = field(default_factory=Counter)
+    labelled_in: dict[Path, Path] = field(default_factory=dict)
+    """The COCO file of each picture so far."""
 
     def read(self, path: Path) -> Iterator[CocoPicture]:
         """The pictures of one file; raises BadInput where it is none of COCO."""
@@ -100,6 +102,11 @@ class CocoReader:
         for image in content.images:
             found = self._find(path, image, known)
             if found is not None and (size := self._size(found, image)):
+                if (first := self.labelled_in.setdefault(found.resolve(), path)) != path:
+                    raise BadInput(
+                        f"{found.name} is labelled in {first} and in {path}.",
+                        "Keep only the file that counts in this folder.",
+                    )
                 yield self._picture(found, labels.get(image.id, []), *size)
         for absent in labels.keys() - {image.id for image in content.images}:
             self.told["labels are of no picture that their file lists"] += len(labels[absent])

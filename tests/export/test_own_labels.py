@@ -294,3 +294,9 @@ def test_labels_lie_on_no_resized_or_broken_picture(
     assert [each.path.name for each in own_pictures(tmp_path)] == ["a.png"]
     told = capsys.readouterr().err
     assert "resized or turned" in told and "outside" not in told
+
+
+def test_labels_beside_their_correction_are_refused(tmp_path: Path) -> None:
+    (coco(tmp_path, label()) / "labels.json").rename(tmp_path / "old.json")
+    with pytest.raises(BadInput, match=r"a\.png is labelled in .*labels\.json and in .*old\.json"):
+        own_pictures(coco(tmp_path, label(), label(image_id=2)))
