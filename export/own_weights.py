@@ -7,7 +7,7 @@ import argparse
 import json
 import sys
 import zlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from tempfile import gettempdir
 from typing import Any, TypeVar
@@ -81,6 +81,24 @@ def in_folds(
     )
     held_back = shuffled[fold - 1 :: folds]
     return tuple(each for each in shuffled if each not in held_back), tuple(held_back)
+
+
+def keep_to_fold(checkpoint: Path, train: Iterable[str], held_back: Iterable[str]) -> None:
+    """Notes beside a run's checkpoint the names that it learns from and is measured on.
+
+    Raises:
+        BadInput: the run that is there began with others, and may know those now held back.
+    """
+    parts = {"train": train, "held_back": held_back}
+    names = {part: sorted(Path(name).name for name in each) for part, each in parts.items()}
+    path, noted = checkpoint.with_name("fold.json"), json.dumps(names, indent=2).encode() + b"\n"
+    if not (checkpoint.exists() and path.exists()):
+        write_durably(path, noted)
+    elif path.read_bytes() != noted:
+        raise BadInput(
+            f"{path.parent} holds a run on other pictures, or with others held back.",
+            "Name another folder with --out.",
+        )
 
 
 def compared(

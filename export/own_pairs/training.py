@@ -13,7 +13,7 @@ from export.export_stereo import export_onnx, manifest_entry
 from export.own_pairs.reading import OwnPair, own_pairs
 from export.own_pairs.scores import score_pairs
 from export.own_pairs.windows import OwnBatches
-from export.own_weights import MEASURED, compared, hand_over, in_folds
+from export.own_weights import MEASURED, compared, hand_over, in_folds, keep_to_fold
 from export.raft import RaftStereo
 from export.stereo.run import Batch, Judged, StereoRecipe, StereoRun
 from export.stereo.state import load_network
@@ -65,6 +65,8 @@ def train_on_pairs(options: argparse.Namespace, recipe: StereoRecipe, network: R
     pairs = lab_pairs(options)
     before = score_pairs(network, pairs.held_back, recipe.iterations)
     run = StereoRun(recipe, pairs, network)
+    names = ([each.name for each in part] for part in (pairs.train, pairs.held_back))
+    keep_to_fold(run.checkpoint, *names)
     run.train_until_stopped()
     if not run.finished:
         sys.stderr.write("Stopped; the same command goes on from here.\n")

@@ -16,7 +16,7 @@ from export.export_segmentation import (
     parity_images,
     write_onnx,
 )
-from export.own_weights import FRESH, MEASURED, WEIGHTS, compared, hand_over
+from export.own_weights import FRESH, MEASURED, WEIGHTS, compared, hand_over, keep_to_fold
 from export.segmentation.coco_scores import CocoScores, score_windows
 from export.segmentation.data import Sources
 from export.segmentation.mask_rcnn import FruitletMaskRCNN, Stage
@@ -46,6 +46,8 @@ def train_on_labels(options: argparse.Namespace) -> None:
     before = None
     if recipe.start is not None:
         before = _scored(load_weights(recipe.start)[0], held_back)
+    names = ([each.path.name for each in part] for part in (recipe.sources.own, held_back))
+    keep_to_fold(recipe.out / "last.pt", *names)
     run = train_until_stopped(recipe)
     if not run.finished:
         sys.stderr.write("Stopped; the same command goes on from here.\n")

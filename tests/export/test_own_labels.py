@@ -10,6 +10,7 @@ import pytest
 import torch
 from pycocotools import mask as coco_mask
 
+from export.own_weights import keep_to_fold
 from export.segmentation import own_training
 from export.segmentation import window as windows
 from export.segmentation.coco_labels import CocoPicture
@@ -237,6 +238,9 @@ def test_a_first_model_ends_in_a_network_for_the_app(
     model = described(NetworkRole.SEGMENTATION, out / "segmentation.onnx", tmp_path)
     assert model.facts["recipe"]["stages"] == (["boxes", "masks"] if masked else ["boxes"])
     assert model.facts["held_back"]["precision"] >= 0
+    again = [str(labels), "--out", str(out), "--start", str(start), *small]
+    assert main([*again, "--fold", "2"]) == 2
+    assert "with others held back" in capsys.readouterr().err
 
 
 def test_a_run_without_pictures_is_refused(
@@ -300,3 +304,13 @@ def test_labels_beside_their_correction_are_refused(tmp_path: Path) -> None:
     (coco(tmp_path, label()) / "labels.json").rename(tmp_path / "old.json")
     with pytest.raises(BadInput, match=r"a\.png is labelled in .*labels\.json and in .*old\.json"):
         own_pictures(coco(tmp_path, label(), label(image_id=2)))
+
+
+def test_a_run_goes_on_with_its_own_fold_alone(tmp_path: Path) -> None:
+    checkpoint = tmp_path / "last.pt"
+    keep_to_fold(checkpoint, ["b"], ["a"])
+    keep_to_fold(checkpoint, ["a"], ["b"])  # nothing was learnt yet
+    checkpoint.touch()
+    keep_to_fold(checkpoint, ["moved/a"], ["moved/b"])
+    with pytest.raises(BadInput, match="other pictures"):
+        keep_to_fold(checkpoint, ["a", "c"], ["b"])
