@@ -23,7 +23,7 @@ from export.segmentation.own_training import SHIPPED, train_on_labels
 from export.segmentation.real_tiles import read_tiles
 from export.segmentation.run import Recipe, train_until_stopped
 from export.segmentation.window import CropSettings
-from fieldcam.cli.arguments import Parser, positive_number
+from fieldcam.cli.arguments import Parser, count, positive_count, positive_number
 from fieldcam.errors import BadInput
 
 
@@ -78,11 +78,13 @@ def _parser() -> Parser:
     parser.add_argument("--out", type=Path, required=True, help="the folder that the run works in")
     parser.add_argument("--start", type=Path, default=SHIPPED,
                         help=f"weights to begin with (those shipped); {FRESH}: none")  # fmt: skip
-    parser.add_argument("--rate", type=float, default=1e-3, help="the highest learning rate")
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--batch", type=int, default=4)
-    parser.add_argument("--crop", type=int, default=320)
-    parser.add_argument("--threads", type=int, default=2)
+    parser.add_argument(
+        "--rate", type=positive_number, default=1e-3, help="the highest learning rate"
+    )
+    parser.add_argument("--seed", type=count, default=1)
+    parser.add_argument("--batch", type=positive_count, default=4)
+    parser.add_argument("--crop", type=positive_count, default=320)
+    parser.add_argument("--threads", type=positive_count, default=2)
     parser.add_argument("--bfloat16", action="store_true", help="faster where the CPU knows it")
     _add_own(parser.add_argument_group("labels of your own"))
     _add_all(parser.add_argument_group("all of a network"))

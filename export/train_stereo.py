@@ -78,7 +78,7 @@ def _parser() -> Parser:
     parser.add_argument("--iterations", type=positive_count, default=4,
                         help="updates of the disparity (%(default)s)")  # fmt: skip
     parser.add_argument("--rate", type=positive_number, default=2e-4, help="highest learning rate")
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=count, default=1)
     parser.add_argument("--threads", type=positive_count, default=2)
     parser.add_argument("--bfloat16", action="store_true", help="faster where the CPU knows it")
     own = parser.add_argument_group("pairs of your own")

@@ -10,6 +10,7 @@ import pytest
 import torch
 from pycocotools import mask as coco_mask
 
+from export import train_stereo
 from export.own_weights import keep_to_fold
 from export.segmentation import own_training
 from export.segmentation import window as windows
@@ -314,3 +315,12 @@ def test_a_run_goes_on_with_its_own_fold_alone(tmp_path: Path) -> None:
     keep_to_fold(checkpoint, ["moved/a"], ["moved/b"])
     with pytest.raises(BadInput, match="other pictures"):
         keep_to_fold(checkpoint, ["a", "c"], ["b"])
+
+
+@pytest.mark.parametrize("said", ["--batch=0", "--crop=0", "--threads=0", "--rate=-1", "--seed=-1"])
+def test_numbers_that_cannot_be_are_refused(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, said: str
+) -> None:
+    for command in (main, train_stereo.main):
+        assert command(["--out", str(tmp_path), "--rate", "5e-4", said]) == 2
+        assert said.partition("=")[0] in capsys.readouterr().err
