@@ -32,6 +32,7 @@ DEFAULTS: dict[str, Any] = {
     "MODEL.ROI_HEADS.SCORE_THRESH_TEST": 0.05,
     "MODEL.ROI_MASK_HEAD.POOLER_RESOLUTION": 14,
     "MODEL.ROI_MASK_HEAD.POOLER_SAMPLING_RATIO": 0,
+    "MODEL.RPN.BBOX_REG_WEIGHTS": [1.0, 1.0, 1.0, 1.0],
     "MODEL.RPN.NMS_THRESH": 0.7,
     "MODEL.RPN.POST_NMS_TOPK_TEST": 1000,
     "MODEL.RPN.PRE_NMS_TOPK_TEST": 6000,
@@ -81,6 +82,7 @@ class Detectron2Config:
     proposals_of_level: int
     proposals: int
     proposal_overlap: float
+    proposal_weights: tuple[float, ...]
     box_weights: tuple[float, ...]
     boxes: Pooling
     masks: Pooling
@@ -119,6 +121,7 @@ def _config(said: Mapping[str, Any]) -> Detectron2Config:
         proposals_of_level=int(said[rpn + "PRE_NMS_TOPK_TEST"]),
         proposals=int(said[rpn + "POST_NMS_TOPK_TEST"]),
         proposal_overlap=float(said[rpn + "NMS_THRESH"]),
+        proposal_weights=_numbers(said[rpn + "BBOX_REG_WEIGHTS"]),
         box_weights=_numbers(said["MODEL.ROI_BOX_HEAD.BBOX_REG_WEIGHTS"]),
         boxes=_pooling(said, "MODEL.ROI_BOX_HEAD."),
         masks=_pooling(said, "MODEL.ROI_MASK_HEAD."),

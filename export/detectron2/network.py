@@ -274,7 +274,7 @@ def _proposals(layers: Layers, config: Detectron2Config) -> RegionProposalNetwor
     anchors, head = PlainAnchors(config), ProposalHead(layers)
     if head.objectness.out_channels != len(anchors.cell_anchors[0]):
         raise OtherNetwork(f"{head.objectness.out_channels} anchors in the weights")
-    return RegionProposalNetwork(
+    proposals = RegionProposalNetwork(
         anchors,
         head,
         fg_iou_thresh=0.7,
@@ -285,6 +285,8 @@ def _proposals(layers: Layers, config: Detectron2Config) -> RegionProposalNetwor
         post_nms_top_n={"training": 0, "testing": config.proposals},
         nms_thresh=config.proposal_overlap,
     )
+    proposals.box_coder.weights = config.proposal_weights
+    return proposals
 
 
 def _heads(layers: Layers, config: Detectron2Config) -> RoIHeads:

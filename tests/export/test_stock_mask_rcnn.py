@@ -181,3 +181,11 @@ def test_weights_of_another_network_are_told(trained: Path, tmp_path: Path) -> N
             conversion.load_network(path, config, from_coco=False)
     with pytest.raises(BadInput, match=r"config\.yaml cannot be read"):
         conversion.load_network(path, None, from_coco=False)
+
+
+def test_proposals_move_as_configured(trained: Path, tmp_path: Path) -> None:
+    config = tmp_path / "mine.yaml"
+    config.write_text(CONFIG.replace("  RPN:\n", "  RPN:\n    BBOX_REG_WEIGHTS: [2, 2, 1, 1]\n"))
+    coder = conversion.load_network(trained, config, from_coco=False).rpn.box_coder
+    moved = coder.decode_single(torch.tensor([[1.0, 0, 0, 0]]), torch.tensor([[0.0, 0, 10, 10]]))
+    assert moved.tolist() == [[5, 0, 15, 10]]
