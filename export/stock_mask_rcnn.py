@@ -108,6 +108,8 @@ def fruitlet_classes(kinds: int, names: Sequence[str], fruitlets: Sequence[str])
 def scale_seen(network: GeneralizedRCNN) -> float:
     """Pixels that the network gets for one of the camera's."""
     resizing = network.transform
+    if not resizing.min_size[0]:  # how Detectron2 says that it does not resize
+        return 1.0
     shorter, longer = CAMERA_PX
     return float(min(resizing.min_size[0] / shorter, resizing.max_size / longer))
 

@@ -189,3 +189,9 @@ def test_proposals_move_as_configured(trained: Path, tmp_path: Path) -> None:
     coder = conversion.load_network(trained, config, from_coco=False).rpn.box_coder
     moved = coder.decode_single(torch.tensor([[1.0, 0, 0, 0]]), torch.tensor([[0.0, 0, 10, 10]]))
     assert moved.tolist() == [[5, 0, 15, 10]]
+
+
+def test_a_network_that_does_not_resize_sees_all_pixels(trained: Path, tmp_path: Path) -> None:
+    config = tmp_path / "mine.yaml"
+    config.write_text(CONFIG.replace("MIN_SIZE_TEST: 1080", "MIN_SIZE_TEST: 0"))
+    assert conversion.scale_seen(conversion.load_network(trained, config, from_coco=False)) == 1
