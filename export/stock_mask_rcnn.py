@@ -151,6 +151,8 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _export(options: argparse.Namespace) -> None:
+    if (options.score_threshold or 0) >= 1:
+        raise BadInput("--score-threshold must be below 1: no fruitlet scores more.")
     network = load_network(options.checkpoint, options.config, options.from_coco)
     heads = network.roi_heads
     kinds = len(heads.box_predictor.cls_score.bias) - 1

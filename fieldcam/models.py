@@ -256,9 +256,12 @@ def _manifest(folder: Path) -> dict[str, Any]:
 
 
 def _segmentation(model: ModelFile) -> SegmentationModel:
+    threshold = _number(model, "score_threshold")
+    if threshold >= 1:
+        raise ModelMissing(f"The {model.role} network's score_threshold must be below 1.")
     return SegmentationModel(
         model.role, model.path, model.sha256, model.origin, model.facts,
-        score_threshold=_number(model, "score_threshold"),
+        score_threshold=threshold,
     )  # fmt: skip
 
 

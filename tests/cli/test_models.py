@@ -93,6 +93,7 @@ def test_a_file_that_is_not_the_manifests_is_refused(shipped: Path, damage: str)
         (("stereo", "multiple"), True, "no multiple"),
         (("stereo", "scale"), 0, "above zero"),
         (("segmentation", "score_threshold"), float("nan"), "no score_threshold"),
+        (("segmentation", "score_threshold"), 40, "below 1"),
     ],
 )
 def test_a_manifest_that_says_too_little_is_refused(

@@ -195,3 +195,11 @@ def test_a_network_that_does_not_resize_sees_all_pixels(trained: Path, tmp_path:
     config = tmp_path / "mine.yaml"
     config.write_text(CONFIG.replace("MIN_SIZE_TEST: 1080", "MIN_SIZE_TEST: 0"))
     assert conversion.scale_seen(conversion.load_network(trained, config, from_coco=False)) == 1
+
+
+def test_a_threshold_in_percent_is_refused(
+    trained: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    command = [str(trained), str(tmp_path), "--score-threshold", "40"]
+    assert conversion.main(command) == ExitCode.BAD_INPUT
+    assert "below 1" in capsys.readouterr().err
