@@ -1,6 +1,8 @@
 """Checkpoints that others saved with PyTorch: tensors are taken, code is never run."""
 
+import errno
 import pickle
+import struct
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -13,6 +15,10 @@ WITHIN = ("model", "state_dict", "model_state_dict")
 """Names under which training programs keep a network beside their optimiser."""
 PARALLEL = "module."
 """What DataParallel puts before each name."""
+DAMAGED = RuntimeError, EOFError, LookupError, ValueError, TypeError, AttributeError, struct.error
+"""What PyTorch raises, by where a file breaks off."""
+BEGINNINGS = (b"PK", pickle.PROTO)
+"""Of what it saves: an archive, or formerly a pickle."""
 
 
 def read_weights(path: Path) -> dict[str, Tensor]:
@@ -41,15 +47,24 @@ def load_checkpoint(path: Path) -> object:
     try:
         saved: object = torch.load(path, map_location="cpu", weights_only=True)
     except OSError as problem:
+        if problem.errno == errno.EINVAL:  # the archive's index was sought before its beginning
+            raise _no_checkpoint(path) from problem
         raise WeightsError(f"{path} cannot be read: {problem.strerror}.") from problem
     except pickle.UnpicklingError as problem:
+        with path.open("rb") as stream:
+            if not stream.read(2).startswith(BEGINNINGS):
+                raise _no_checkpoint(path) from problem
         raise WeightsError(
             f"{path} holds something else than weights, and code in it is not run.",
             "Save the network's state_dict() alone.",
         ) from problem
-    except (RuntimeError, EOFError, LookupError, ValueError, TypeError, AttributeError) as problem:
-        raise WeightsError(
-            f"{path} is no checkpoint of PyTorch, or only a part of one.",
-            "Compare its size with the original's.",
-        ) from problem
+    except DAMAGED as problem:
+        raise _no_checkpoint(path) from problem
     return saved
+
+
+def _no_checkpoint(path: Path) -> WeightsError:
+    return WeightsError(
+        f"{path} is no checkpoint of PyTorch, or only a part of one.",
+        "Compare its size with the original's.",
+    )

@@ -126,3 +126,14 @@ def test_weights_of_another_network_are_told(tmp_path: Path) -> None:
     path = save(torch.nn.Linear(2, 2), tmp_path / "other.pth")
     with pytest.raises(errors.WeightsError, match="another network than RAFT-Stereo"):
         conversion.load_public(path)
+
+
+@pytest.mark.parametrize("archive", [True, False])
+def test_a_download_that_failed_is_told(tmp_path: Path, archive: bool) -> None:
+    path = tmp_path / "bad.pth"
+    torch.save({"a": torch.zeros(9000)}, path, _use_new_zipfile_serialization=archive)
+    whole = path.read_bytes()
+    for content in (*(whole[:end] for end in (*range(4, 60), 20000)), b"<html>Quota</html>"):
+        path.write_bytes(content)
+        with pytest.raises(errors.WeightsError, match="only a part of one"):
+            foreign.read_weights(path)
