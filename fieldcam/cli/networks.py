@@ -8,6 +8,7 @@ from shutil import copyfile
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
+from fieldcam.disk.durable import storage_error
 from fieldcam.errors import ModelMissing
 from fieldcam.models import ModelFile, Models, find_models, verify_model
 from fieldcam.store.folder import data_path_if_any
@@ -33,7 +34,10 @@ def check_network(model: ModelFile, source: Path) -> None:
 
     with TemporaryDirectory() as folder:
         copy = Path(folder) / source.name
-        copyfile(source, copy)
+        try:
+            copyfile(source, copy)
+        except OSError as error:
+            raise storage_error(copy, error) from error
         pair = drawn_pair()
         try:
             try_network(replace(model, path=copy), pair)

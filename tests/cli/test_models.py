@@ -1,5 +1,6 @@
 """Networks are found, verified and replaced."""
 
+import errno
 import json
 from hashlib import sha256
 from pathlib import Path
@@ -7,7 +8,8 @@ from typing import Any
 
 import pytest
 
-from fieldcam.errors import BadInput, ModelMissing
+from fieldcam.cli.networks import check_network
+from fieldcam.errors import BadInput, ModelMissing, StorageFull
 from fieldcam.models import (
     OWN_NETWORKS,
     SHIPPED_NETWORKS,
@@ -167,3 +169,13 @@ def test_a_description_without_the_settings_is_refused(shipped: Path, tmp_path: 
     with pytest.raises(ModelMissing, match="multiple"):
         add_model(NetworkRole.STEREO, own, data, shipped)
     assert not data.exists()
+
+
+def test_no_room_to_try_a_network_is_told(shipped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(*_: Path) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr("fieldcam.cli.networks.copyfile", full)
+    model = find_models(shipped=shipped).stereo
+    with pytest.raises(StorageFull, match="No room"):
+        check_network(model, model.path)
