@@ -163,12 +163,20 @@ class Run:
         self.weights = recipe.out / "model.safetensors"
         """Averaged, with their figures."""
         self.stopped = False
-        self.finished = False
         recipe.out.mkdir(parents=True, exist_ok=True)
         if recipe.stages[0] is not Stage.BOXES:
             self.start_stage(recipe.stages[0])
         if self.checkpoint.exists():
             self.load()
+
+    @property
+    def finished(self) -> bool:
+        """The rate of the last stage has fallen."""
+        return self._cooled() and self.progress.stage is self.recipe.stages[-1]
+
+    def _cooled(self) -> bool:
+        since, steps = self.progress.cooling_from_step, self.recipe.cooling_steps
+        return since is not None and self.progress.step_in_stage >= since + steps
 
     def _new_optimizer(self) -> Muon:
         recipe = self.recipe
@@ -283,15 +291,12 @@ class Run:
 
     def end_of_stage(self) -> None:
         """After the rate has fallen: on to the masks, or the end."""
-        cooling = self.progress.cooling_from_step
-        if cooling is None or self.progress.step_in_stage < cooling + self.recipe.cooling_steps:
+        if not self._cooled():
             return
         self.measure()
         later = self.recipe.stages[self.recipe.stages.index(self.progress.stage) + 1 :]
         if later:
             self.start_stage(later[0])
-        else:
-            self.finished = True
 
     def stop(self) -> None:
         """After the step that is being made."""
@@ -331,6 +336,8 @@ class Run:
 def train_until_stopped(recipe: Recipe) -> Run:
     """Trains, or goes on training, to the end or to a signal that asks for one."""
     run = Run(recipe)
+    if run.finished:
+        sys.stderr.write(f"The run in {recipe.out} has ended; another --out learns anew.\n")
     with told_to_stop(run.stop):
         run.train()
     return run

@@ -242,6 +242,9 @@ def test_a_first_model_ends_in_a_network_for_the_app(
     again = [str(labels), "--out", str(out), "--start", str(start), *small]
     assert main([*again, "--fold", "2"]) == 2
     assert "with others held back" in capsys.readouterr().err
+    learnt = (out / "model.safetensors").read_bytes()
+    assert main(again) == 0 and "has ended" in capsys.readouterr().err
+    assert (out / "model.safetensors").read_bytes() == learnt
 
 
 def test_a_run_without_pictures_is_refused(
