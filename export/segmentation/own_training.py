@@ -54,7 +54,15 @@ def train_on_labels(options: argparse.Namespace) -> None:
         return
     after = _scored(run.average, held_back)
     sys.stdout.write(compared("pictures", {} if before is None else before.told, after.told))
-    sys.stdout.write(f"{_finished(run, after)}\n")
+    target = _written(run, after)
+    sys.stdout.write(f"{advice(before, after)}: fieldcam models add segmentation {target}\n")
+
+
+def advice(before: CocoScores | None, after: CocoScores) -> str:
+    """Whether to use the network; the lab decides, since few pictures held back prove little."""
+    if before is not None and (after.boxes["all"] or 0) < (before.boxes["all"] or 0):
+        return "It finds fruit less well than what it began with. To use it all the same"
+    return "Put it to use"
 
 
 def _scored(model: FruitletMaskRCNN, pictures: Sequence[OwnPicture]) -> CocoScores:
@@ -104,8 +112,8 @@ def _carried(start: Path | None) -> dict[str, Any]:
     return {name: known[name] for name in CARRIED if name in known}
 
 
-def _finished(run: Run, quality: CocoScores) -> str:
-    """Writes the network and its description; what to do with it."""
+def _written(run: Run, quality: CocoScores) -> Path:
+    """The network for the app, with its description beside it."""
     recipe = run.recipe
     model, about = load_weights(run.weights)
     graph = FruitletGraph(model)
@@ -116,4 +124,4 @@ def _finished(run: Run, quality: CocoScores) -> str:
         about |= {"held_back": asdict(quality), **_carried(recipe.start)}
         target = hand_over(built, recipe.out, manifest_entry(graph, about))
     sys.stderr.write(f"{target}: differs from PyTorch by at most {json.dumps(worst)}\n")
-    return f"Put it to use: fieldcam models add segmentation {target}"
+    return target

@@ -15,7 +15,7 @@ from export.own_weights import keep_to_fold
 from export.segmentation import own_training
 from export.segmentation import window as windows
 from export.segmentation.coco_labels import CocoPicture
-from export.segmentation.coco_scores import score_windows
+from export.segmentation.coco_scores import CocoScores, score_windows
 from export.segmentation.mask_branch import MaskShape
 from export.segmentation.mask_rcnn import Detections, FruitletMaskRCNN, NetworkShape
 from export.segmentation.own_labels import has_masks, own_pictures, split
@@ -327,3 +327,9 @@ def test_numbers_that_cannot_be_are_refused(
     for command in (main, train_stereo.main):
         assert command(["--out", str(tmp_path), "--rate", "5e-4", said]) == 2
         assert said.partition("=")[0] in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("precision", "said"), [(0.75, "less well"), (0.8, "Put it to use")])
+def test_a_network_that_became_worse_is_not_recommended(precision: float, said: str) -> None:
+    before, after = (CocoScores({"all": each}, {}, None, 1, 1) for each in (0.77, precision))
+    assert said in own_training.advice(before, after)
