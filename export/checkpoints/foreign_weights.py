@@ -3,6 +3,7 @@
 import errno
 import pickle
 import struct
+from argparse import Namespace
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -45,7 +46,9 @@ def read_weights(path: Path) -> dict[str, Tensor]:
 def load_checkpoint(path: Path) -> object:
     """What `torch.save` wrote, as plain values and tensors; raises as `read_weights`."""
     try:
-        saved: object = torch.load(path, map_location="cpu", weights_only=True)
+        # torchvision's training script keeps its arguments beside the weights: values, no code.
+        with torch.serialization.safe_globals([Namespace]):
+            saved: object = torch.load(path, map_location="cpu", weights_only=True)
     except OSError as problem:
         if problem.errno == errno.EINVAL:  # the archive's index was sought before its beginning
             raise _no_checkpoint(path) from problem

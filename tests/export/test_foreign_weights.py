@@ -1,0 +1,21 @@
+"""Checkpoints as other people's training programs leave them."""
+
+from argparse import Namespace
+from pathlib import Path
+
+import pytest
+import torch
+
+from export.checkpoints.foreign_weights import read_weights
+from export.checkpoints.weights_file import WeightsError
+
+pytestmark = pytest.mark.export
+
+
+def test_arguments_may_lie_beside_the_weights_and_code_may_not(tmp_path: Path) -> None:
+    path, weights = tmp_path / "model_25.pth", {"bias": torch.ones(2)}
+    torch.save({"model": weights, "args": Namespace(lr=0.02)}, path)
+    assert read_weights(path).keys() == {"bias"}
+    torch.save({"model": weights, "args": Namespace(hook=eval)}, path)
+    with pytest.raises(WeightsError, match="code in it is not run"):
+        read_weights(path)
