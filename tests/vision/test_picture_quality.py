@@ -169,3 +169,14 @@ def test_the_simulators_leaf_hides_the_tag_from_both_eyes(share: float) -> None:
     for eye_x_mm in (0.0, camera.baseline_mm):
         hiding = hiding_the_tag(covered, shot.pose, (eye_x_mm,))
         assert leaf in hiding
+
+
+def test_dark_fruit_behind_the_cluster_makes_no_dark_picture() -> None:
+    grey = texture() // 8
+    grey[100:136, 300:336] = 150
+    region = Region(200, 60, 520, 420)
+    window = DisparityWindow(region, np.full((360, 320), 90.0, np.float32))
+    behind = (replace(make_fruitlet((x, 300.0)), in_target=False) for x in (300.0, 400.0))
+    fruitlets = (make_fruitlet((318.0, 118.0)), *behind)
+    quality = measure_quality(StereoPair(grey, grey), region, make_tag(), window, fruitlets)
+    assert quality.fruit_brightness == 150

@@ -12,7 +12,7 @@ class Quality:
     """Measures of one pair, from its pixels; greys are 0 to 255 of the left eye."""
 
     fruit_brightness: float | None
-    """Median grey of the fruitlets; None where there are none."""
+    """Median grey of the target's fruitlets, else of all; None where there are none."""
     white_level: float
     """Grey that 5 % of the region around the tag reach, or of the middle without a tag."""
     right_white_ratio: float

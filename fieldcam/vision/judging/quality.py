@@ -40,9 +40,12 @@ def measure_quality(
     looked_at = middle(*pair.size_px) if tag is None else region
     around = left[looked_at.slices]
     fruit = _fruit_pixels(left, fruitlets) if fruitlets else None
+    # What hangs far behind the cluster is dark under a sound flash too.
+    target = tuple(f for f in fruitlets if f.in_target)
+    lit = _fruit_pixels(left, target) if target else fruit
     tag_blur = None if tag is None else tag_blur_px(left, tag)
     return Quality(
-        fruit_brightness=None if fruit is None else float(np.median(fruit)),
+        fruit_brightness=None if lit is None else float(np.median(lit)),
         white_level=white_level(around),
         right_white_ratio=white_level(right) / max(white_level(left), 1.0),
         clipped_share=clipped_share(around[around >= LIT] if fruit is None else fruit),
