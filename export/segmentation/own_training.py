@@ -30,7 +30,7 @@ from fieldcam.words import number_of
 
 SHIPPED = WEIGHTS / "segmentation.safetensors"
 COOLING_STEPS = 200
-CARRIED = ("scale", "edge_bias_px", "uncertainty", "attribution")
+CARRIED = ("scale", "edge_bias_px", "uncertainty", "max_width_sd", "attribution")
 """Of the shipped network's entry in the manifest: how sure its outlines are, and whose pictures
 taught it."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -70,6 +71,9 @@ class Parameters:
     clouds: CloudParameters = field(default_factory=CloudParameters)
     clustering: ClusterParameters = field(default_factory=ClusterParameters)
     sizing: SizingParameters = field(default_factory=SizingParameters)
+    max_width_sd: float = math.inf
+    """A box whose outline the network knows worse, as a share of its width, joins no cluster:
+    mostly it is bark or sepals. The limit belongs to a network, and stands in its manifest."""
 
 
 PAPER = Parameters(PAPER_CLOUDS, PAPER_CLUSTERS)
@@ -117,7 +121,10 @@ class Pipeline:
             Segmenter.from_model(models.segmentation),
             {Matcher.RAFT: RaftMatcher.from_model(models.stereo), Matcher.SGBM: SgbmMatcher()},
             models.hashes,
-            Parameters(sizing=SizingParameters(uncertainty=uncertainty, edge_bias_px=bias)),
+            Parameters(
+                sizing=SizingParameters(uncertainty=uncertainty, edge_bias_px=bias),
+                max_width_sd=float(facts.get("max_width_sd", math.inf)),
+            ),
         )
 
     def analyse(
@@ -228,7 +235,12 @@ class Pipeline:
         method: Method,
     ) -> tuple[tuple[Community, ...], Community]:
         """Communities of fruitlets, by their indices, and the tagged one (empty if none)."""
-        placed = [(k, c.centroid_mm) for k, c in enumerate(clouds) if c.centroid_mm is not None]
+        limit = (PAPER if method is Method.PAPER else self.parameters).max_width_sd
+        placed = [
+            (k, cloud.centroid_mm)
+            for k, cloud in enumerate(clouds)
+            if cloud.centroid_mm is not None and (instances[k].width_sd or 0.0) <= limit
+        ]
         centroids = np.array([c for _, c in placed], dtype=np.float64).reshape(-1, 3)
         if method is Method.PAPER:
             found = clusters(centroids, PAPER.clustering)

@@ -280,3 +280,16 @@ def test_an_empty_picture_has_a_verdict_too() -> None:
     assert reading.fruitlets == ()
     assert reading.verdict.status is Status.RETAKE
     assert isinstance(reading.window, DisparityWindow)
+
+
+@pytest.mark.parametrize(("width_sd", "in_target"), [(None, 4), (0.05, 4), (0.15, 3)])
+def test_what_the_network_cannot_outline_joins_no_cluster(
+    width_sd: float | None, in_target: int
+) -> None:
+    drawn = draw(NEAR)
+    first, *others = drawn.instances
+    pipeline, _ = opened(replace(drawn, instances=(replace(first, width_sd=width_sd), *others)))
+    pipeline.parameters = replace(pipeline.parameters, max_width_sd=0.1)
+    reading = pipeline.analyse(coordinate_pair(), CAMERA)
+    assert sum(each.in_target for each in reading.fruitlets) == in_target
+    assert len(reading.unsure_px) == len(NEAR) - in_target
