@@ -9,13 +9,14 @@ import torch
 from torch import Tensor
 from torchvision.models.detection.roi_heads import RoIHeads, fastrcnn_loss
 from torchvision.models.detection.rpn import RegionProposalNetwork
-from torchvision.ops import box_area, box_iou
+from torchvision.ops import box_area, box_iou, clip_boxes_to_image
 
 IGNORED = -1
 """Label of a target, and of an anchor or proposal, that takes no part in the loss."""
 
 IGNORE_IOU = 0.3
 IGNORE_COVER = 0.6
+VOTING_IOU = 0.5
 
 
 def on_ignored(boxes: Tensor, ignored: Tensor) -> Tensor:
@@ -91,4 +92,18 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
         boxes, scores, _ = self.postprocess_detections(
             logits, offsets, proposals, [size] * len(proposals)
         )
-        return boxes, scores
+        counts = [each.shape[0] for each in proposals]
+        every = self.box_coder.decode(offsets, proposals)[:, 1].split(counts)
+        votes = torch.split(logits.softmax(dim=1)[:, 1], counts)
+        ballots = zip(boxes, every, votes, strict=True)
+        return [voted(b, clip_boxes_to_image(e, size), v) for b, e, v in ballots], scores
+
+
+def voted(kept: Tensor, boxes: Tensor, scores: Tensor) -> Tensor:
+    """Each of the kept boxes (K, 4) as the mean of its like among all (N, 4), by scores (N,).
+
+    Which of them scores highest is chance (box voting, Gidaris and Komodakis 2015).
+    """
+    weights = (box_iou(kept, boxes) - VOTING_IOU).clamp(min=0) * scores
+    mean: Tensor = weights @ boxes / weights.sum(dim=1, keepdim=True)
+    return mean
