@@ -4,8 +4,8 @@
 
 takes every network of a folder, calibrates it on rendered pairs that are for tuning only, and
 writes it with a manifest of its own. Masks, and the finest features that they are drawn from, stay
-in float32: sizes are made of them. Weights have 7 bits, so that processors without VNNI give the
-same numbers.
+in float32: sizes are made of them. So do the small layers that give boxes and scores. Weights have
+7 bits, so that processors without VNNI give the same numbers.
 """
 
 import argparse
@@ -37,7 +37,15 @@ from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.stereo import raft
 
 PAIRS = 12
-KEPT = ("/masks/", "/mask_head/", "/mask_predictor/", "/backbone/conv1/", "blocks.0/")
+KEPT = (
+    "/masks/",
+    "/mask_head/",
+    "/mask_predictor/",
+    "/backbone/conv1/",
+    "blocks.0/",
+    "/rpn/",
+    "/box_predictor/",
+)
 """Parts of a network that stay in float32, by their nodes' names."""
 
 
@@ -79,7 +87,7 @@ def inputs_of_pairs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole
 
 
 def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
-    """Writes `path`: the convolutions of `source` in 8 bits, with ranges from the inputs."""
+    """Writes `path`: the layers of `source` in 8 bits, with ranges from the inputs."""
     with TemporaryDirectory() as folder:
         prepared = Path(folder) / source.name
         quant_pre_process(str(source), str(prepared), skip_symbolic_shape=True)
@@ -93,7 +101,7 @@ def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
             reduce_range=True,
             activation_type=QuantType.QUInt8,
             weight_type=QuantType.QInt8,
-            op_types_to_quantize=["Conv"],
+            op_types_to_quantize=["Conv", "Gemm"],
             nodes_to_exclude=[node.name for node in nodes if any(k in node.name for k in KEPT)],
         )
 
