@@ -29,7 +29,7 @@ class Muon(AdamW):
                     weights.mul_(1 - group["lr"] * group["weight_decay"])
                     weights.sub_(self._direction(weights, weights.grad), alpha=group["lr"])
                     weights.grad = None
-        super().step(closure)  # type: ignore[no-untyped-call]
+        super().step(closure)
 
     def _direction(self, weights: Tensor, gradient: Tensor) -> Tensor:
         state = self.state[weights]

@@ -47,7 +47,7 @@ def short_axes(shares: Tensor) -> Tensor:
     dx, dy = at - x[:, None], at - y[:, None]
     xx, yy = (across * dx**2).sum(dim=1) / total, (down * dy**2).sum(dim=1) / total
     xy = (shares * dy[:, :, None] * dx[:, None, :]).sum(dim=(1, 2)) / total
-    middle, half = (xx + yy) / 2, torch.sqrt(((xx - yy) / 2) ** 2 + xy**2)
+    middle, half = (xx + yy) / 2, torch.sqrt(((xx - yy) / 2) ** 2 + xy**2 + MIN_AXIS_CELLS2**2)
     return 4 * torch.sqrt((middle - half).clamp(min=MIN_AXIS_CELLS2))
 
 

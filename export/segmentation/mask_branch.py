@@ -11,21 +11,31 @@ are 0 lies on the true edge.
 """
 
 from dataclasses import dataclass
+from itertools import pairwise
 
 import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
+from torchvision.models.resnet import BasicBlock
 from torchvision.ops import roi_align
 
 from export.segmentation.backbone import CENTRE_PX, STRIDES
-from export.segmentation.certainty_head import CertaintyHead
+from export.segmentation.certainty_head import CertaintyHead, short_axes
 
 EDGE_SIGMA_CELLS = 0.6
 EDGE_WEIGHT = 4.0
 """How much more a cell on the edge counts than one far from it."""
 
+WIDTH_WEIGHT = 0.15
+NEARLY_RIGHT = 0.04
+"""Share of a width."""
+
 BLUR_RADIUS = 2
 PLACE_CHANNELS = 3
+LOGIT_GAIN = 4.0
+"""Normalised features would take thousands of steps to grow into sure logits."""
+MIN_CONTRAST = 0.05
+"""Three grey levels: the noise of a flat box is not blown up."""
 
 
 def grow_boxes(boxes: Tensor, factor: float) -> Tensor:
@@ -93,10 +103,22 @@ def mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
     return (each * weight).sum() / weight.sum().clamp(min=1.0)
 
 
+def width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
+    """Of the masks' short axes, which become sizes; arguments as for `mask_loss`.
+
+    Cross-entropy hardly minds an edge that is a fifth of a cell off all around, and spends
+    itself on what is hidden. This is steepest for masks that are nearly right.
+    """
+    found, true = (
+        short_axes((each * inside).flatten(0, 1)) for each in (logits.sigmoid(), targets)
+    )
+    return WIDTH_WEIGHT * torch.log1p((found / true - 1).abs() / NEARLY_RIGHT).mean()
+
+
 def window_places(cells: int, growth: float) -> Tensor:
     """(1, 3, cells, cells): x, y and their squares' sum, in halves of the box from its middle.
 
-    A convolution sees a few cells; where fruit touches, only this tells whose box it looks at.
+    Where fruit touches, this tells a convolution whose box it looks at.
     """
     line = ((torch.arange(cells) + 0.5) / cells * 2 - 1) * growth
     y, x = torch.meshgrid(line, line, indexing="ij")
@@ -109,27 +131,38 @@ class MaskShape:
 
     cells: int = 56
     growth: float = 1.4
-    width: int = 64
-    detail_width: int = 24
-    joined_width: int = 32
-    depth: int = 2
+    widths: tuple[int, int, int, int] = (16, 32, 48, 64)
+    """Channels at all of the cells, and at a half, a quarter and an eighth of them a side."""
 
 
-def _convolution(inputs: int, outputs: int, stride: int = 1) -> nn.Sequential:
+def _convolution(inputs: int, outputs: int, stride: int = 1, side: int = 3) -> nn.Sequential:
     return nn.Sequential(
-        nn.Conv2d(inputs, outputs, 3, stride, 1, bias=False),
+        nn.Conv2d(inputs, outputs, side, stride, side // 2, bias=False),
         nn.BatchNorm2d(outputs),
         nn.ReLU(inplace=True),
     )
 
 
+class _Up(nn.Module):
+    """Brings what was understood at half the resolution back to finer cells."""
+
+    def __init__(self, coarse_width: int, width: int) -> None:
+        super().__init__()
+        self.spread = nn.ConvTranspose2d(coarse_width, width, 2, 2)
+        self.joined = _convolution(width, width)
+
+    def forward(self, coarse: Tensor, fine: Tensor) -> Tensor:
+        joined: Tensor = self.joined(self.spread(coarse) + fine)
+        return joined
+
+
 class MaskBranch(nn.Module):
     """Two masks for each box: channel 0 the visible part, channel 1 the whole fruitlet.
 
-    Meaning comes from the pyramid's finest level at half of the mask's
-    resolution, edges from the box's own pixels at twice the mask's resolution:
-    the pixels are sampled in proportion to the box, so an edge looks alike on
-    a small and on a large fruitlet.
+    A U-Net (Ronneberger et al. 2015) on the box's own pixels, which the pyramid's finest
+    level joins at a quarter of their resolution. Each cell sees the whole box, so an
+    outline goes on where it is faint or hidden as the rest of it suggests. Pixels are
+    sampled in proportion to the box: an edge looks alike on a small and a large fruitlet.
     """
 
     places: Tensor
@@ -137,24 +170,18 @@ class MaskBranch(nn.Module):
     def __init__(self, feature_width: int, shape: MaskShape) -> None:
         super().__init__()
         self.shape = shape
-        self.meaning = nn.Sequential(
-            *[
-                _convolution(feature_width if i == 0 else shape.width, shape.width)
-                for i in range(shape.depth)
-            ],
-            nn.ConvTranspose2d(shape.width, shape.detail_width, 2, 2),
-            nn.ReLU(inplace=True),
+        full, half, quarter, eighth = shape.widths
+        self.at_full = _convolution(3 + PLACE_CHANNELS, full)
+        self.to_half = nn.Sequential(_convolution(full, half, 2), _convolution(half, half))
+        self.to_quarter = _convolution(half, quarter, 2)
+        self.meaning = _convolution(feature_width, quarter, side=1)
+        self.at_quarter = BasicBlock(quarter, quarter)
+        self.to_eighth = nn.Sequential(
+            _convolution(quarter, eighth, 2), BasicBlock(eighth, eighth), BasicBlock(eighth, eighth)
         )
-        self.detail = nn.Sequential(
-            _convolution(3, shape.detail_width, stride=2),
-            _convolution(shape.detail_width, shape.detail_width),
-        )
-        self.joined = nn.Sequential(
-            _convolution(2 * shape.detail_width + PLACE_CHANNELS, shape.joined_width),
-            _convolution(shape.joined_width, shape.joined_width),
-            nn.Conv2d(shape.joined_width, 2, 1),
-        )
-        self.certainty = CertaintyHead(shape.joined_width)
+        self.up = nn.ModuleList(_Up(*both) for both in pairwise(reversed(shape.widths)))
+        self.out = nn.Conv2d(full, 2, 1)
+        self.certainty = CertaintyHead(full)
         self.register_buffer("places", window_places(shape.cells, shape.growth), persistent=False)
 
     def forward(
@@ -164,14 +191,21 @@ class MaskBranch(nn.Module):
 
         pixels: (B, 3, H, W) normalised; features: (B, width, H/4, W/4).
         """
-        rois = as_rois(windows)
-        cells = self.shape.cells
+        rois, cells = as_rois(windows), self.shape.cells
         shifted = torch.cat([rois[:, :1], rois[:, 1:] - CENTRE_PX], dim=1)
-        half = (cells // 2, cells // 2)
-        coarse = roi_align(features, shifted, half, 1.0 / STRIDES[0], 2, aligned=False)
-        fine = roi_align(pixels, rois, (2 * cells, 2 * cells), 1.0, 1, aligned=True)
-        places = self.places.expand(coarse.shape[0], -1, -1, -1)
-        both = torch.cat([self.meaning(coarse), self.detail(fine), places], dim=1)
-        seen: Tensor = self.joined[:-1](both)
-        logits: Tensor = self.joined[-1](seen)
+        meaning = roi_align(features, shifted, cells // 4, 1.0 / STRIDES[0], 1, aligned=False)
+        own = _levelled(roi_align(pixels, rois, cells, 1.0, 2, aligned=True))
+        full = self.at_full(torch.cat([own, self.places.expand(own.shape[0], -1, -1, -1)], dim=1))
+        half = self.to_half(full)
+        quarter = self.at_quarter(self.to_quarter(half) + self.meaning(meaning))
+        seen = self.to_eighth(quarter)
+        for up, finer in zip(self.up, (quarter, half, full), strict=True):
+            seen = up(seen, finer)
+        logits: Tensor = LOGIT_GAIN * self.out(seen)
         return logits, self.certainty(seen, logits)
+
+
+def _levelled(pixels: Tensor) -> Tensor:
+    """(N, 3, M, M) without each box's cast, and with the same contrast in sun and in shade."""
+    centred = pixels - pixels.mean(dim=(2, 3), keepdim=True)
+    return centred / (centred.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)

@@ -28,6 +28,7 @@ from export.segmentation.mask_branch import (
     inside_weight,
     mask_loss,
     soft_targets,
+    width_loss,
 )
 from export.segmentation.roi_ignore import IgnoringBoxHeads, IgnoringRpn
 
@@ -63,9 +64,8 @@ class NetworkShape:
 
     @classmethod
     def from_dict(cls, values: dict[str, Any]) -> NetworkShape:
-        """The shape out of a checkpoint; earlier ones also name a `stem`, which none has now."""
-        plain = {name: value for name, value in values.items() if name != "stem"}
-        return cls(**{**plain, "mask": MaskShape(**values["mask"])})
+        """The shape out of a checkpoint."""
+        return cls(**{**values, "mask": MaskShape(**values["mask"])})
 
 
 def _build_rpn(shape: NetworkShape) -> IgnoringRpn:
@@ -103,9 +103,9 @@ def _build_box_heads(shape: NetworkShape) -> IgnoringBoxHeads:
 
 
 def jittered(boxes: Tensor) -> Tensor:
-    """Boxes (N, 4) moved and scaled about as much as detected ones differ from the truth."""
+    """Boxes (N, 4) moved and scaled more than detected ones are: edges are to tell the size."""
     size = boxes[:, 2:] - boxes[:, :2]
-    strength = torch.where(torch.rand(len(boxes), 1) < 0.2, 0.10, 0.035).to(boxes)
+    strength = torch.where(torch.rand(len(boxes), 1) < 0.2, 0.10, 0.05).to(boxes)
     centre = 0.5 * (boxes[:, :2] + boxes[:, 2:]) + torch.randn_like(size) * strength * size
     half = 0.5 * size * torch.exp(torch.randn_like(size) * strength * 1.5)
     return torch.cat([centre - half, centre + half], dim=1)
@@ -198,6 +198,7 @@ class FruitletMaskRCNN(nn.Module):
         inside = inside_weight(everything, size, cells) * known[:, :, None, None]
         return {
             "loss_mask": mask_loss(logits, truth, inside),
+            "loss_width": width_loss(logits.float(), truth, inside),
             "loss_certainty": certainty_loss(certainty, logits.float(), truth, inside),
         }
 

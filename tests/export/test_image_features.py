@@ -40,6 +40,6 @@ def test_a_network_begins_with_the_features_and_the_masks_of_another(
 ) -> None:
     other = FruitletMaskRCNN()
     begun = features.begin(learnt, other.masks.state_dict()).state_dict()
-    taken = begun["backbone.layer3.1.conv2.weight"], begun["masks.detail.0.0.weight"]
+    taken = begun["backbone.layer3.1.conv2.weight"], begun["masks.at_full.0.weight"]
     assert torch.equal(taken[0], learnt["layer3.1.conv2.weight"])
-    assert torch.equal(taken[1], other.masks.state_dict()["detail.0.0.weight"])
+    assert torch.equal(taken[1], other.masks.state_dict()["at_full.0.weight"])

@@ -33,7 +33,7 @@ SHAPE = NetworkShape(
     pyramid=8,
     box_hidden=16,
     proposals=20,
-    mask=MaskShape(cells=16, width=8, detail_width=8, joined_width=8),
+    mask=MaskShape(cells=16, widths=(8, 8, 8, 8)),
 )
 
 

@@ -25,7 +25,7 @@ SHAPE = network.NetworkShape(
     pyramid=8,
     box_hidden=16,
     proposals=20,
-    mask=MaskShape(cells=16, width=8, detail_width=8, joined_width=8),
+    mask=MaskShape(cells=16, widths=(8, 8, 8, 8)),
 )
 
 
@@ -95,7 +95,7 @@ def test_what_is_hidden_in_a_label_teaches_nothing() -> None:
         target["masks"][:, 1] = 0.0
     loss = sum(model.losses(images, targets, network.Stage.MASKS).values())
     torch.as_tensor(loss).backward()  # type: ignore[no-untyped-call]
-    taught = dict(model.masks.joined[-1].named_parameters())["weight"].grad
+    taught = model.masks.out.weight.grad
     assert taught is not None
     visible, whole = taught.abs().sum(dim=(1, 2, 3))
     assert visible > 0 and whole == 0
@@ -123,7 +123,7 @@ def test_masks_alone_leave_all_else_as_it_is(shards: Path, tmp_path: Path) -> No
     run.start_stage(network.Stage.MASKS)
     parts = {name: _weights(getattr(run.model, name)) for name in ("backbone", "rpn", "box_heads")}
     masks = _weights(run.model.masks)
-    assert set(run.step(_batch())) == {"loss_mask", "loss_certainty"}
+    assert set(run.step(_batch())) == {"loss_mask", "loss_width", "loss_certainty"}
     assert all(_same(getattr(run.model, name), before) for name, before in parts.items())
     assert not _same(run.model.masks, masks)
 

@@ -1,0 +1,48 @@
+"""What a cell of a mask sees, and what its width is taught."""
+
+import pytest
+import torch
+
+from export.segmentation.mask_branch import MaskBranch, MaskShape, width_loss
+
+pytestmark = pytest.mark.export
+
+CELLS = 56
+WINDOW = [torch.tensor([[4.0, 4.0, 60.0, 60.0]])]
+
+
+def _disc_logits(radius: torch.Tensor) -> torch.Tensor:
+    at = torch.arange(CELLS) - (CELLS - 1) / 2
+    return 3 * (radius - torch.hypot(at[:, None], at)).expand(1, 2, -1, -1)
+
+
+def _pull(radius_cells: float, inside: float = 1.0) -> float:
+    """How the loss changes with the radius of a disc that should have 20 cells."""
+    radius = torch.tensor(radius_cells, requires_grad=True)
+    true = _disc_logits(torch.tensor(20.0)).sigmoid()
+    loss = width_loss(_disc_logits(radius), true, torch.full_like(true, inside))
+    return float(torch.autograd.grad(loss, radius)[0])
+
+
+def test_a_width_that_is_nearly_right_is_pulled_hardest() -> None:
+    assert _pull(19.8) < _pull(15.0) < 0 < _pull(25.0) < _pull(20.2)
+
+
+def test_a_mask_that_is_not_known_teaches_no_width() -> None:
+    assert _pull(15.0, inside=0.0) == 0
+
+
+def test_one_side_of_an_outline_sees_the_other() -> None:
+    torch.manual_seed(0)
+    features = torch.rand(1, 8, 16, 16, requires_grad=True)
+    logits, _ = MaskBranch(8, MaskShape()).eval()(torch.rand(1, 3, 64, 64), features, WINDOW)
+    (seen,) = torch.autograd.grad(logits[0, 1, CELLS // 2, 8], features)
+    assert seen[..., 13:].any()
+
+
+def test_a_colour_cast_moves_no_edge() -> None:
+    branch = MaskBranch(8, MaskShape()).eval()
+    pixels, features = torch.rand(1, 3, 64, 64), torch.rand(1, 8, 16, 16)
+    cast = pixels + torch.tensor([0.5, -1.0, 0.2])[:, None, None]
+    plain, tinted = (branch(each, features, WINDOW)[0] for each in (pixels, cast))
+    assert torch.allclose(plain, tinted, atol=1e-4)
