@@ -25,6 +25,7 @@ _Made = TypeVar("_Made")
 
 APPLICATION_ID = 0x66636D31
 """`fcm1` in ASCII: marks a file as fieldcam's."""
+_LOG_HEADER_BYTES = 32
 BUSY_TIMEOUT_S = 30.0
 """How long a writer waits for other writers."""
 WAL_RETRY_S = 0.01
@@ -99,7 +100,7 @@ def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Dat
         except sqlite3.OperationalError:
             # Without write access to the folder SQLite cannot share a WAL; where none
             # is left over, nobody writes and the file can be read as it is.
-            if log_of(path).exists():
+            if _log_counts(path):
                 raise
             return _open_to_read(path, "immutable=1", busy_timeout_s)
 
@@ -109,10 +110,18 @@ def connect_untouched(path: Path) -> Database:
 
     Without a log nobody writes. A log whose index is gone, as in a copy, gets a new one.
     """
-    log, index = log_of(path).exists(), log_index_of(path).exists()
+    log, index = _log_counts(path), log_index_of(path).exists()
     how = f"mode=ro&readonly_shm={int(index)}" if log else "immutable=1"
     with storage_errors(path):
         return _open_to_read(path, how, BUSY_TIMEOUT_S)
+
+
+def _log_counts(path: Path) -> bool:
+    """Not one that a kill cut off behind its header: it has no rows, and only a writer opens it."""
+    try:
+        return log_of(path).stat().st_size != _LOG_HEADER_BYTES
+    except FileNotFoundError:
+        return False
 
 
 def rows(database: Database, sql: str, *parameters: object) -> list[dict[str, Any]]:

@@ -1,0 +1,26 @@
+"""A writer that is killed between the header of the write-ahead log and its first page."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from stored_walks import small_store
+
+from fieldcam.store.recovery.verifying import verify
+from fieldcam.store.rows.orchard import Block
+
+
+@pytest.mark.parametrize("written_bytes", [0, 31, 32, 56])
+def test_the_folder_opens_with_all_that_was_committed(tmp_path: Path, written_bytes: int) -> None:
+    running, killed = tmp_path / "running", tmp_path / "killed"
+    with small_store(running) as store:
+        north = store.block(Block("North"))
+    shutil.copytree(running, killed)
+    with small_store(running) as store:
+        store.block(Block("South"))
+        log = (running / "fieldcam.db-wal").read_bytes()
+    (killed / "fieldcam.db-wal").write_bytes(log[:written_bytes])
+    (killed / "fieldcam.db-shm").write_bytes(bytes(32_768))
+    assert verify(killed).is_sound
+    with small_store(killed) as store:
+        assert store.block(Block("North")) == north
