@@ -1,5 +1,6 @@
 """Runs the app's screens over a walk, and ends the walk after them."""
 
+import gc
 import os
 import sys
 from collections.abc import Callable, Sequence
@@ -56,6 +57,7 @@ def run(
     app.own_keymap = own.keymap
     app.sound = chosen_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
     app.manager = service_manager(os.environ)
+    gc.freeze()  # a full collection would go through all that was imported, while a key waits
     with ahead, ended_by_signals(app):
         try:
             app.run()
