@@ -41,8 +41,7 @@ def checked_load(per_cm2: float) -> float:
     """Raises BadInput for a target that no trunk should carry."""
     if per_cm2 > MAX_PER_CM2:
         raise BadInput(
-            f"No trunk should carry {per_cm2:g} apples a cm²:"
-            " is that the number for a whole tree?"
+            f"No trunk should carry {per_cm2:g} apples a cm²: is that the number for a whole tree?"
         )
     return per_cm2
 
