@@ -13,7 +13,7 @@ from fieldcam.values import FloatMap, Floats, ImageU8
 REACH_PX = 3.0
 """How far from the coarse edge the true one is looked for, on both sides."""
 
-MIN_IMAGE_SIDE_PX = 16 * REACH_PX
+MIN_TAG_SIDE_PX = 16 * REACH_PX
 """Below it the reach spans more than half of the border's width, an eighth of the side."""
 
 STEP_PX = 0.25
@@ -27,7 +27,7 @@ MARGIN = 0.12
 def is_refinable(corners_px: Floats) -> bool:
     """Whether a tag with these (4, 2) corners is large enough for its edges to be followed."""
     sides_px = np.linalg.norm(corners_px - np.roll(corners_px, 1, axis=0), axis=1)
-    return bool(sides_px.min() >= MIN_IMAGE_SIDE_PX)
+    return bool(sides_px.min() >= MIN_TAG_SIDE_PX)
 
 
 def refine_corners(grey: ImageU8, corners_px: Floats) -> Floats:
