@@ -45,6 +45,12 @@ class Terminal:
         """All that was written so far, control sequences included."""
         return self._seen.decode(errors="replace")
 
+    def forget(self) -> None:
+        """All that was written so far, which `seen` takes the longer over the more it is."""
+        while self.look(0):
+            pass
+        self._seen.clear()
+
     def press(self, keys: str) -> None:
         """A byte that is no UTF-8 is a surrogate, as in file names."""
         with suppress(OSError):

@@ -72,6 +72,9 @@ def _keys(folder: Path, scenery: Scenery) -> Iterator[str]:
                 heard_ms.append(took_ms[0])
                 done_ms.append(took_ms[1])
                 told.look_on(0.05 + 0.01 * (number % 7))
+    for place, name in enumerate(KEYS):
+        own = heard_ms[place :: len(KEYS)]
+        yield f"| {name} to screen: slowest (median {median(own):.0f} ms) | {max(own):.0f} ms | |"
     for what, goal, took in ("screen", "50 ms", heard_ms), ("its answer", "", done_ms):
         yield (
             f"| key press to {what}, both networks running: p95 of {len(took)}"
@@ -85,14 +88,13 @@ def _pressed(told: Telling, keys: str, heard: str, done: str) -> tuple[float, fl
     An answer that comes before the screen is drawn takes the place of the other one.
     """
     terminal = told.terminal
-    while terminal.look(0):
-        pass
-    before, started = len(terminal.seen), perf_counter()
+    terminal.forget()
+    started = perf_counter()
     terminal.press(keys)
     heard_ms: float | None = None
     while True:
         took_ms = (perf_counter() - started) * 1000
-        seen = ESCAPE.sub("", terminal.seen[before:])
+        seen = ESCAPE.sub("", terminal.seen)
         if heard_ms is None and (heard in seen or done in seen):
             heard_ms = took_ms
         if done in seen or took_ms > KEY_S * 1000:
