@@ -25,6 +25,9 @@ from fieldcam.values.state import CameraState
 SWITCH_S = 0.001
 """How long one thread may keep the interpreter from the others: to save a picture it is
 asked for a dozen times, each of which may wait for so long behind a drawing screen."""
+COLLECT_AFTER = (700, 4, 500)
+"""Thresholds of the garbage collector. A picture in cells is ten thousand objects: with Python's
+own, every second picture brings a full collection, and keys wait 40 to 80 ms for it."""
 
 
 def run(
@@ -58,6 +61,7 @@ def run(
     app.sound = chosen_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
     app.manager = service_manager(os.environ)
     gc.freeze()  # a full collection would go through all that was imported, while a key waits
+    gc.set_threshold(*COLLECT_AFTER)
     with ahead, ended_by_signals(app):
         try:
             app.run()

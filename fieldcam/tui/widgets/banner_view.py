@@ -6,7 +6,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 
 from fieldcam.tui.text.letters import HEIGHT, big, shape
-from fieldcam.tui.text.telling import Banner, Tone
+from fieldcam.tui.text.telling import Banner
 from fieldcam.tui.widgets.steady_text import Words
 
 SCALES = ((2, 2), (2, 1), (1, 1))
@@ -26,8 +26,7 @@ class BannerView(Vertical):
 
     def show(self, banner: Banner, count: str) -> None:
         """`count` is the target's, such as 5/6; empty where there is none."""
-        for tone in Tone:
-            self.set_class(tone is banner.tone, f"-{tone}")
+        self.set_classes(f"-{banner.tone}")
         self._banner, self._count = banner, count
         self._draw(banner)
         self.query_one("#sentence", Words).update(banner.sentence)

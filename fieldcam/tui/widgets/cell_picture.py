@@ -9,6 +9,7 @@ from rich.color import Color, ColorType
 from rich.color_triplet import ColorTriplet
 from rich.segment import Segment
 from rich.style import Style
+from textual.filter import ANSIToTruecolor, LineFilter
 from textual.strip import Strip
 
 from fieldcam.tui.widgets.picture_view import PictureView
@@ -33,6 +34,10 @@ class BlockPicture(PictureView):
 
     def strips(self, small: ImageU8) -> list[Strip]:
         return half_blocks(small)
+
+    def get_line_filters(self) -> Sequence[LineFilter]:
+        """Without the one that would look for named colours in every cell."""
+        return [f for f in super().get_line_filters() if not isinstance(f, ANSIToTruecolor)]
 
     def render_line(self, y: int) -> Strip:
         if y < len(self._strips):
