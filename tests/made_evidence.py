@@ -72,7 +72,8 @@ def make_fruitlet(
     mask = Mask(int(x) - 18, int(y) - 18, np.ones((36, 36), np.bool_))
     box = (x - 18, y - 18, x + 18, y + 18)
     return Fruitlet(
-        id=0, in_target=in_target, diameter_mm=9.0, center_px=center_px, box_px=box, score=0.9,
+        id=0, in_target=in_target, diameter_mm=None if flags else 9.0,
+        center_px=center_px, box_px=box, score=0.9,
         disparity_px=234.0, range_mm=440.0, visible_fraction=0.9, flags=flags, mask=mask,
         outline=None, cluster=0, centroid_mm=(0.0, 0.0, 440.0),
         cloud_mm=np.zeros((0, 3), np.float32),

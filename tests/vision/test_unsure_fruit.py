@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from made_evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
 
-from fieldcam.values import DisparityWindow, Flag, ReasonCode, Status
+from fieldcam.values import UNTAGGED_FROM, DisparityWindow, Expectation, Flag, ReasonCode, Status
 from fieldcam.vision.judging.doubt import unsure_places
 
 BESIDE = (880.0, 610.0)
@@ -43,6 +43,24 @@ def test_much_that_may_be_fruit_is_asked_about(changes: dict[str, object]) -> No
     reasons = [r for r in verdict.reasons if r.code is ReasonCode.UNSURE_FRUIT]
     assert len(reasons) == 1
     assert "beside the tag may be fruit" in reasons[0].text
+
+
+@pytest.mark.parametrize("flag", [Flag.HIDDEN, Flag.CUT_BY_BORDER, Flag.OUTLIER])
+@pytest.mark.parametrize(
+    ("sized", "unsized", "status"),
+    [(0, 1, Status.CONFIRM), (1, 2, Status.CONFIRM), (2, 2, Status.ACCEPT)],
+)
+def test_a_cluster_is_asked_about_where_most_of_it_has_no_size(
+    flag: Flag, sized: int, unsized: int, status: Status
+) -> None:
+    fruitlets = (make_fruitlet(),) * sized + (make_fruitlet(BESIDE, (flag,)),) * unsized
+    assert judged(evidence(fruitlets=fruitlets)).status is status
+
+
+def test_an_untagged_cluster_without_any_size_is_taken_again() -> None:
+    hidden = (make_fruitlet(BESIDE, (Flag.HIDDEN,)),)
+    seen = replace(evidence(fruitlets=hidden), tag=None, expectation=Expectation(UNTAGGED_FROM))
+    assert judged(seen).status is Status.RETAKE
 
 
 def test_what_hangs_elsewhere_is_no_doubt_about_this_cluster() -> None:

@@ -29,7 +29,7 @@ MIN_DEPTH = 0.4
 BORDER_MM = 5.0
 """A fruitlet nearer the border has neighbours that may be outside."""
 TAG_BORDER_MM, EMPTY_TAG_BORDER_MM = 20.0, 45.0
-"""Of the tag's centre; the second where no fruitlet was found beside it."""
+"""Of the tag's centre; the second where no fruitlet beside it has a size."""
 CLUSTER_MM = 65.0
 """How far from its tag's centre a fruitlet can hang."""
 
@@ -166,6 +166,8 @@ def _untagged(evidence: Evidence) -> Iterator[Finding]:
     if any(Flag.CUT_BY_BORDER in f.flags for f in target):
         text = "The cluster is cut off by the border: aim at its middle."
         yield retake(ReasonCode.CUT_BY_BORDER, text)
+    elif all(f.diameter_mm is None for f in target):
+        yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized: try from another side.")
 
 
 def _nothing(evidence: Evidence, tag: TagPose) -> Finding:
@@ -181,7 +183,8 @@ def _at_border(evidence: Evidence, tag: TagPose) -> bool:
         return False
     px_per_mm = evidence.calibration.px_per_mm(tag.range_mm)
     x, y = tag.center_px
-    tag_border_mm = TAG_BORDER_MM if evidence.target else EMPTY_TAG_BORDER_MM
+    sized = any(f.diameter_mm is not None for f in evidence.target)
+    tag_border_mm = TAG_BORDER_MM if sized else EMPTY_TAG_BORDER_MM
     if _border_gap_px(evidence, tag, (x, y, x, y)) < tag_border_mm * px_per_mm:
         return True
     own = (f for f in evidence.fruitlets if f.in_target or _near(evidence, f, tag))
