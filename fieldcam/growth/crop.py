@@ -120,8 +120,7 @@ class CropForecast:
         told = f"{_over(self.fruit - target)} the target ({low} to {high})"
         if (price := self.plan.price_per_fruit) is None:
             return told
-        gains = "gains" if self.fruit >= target else "loses"
-        return f"{told}, a tree {gains} {abs(self.fruit - target) * price:.2f} at {price:g} each"
+        return f"{told}, worth {abs(self.fruit - target) * price:.2f} a tree at {price:g} each"
 
 
 def verdict_of(fruit: Interval, target: float) -> CropVerdict:

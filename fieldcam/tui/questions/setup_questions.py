@@ -270,8 +270,8 @@ class Questions:
             value = read(text) if text.strip() else None
             return partial(self.setup.set_number, name, value, key)
 
-        unit = " mm" if name is GIRTH else ""
-        field = Field("Number", "" if known is None else f"{known:.12g}{unit}")
+        per_unit, unit = (10, " cm") if name is GIRTH else (1, "")
+        field = Field("Number", "" if known is None else f"{known / per_unit:.12g}{unit}")
         self._form(question, [field], change)
 
     def _form(self, question: str, fields: Sequence[Field], make: Callable[..., Change]) -> None:
