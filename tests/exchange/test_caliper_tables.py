@@ -578,6 +578,14 @@ def good_workbook(tmp_path_factory: pytest.TempPathFactory) -> bytes:
     return workbook(tmp_path_factory.mktemp("good") / "gala.xlsx", SHEETS).read_bytes()
 
 
+def test_a_workbook_that_lists_no_workbook_is_refused(good_workbook: bytes, tmp_path: Path) -> None:
+    with ZipFile(BytesIO(good_workbook)) as whole, ZipFile(tmp_path / "a.xlsx", "w") as written:
+        for name in whole.namelist():
+            written.writestr(name, whole.read(name).replace(b"sheet.main+xml", b"other+xml"))
+    with pytest.raises(BadInput, match="no workbook"):
+        read_calipers(tmp_path / "a.xlsx")
+
+
 @given(data=st.data())
 def test_fuzz_a_damaged_workbook_is_read_or_refused(
     data: st.DataObject, good_workbook: bytes, tmp_path_factory: pytest.TempPathFactory

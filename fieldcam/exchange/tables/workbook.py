@@ -25,6 +25,7 @@ DAMAGED = (
     zlib.error,
     ParseError,
     EOFError,
+    OSError,
     NotImplementedError,
     AttributeError,
     LookupError,
