@@ -11,6 +11,7 @@ import torch
 from torch import Tensor
 
 from export.checkpoints.weights_file import WeightsError
+from export.checkpoints.zoo_pickle import load_arrays
 
 WITHIN = ("model", "state_dict", "model_state_dict")
 """Names under which training programs keep a network beside their optimiser."""
@@ -20,6 +21,8 @@ DAMAGED = RuntimeError, EOFError, LookupError, ValueError, TypeError, AttributeE
 """What PyTorch raises, by where a file breaks off."""
 BEGINNINGS = (b"PK", pickle.PROTO)
 """Of what it saves: an archive, or formerly a pickle."""
+LEGACY_MARK = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
+"""What such a pickle begins with."""
 
 
 def read_weights(path: Path) -> dict[str, Tensor]:
@@ -44,8 +47,10 @@ def read_weights(path: Path) -> dict[str, Tensor]:
 
 
 def load_checkpoint(path: Path) -> object:
-    """What `torch.save` wrote, as plain values and tensors; raises as `read_weights`."""
+    """What PyTorch or the zoo saved, as plain values and tensors; raises as `read_weights`."""
     try:
+        if _is_plain_pickle(path):
+            return load_arrays(path)
         # torchvision's training script keeps its arguments beside the weights: values, no code.
         with torch.serialization.safe_globals([Namespace]):
             saved: object = torch.load(path, map_location="cpu", weights_only=True)
@@ -64,6 +69,12 @@ def load_checkpoint(path: Path) -> object:
     except DAMAGED as problem:
         raise _no_checkpoint(path) from problem
     return saved
+
+
+def _is_plain_pickle(path: Path) -> bool:
+    with path.open("rb") as stream:
+        start = stream.read(32)
+    return start.startswith(pickle.PROTO) and LEGACY_MARK not in start
 
 
 def _no_checkpoint(path: Path) -> WeightsError:

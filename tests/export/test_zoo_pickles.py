@@ -1,0 +1,41 @@
+"""Weights as the model zoo of Detectron2 has them."""
+
+import os
+import pickle
+from collections import OrderedDict
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+pytest.importorskip("torch")
+from export.checkpoints.foreign_weights import read_weights
+from export.checkpoints.weights_file import WeightsError
+
+pytestmark = pytest.mark.export
+KERNEL = np.arange(24, dtype=np.float32).reshape(2, 3, 4)
+ARRAYS = OrderedDict(kernel=KERNEL, by_columns=KERNEL.T, steps=np.array(7))
+
+
+@pytest.mark.parametrize("protocol", [2, 3, 4, 5])
+def test_arrays_become_tensors(tmp_path: Path, protocol: int) -> None:
+    path = tmp_path / "model_final.pkl"
+    path.write_bytes(pickle.dumps({"model": ARRAYS, "__author__": "a zoo"}, protocol))
+    found = {name: tensor.tolist() for name, tensor in read_weights(path).items()}
+    assert found == {name: array.tolist() for name, array in ARRAYS.items()}
+
+
+@pytest.mark.parametrize(
+    ("content", "told"),
+    [
+        (pickle.dumps({"model": os.getcwd}), "code in it is not run"),
+        (pickle.dumps({"model": np.load}), "code in it is not run"),
+        (pickle.dumps({"model": {"a": np.array([None])}}), "no checkpoint"),
+        (pickle.dumps({"model": ARRAYS})[:200], "only a part"),
+    ],
+    ids=["code", "code of NumPy", "objects", "half"],
+)
+def test_anything_else_is_refused(tmp_path: Path, content: bytes, told: str) -> None:
+    (tmp_path / "model.pkl").write_bytes(content)
+    with pytest.raises(WeightsError, match=told):
+        read_weights(tmp_path / "model.pkl")
