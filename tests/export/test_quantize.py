@@ -7,7 +7,8 @@ import pytest
 
 pytest.importorskip("torch")
 from export.drawn_crops import draw_window
-from export.quantize import quantize
+from export.quantize.graph import quantize
+from export.quantize.rounding import MAX_STEPS, rounded, second_moments
 from fieldcam.models import Precision, find_models
 from fieldcam.vision.onnx_session import OnnxModel, network_image
 from fieldcam.vision.segmentation import SIGNATURE, Segmenter
@@ -30,4 +31,26 @@ def test_a_quantized_network_finds_the_same_fruit(tmp_path: Path) -> None:
         middles = np.array([instance.visible.center_px for instance in after])
         gaps = [np.hypot(*(middles - i.visible.center_px).T).min() for i in before]
         assert np.median(gaps) < 0.5
-    assert (tmp_path / "int8.onnx").stat().st_size < 0.6 * first.path.stat().st_size
+    assert (tmp_path / "int8.onnx").stat().st_size < 0.31 * first.path.stat().st_size
+
+
+def test_errors_of_rounding_make_up_for_each_other_where_inputs_are_alike() -> None:
+    rng = np.random.default_rng(0)
+    given = (rng.normal(size=(600, 4)) @ rng.normal(size=(4, 48))).astype(np.float32)
+    steps = rng.uniform(-MAX_STEPS, MAX_STEPS, (8, 48)).astype(np.float32)
+
+    whole = rounded(steps, second_moments(given[:300], ()))
+
+    ours, nearest = (np.std(given[300:] @ (each - steps).T) for each in (whole, np.rint(steps)))
+    assert ours < 0.5 * nearest
+    assert np.abs(whole).max() <= MAX_STEPS
+
+
+def test_a_layer_that_was_given_nothing_is_rounded_to_the_nearest() -> None:
+    nothing = second_moments(np.zeros((0, 2), np.float32), ())
+    assert rounded(np.array([[1.4, -2.6]], np.float32), nothing).tolist() == [[1, -3]]
+
+
+def test_patches_are_in_the_order_of_a_kernels_weights() -> None:
+    given = np.arange(12, dtype=np.float32).reshape(1, 2, 2, 3)
+    assert np.array_equal(second_moments(given, (2, 3)), np.outer(given, given))

@@ -10,24 +10,16 @@ in float32: sizes are made of them. So do the small layers that give boxes and s
 
 import argparse
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 import numpy.typing as npt
-import onnx
-from onnxruntime.quantization import (
-    CalibrationDataReader,
-    QuantFormat,
-    QuantType,
-    quantize_static,
-)
-from onnxruntime.quantization.shape_inference import quant_pre_process
 
 from export.ablation import analyse
 from export.manifest import update_manifest
+from export.quantize.graph import quantize
 from export.render_orchard import TUNING, pairs_in
 from fieldcam.models import Models, NetworkRole, find_models
 from fieldcam.values import Matcher, Settings
@@ -37,16 +29,6 @@ from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.stereo import raft
 
 PAIRS = 12
-KEPT = (
-    "/masks/",
-    "/mask_head/",
-    "/mask_predictor/",
-    "/backbone/conv1/",
-    "blocks.0/",
-    "/rpn/",
-    "/box_predictor/",
-)
-"""Parts of a network that stay in float32, by their nodes' names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,16 +41,6 @@ class Recorder:
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
         self.given.append(inputs)
         return self.network.run(inputs)
-
-
-class Given(CalibrationDataReader):  # type: ignore[misc]
-    """Inputs of a network, one after the other."""
-
-    def __init__(self, inputs: Sequence[Arrays]) -> None:
-        self._inputs: Iterator[Arrays] = iter(inputs)
-
-    def get_next(self) -> Arrays | None:
-        return next(self._inputs, None)
 
 
 def inputs_of_pairs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, list[Arrays]]:
@@ -84,26 +56,6 @@ def inputs_of_pairs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole
     for folder in folders:
         analyse(pipeline, folder, Settings())
     return {NetworkRole.SEGMENTATION: seen.given, NetworkRole.STEREO: matched.given}
-
-
-def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
-    """Writes `path`: the layers of `source` in 8 bits, with ranges from the inputs."""
-    with TemporaryDirectory() as folder:
-        prepared = Path(folder) / source.name
-        quant_pre_process(str(source), str(prepared), skip_symbolic_shape=True)
-        nodes = onnx.load(str(prepared)).graph.node
-        quantize_static(
-            str(prepared),
-            str(path),
-            Given(inputs),
-            quant_format=QuantFormat.QDQ,
-            per_channel=True,
-            reduce_range=True,
-            activation_type=QuantType.QUInt8,
-            weight_type=QuantType.QInt8,
-            op_types_to_quantize=["Conv", "Gemm"],
-            nodes_to_exclude=[node.name for node in nodes if any(k in node.name for k in KEPT)],
-        )
 
 
 def main(argv: list[str] | None = None) -> int:

@@ -1,0 +1,109 @@
+"""One ONNX file in 8 bits: static ranges, a step for each channel of a kernel."""
+
+import copy
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import numpy as np
+import onnx
+import onnxruntime
+from onnx.helper import make_node
+from onnx.numpy_helper import from_array, to_array
+from onnxruntime.quantization import (
+    CalibrationDataReader,
+    QuantFormat,
+    QuantType,
+    quantize_static,
+)
+from onnxruntime.quantization.shape_inference import quant_pre_process
+
+from export.quantize.rounding import rounded, second_moments
+from fieldcam.disk.durable import write_durably
+from fieldcam.values import FloatMap
+from fieldcam.vision.onnx_session import Arrays
+
+LAYERS = ("Conv", "Gemm")
+KEPT = (
+    "/masks/",
+    "/mask_head/",
+    "/mask_predictor/",
+    "/backbone/conv1/",
+    "blocks.0/",
+    "/rpn/",
+    "/box_predictor/",
+)
+"""Parts of a network that stay in float32, by their nodes' names."""
+
+
+class Given(CalibrationDataReader):  # type: ignore[misc]
+    """Inputs of a network, one after the other."""
+
+    def __init__(self, inputs: Sequence[Arrays]) -> None:
+        self._inputs: Iterator[Arrays] = iter(inputs)
+
+    def get_next(self) -> Arrays | None:
+        return next(self._inputs, None)
+
+
+def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
+    """Writes `path`: the layers of `source` in 8 bits, with ranges and rounding from the inputs."""
+    with TemporaryDirectory() as folder:
+        prepared, nearest = Path(folder) / "prepared.onnx", Path(folder) / "nearest.onnx"
+        quant_pre_process(str(source), str(prepared), skip_symbolic_shape=True)
+        exact = onnx.load(prepared)
+        quantize_static(
+            prepared,
+            nearest,
+            Given(inputs),
+            quant_format=QuantFormat.QDQ,
+            per_channel=True,
+            reduce_range=True,
+            activation_type=QuantType.QUInt8,
+            weight_type=QuantType.QInt8,
+            # A layer that is joined with its ReLU spends no steps on negative numbers.
+            op_types_to_quantize=[*LAYERS, "Relu"],
+            nodes_to_exclude=[node.name for node in exact.graph.node if _is_kept(node)],
+        )
+        rough = onnx.load(nearest)
+    _round_anew(rough, exact, inputs)
+    _halve_kept(rough.graph)
+    write_durably(path, rough.SerializeToString())
+
+
+def _is_kept(node: onnx.NodeProto) -> bool:
+    return any(part in node.name for part in KEPT)
+
+
+def _round_anew(rough: onnx.ModelProto, exact: onnx.ModelProto, inputs: Sequence[Arrays]) -> None:
+    """On the steps that onnxruntime chose."""
+    weights = {each.name: to_array(each) for each in exact.graph.initializer}
+    stored = {each.name: each for each in rough.graph.initializer}
+    layers = [n for n in exact.graph.node if n.op_type in LAYERS and not _is_kept(n)]
+    moments: dict[str, FloatMap] = {}
+    for seen in _tensors(exact, {layer.input[0] for layer in layers}, inputs):
+        for given, name, *_ in (layer.input for layer in layers):
+            more = second_moments(seen[given], weights[name].shape[2:])
+            moments[name] = moments.get(name, 0) + more
+    for name, of_inputs in moments.items():
+        tensor, step = stored[f"{name}_quantized"], to_array(stored[f"{name}_scale"])
+        whole = rounded(weights[name].reshape(len(step), -1) / step[:, None], of_inputs)
+        tensor.CopyFrom(from_array(whole.reshape(tensor.dims), tensor.name))
+
+
+def _tensors(model: onnx.ModelProto, names: set[str], inputs: Sequence[Arrays]) -> Iterator[Arrays]:
+    """What flows under these names for each of the inputs."""
+    opened = copy.deepcopy(model)
+    opened.graph.output.extend(onnx.ValueInfoProto(name=name) for name in sorted(names))
+    session = onnxruntime.InferenceSession(opened.SerializeToString())
+    for each in inputs:
+        yield dict(zip(names, session.run(list(names), each), strict=True))
+
+
+def _halve_kept(graph: onnx.GraphProto) -> None:
+    """Stores float32 kernels in 16 bits; onnxruntime widens them once, as it opens the file."""
+    kernels = {node.input[1] for node in graph.node if node.op_type in LAYERS}
+    for tensor in graph.initializer:
+        if (name := tensor.name) in kernels:
+            tensor.CopyFrom(from_array(to_array(tensor).astype(np.float16), f"{name}_half"))
+            graph.node.insert(0, make_node("Cast", [tensor.name], [name], to=tensor.FLOAT))

@@ -1,0 +1,46 @@
+"""Rounds a layer's weights so that its outputs change least (GPTQ, Frantar et al. 2022).
+
+Inputs of a layer are much alike, so the error of one weight can be made up for by those that
+are not yet rounded. onnxruntime rounds kernels to the nearest step only.
+"""
+
+from collections.abc import Sequence
+
+import numpy as np
+import numpy.typing as npt
+from numpy.lib.stride_tricks import sliding_window_view
+
+from fieldcam.values import FloatMap
+
+MAX_STEPS = 64
+"""Seven bits: without VNNI, sums of two products are cut off at 16 bits."""
+MAX_PATCHES = 1000
+"""Of each input."""
+DAMPING = 0.02
+"""Of the inputs' mean square: directions that a few pictures lack are not free of cost."""
+
+
+def second_moments(given: FloatMap, kernel: Sequence[int]) -> FloatMap:
+    """(K, K) sums of products of what the K weights of one output are multiplied with.
+
+    `given` is a convolution's input (N, C, H, W), or a dense layer's (N, K) with an empty `kernel`.
+    """
+    if kernel:
+        patches = sliding_window_view(given, (1, 1, *kernel))
+        count, _, height, width = patches.shape[:4]
+        chosen = np.random.default_rng(0).permutation(count * height * width)[:MAX_PATCHES]
+        image, row, column = np.unravel_index(chosen, (count, height, width))
+        given = patches[image, :, row, column].reshape(len(chosen), -1)
+    return given.T @ given
+
+
+def rounded(steps: FloatMap, moments: FloatMap) -> npt.NDArray[np.int8]:
+    """Weights (outputs, K) in units of their step as whole numbers; `moments` is (K, K)."""
+    damping = DAMPING * float(np.diag(moments).mean()) or 1.0
+    spread = np.linalg.cholesky(np.linalg.inv(moments + damping * np.eye(len(moments))))
+    whole, errors = np.zeros((2, *steps.T.shape))
+    for k, weights in enumerate(steps.T):
+        wanted = weights - spread[k, :k] @ errors[:k]
+        whole[k] = np.clip(np.rint(wanted), -MAX_STEPS, MAX_STEPS)
+        errors[k] = (wanted - whole[k]) / spread[k, k]
+    return np.asarray(whole.T, np.int8)
