@@ -14,6 +14,7 @@ trains all of a network. Started again, both go on where the last checkpoint was
 """
 
 import argparse
+from dataclasses import replace
 from pathlib import Path
 
 from export.own_weights import FRESH, add_held_back, run_command
@@ -43,9 +44,11 @@ def _train(options: argparse.Namespace) -> None:
 
 def recipe_of(options: argparse.Namespace) -> Recipe:
     """The recipe of a command line without labels of one's own."""
-    folders = {"rendered": options.rendered, "drawn": options.drawn}
     train, val = (
-        {k: root / part for k, root in folders.items() if root is not None}
+        Sources(
+            rendered=tuple(root / part for root in options.rendered),
+            drawn=options.drawn and options.drawn / part,
+        )
         for part in ("train", "val")
     )
     shares = dict(zip(Kind, options.shares, strict=True))
@@ -53,8 +56,8 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
     held_back = tuple(tile for tile in photographs if tile.held_back)
     own = tuple(tile for tile in photographs if not tile.held_back)
     return Recipe(
-        sources=Sources(**train, own=own, shares=shares),
-        validation=Sources(**val, own=held_back),
+        sources=replace(train, own=own, shares=shares),
+        validation=replace(val, own=held_back),
         out=options.out,
         seed=options.seed,
         batch=options.batch,
@@ -63,7 +66,7 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
         held_minutes=tuple(options.held_minutes),
         cooling_steps=options.cooling_steps,
         start=options.start,
-        stages=tuple(Stage)[options.first_stage - 1 :],
+        stages=tuple(stage for stage in Stage if stage in options.stages),
         crop=CropSettings(size_px=options.crop),
         bfloat16=options.bfloat16,
     )
@@ -103,7 +106,8 @@ def _add_own(group: argparse._ArgumentGroup) -> None:
 
 
 def _add_all(group: argparse._ArgumentGroup) -> None:
-    group.add_argument("--rendered", type=Path, help="rendered shards, with train/ and val/")
+    group.add_argument("--rendered", type=Path, nargs="+", default=(),
+                       help="folders of rendered shards, with train/ and val/")  # fmt: skip
     group.add_argument("--drawn", type=Path, help="drawn shards, with train/ and val/")
     group.add_argument("--real", type=Path, help="folder of photographs with YOLO boxes")
     group.add_argument("--held-minutes", type=float, nargs=len(Stage), default=[600.0] * 3,
@@ -111,7 +115,8 @@ def _add_all(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--cooling-steps", type=int, default=1500)
     group.add_argument("--shares", type=float, nargs=len(Kind), default=DEFAULT_SHARES.values(),
                        help=f"of crops from: {', '.join(Kind)}")  # fmt: skip
-    group.add_argument("--first-stage", type=int, choices=list(Stage), default=Stage.BOXES)
+    group.add_argument("--stages", type=int, nargs="+", choices=list(Stage), default=list(Stage),
+                       help="1 boxes, 2 all of it, 3 masks")  # fmt: skip
 
 
 if __name__ == "__main__":

@@ -7,10 +7,11 @@ A shard is one `.npz` window. Rendered ones (`export.render_windows`) hold
 
 import signal
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
+from typing import TypeVar
 
 import cv2
 import numpy as np
@@ -30,6 +31,8 @@ from export.segmentation.window import (
     place,
     read_window,
 )
+
+Item = TypeVar("Item")
 
 RELIST_EVERY = 64
 """Samples after which the folders are listed again: they may still be filling."""
@@ -51,7 +54,8 @@ DEFAULT_SHARES = {Kind.REAL: 0.4, Kind.RENDERED: 0.25, Kind.DRAWN: 0.15, Kind.PA
 class Sources:
     """Where windows come from; a folder that is not given is not used."""
 
-    rendered: Path | None = None
+    rendered: tuple[Path, ...] = ()
+    """Each folder is drawn from as often, however many windows it holds."""
     drawn: Path | None = None
     own: tuple[OwnPicture, ...] = ()
     """Labelled photographs."""
@@ -84,6 +88,10 @@ def as_tensors(sample: Sample) -> tuple[Tensor, dict[str, Tensor]]:
     return torch.from_numpy(np.ascontiguousarray(sample.image.transpose(2, 0, 1))), target
 
 
+def _one_of(items: Sequence[Item], rng: np.random.Generator) -> Item:
+    return items[int(rng.integers(len(items)))]
+
+
 class _Shelf:
     """What the sources hold now."""
 
@@ -93,7 +101,7 @@ class _Shelf:
 
     def relist(self) -> None:
         """Looks into the folders of shards again."""
-        self._rendered = list_shards(self._sources.rendered)
+        self._rendered = [found for found in map(list_shards, self._sources.rendered) if found]
         self._drawn = list_shards(self._sources.drawn)
 
     def _kinds(self) -> list[Kind]:
@@ -106,7 +114,7 @@ class _Shelf:
         return [kind for kind in Kind if has[kind] and self._sources.shares.get(kind, 0) > 0]
 
     def _photograph(self, rng: np.random.Generator) -> Window | None:
-        return self._sources.own[int(rng.integers(len(self._sources.own)))].read()
+        return _one_of(self._sources.own, rng).read()
 
     def draw(self, rng: np.random.Generator) -> Window | None:
         """A random window; nothing where its file cannot be read now."""
@@ -117,18 +125,17 @@ class _Shelf:
         kind = kinds[int(rng.choice(len(kinds), p=shares / shares.sum()))]
         if kind is Kind.REAL:
             return self._photograph(rng)
-        files = {Kind.RENDERED: self._rendered, Kind.DRAWN: self._drawn}.get(kind)
-        if files is None:
+        if kind is Kind.PASTED:
             return self._pasted(rng)
-        return read_window(files[int(rng.integers(len(files)))])
+        files = self._drawn if kind is Kind.DRAWN else _one_of(self._rendered, rng)
+        return read_window(_one_of(files, rng))
 
     def _pasted(self, rng: np.random.Generator) -> Window | None:
-        folders = [files for files in (self._rendered, self._drawn) if files]
-        files = folders[int(rng.integers(len(folders)))]
+        files = _one_of([files for files in (*self._rendered, self._drawn) if files], rng)
         back = self._photograph(rng)
         if back is None:
             return None
-        window, front = read_front(files[int(rng.integers(len(files)))], rng)
+        window, front = read_front(_one_of(files, rng), rng)
         return paste(window, front, square_of(back, len(front), rng), rng)
 
 

@@ -15,7 +15,8 @@ Item = TypeVar("Item")
 
 def validated(model: FruitletMaskRCNN, kept: Sources, pictures: int) -> dict[str, CocoScores]:
     """Figures by the kind of picture, on so many of each; empty where there are none."""
-    shards = list_shards(kept.rendered) or list_shards(kept.drawn)
+    shards = [path for folder in kept.rendered for path in list_shards(folder)]
+    shards = shards or list_shards(kept.drawn)
     kinds: dict[str, list[Callable[[], Window | None]]] = {
         "photographs": [picture.read for picture in _evenly(kept.own, pictures)],
         "rendered": [partial(read_window, path) for path in _evenly(shards, pictures)],
