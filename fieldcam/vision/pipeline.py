@@ -155,7 +155,7 @@ class Pipeline:
             window = self._match(task, region, tag)
             if untagged:
                 window = self._match_closer(task, region, window, instances)
-        parameters = PAPER if settings.method is Method.PAPER else self.parameters
+        parameters = self._parameters_of(settings.method)
         with clock.stage("clouds"):
             clouds = [
                 fruitlet_cloud(each.visible, window, calibration, parameters.clouds)
@@ -199,6 +199,9 @@ class Pipeline:
             processor=processor_class(),
         )
 
+    def _parameters_of(self, method: Method) -> Parameters:
+        return PAPER if method is Method.PAPER else self.parameters
+
     def _match(self, task: Task, region: Region, tag: TagPose | None) -> DisparityWindow:
         pair, matcher = task.pair, self._matchers[task.settings.stereo]
         bound = default_max_disparity(pair.size_px[0])
@@ -235,20 +238,19 @@ class Pipeline:
         method: Method,
     ) -> tuple[tuple[Community, ...], Community]:
         """Communities of fruitlets, by their indices, and the tagged one (empty if none)."""
-        limit = (PAPER if method is Method.PAPER else self.parameters).max_width_sd
+        parameters = self._parameters_of(method)
         placed = [
             (k, cloud.centroid_mm)
             for k, cloud in enumerate(clouds)
-            if cloud.centroid_mm is not None and (instances[k].width_sd or 0.0) <= limit
+            if cloud.centroid_mm is not None
+            and (instances[k].width_sd or 0.0) <= parameters.max_width_sd
         ]
         centroids = np.array([c for _, c in placed], dtype=np.float64).reshape(-1, 3)
-        if method is Method.PAPER:
-            found = clusters(centroids, PAPER.clustering)
-        else:
-            parameters, certain = self.parameters.clustering, self.parameters.sizing.min_score
+        found = clusters(centroids, parameters.clustering)
+        if method is not Method.PAPER:
+            certain = parameters.sizing.min_score
             sure = [n for n, (k, _) in enumerate(placed) if instances[k].score >= certain]
-            found = with_singles(clusters(centroids, parameters), sure)
-            found = rejoined(found, centroids, parameters.merge_mm)
+            found = rejoined(with_singles(found, sure), centroids, parameters.clustering.merge_mm)
         groups = tuple(tuple(placed[i][0] for i in group) for group in found)
         if tag is None or tag.translation_mm is None:
             return groups, ()

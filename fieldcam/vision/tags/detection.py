@@ -1,7 +1,7 @@
 """Finds AprilTags (tag36h11) and their poses.
 
 The library's own edge refinement stays off: on photographs it lost three of 47
-tags. Floats of tags as large as those in the working range are refined here.
+tags. Corners of tags as large as those in the working range are refined here.
 """
 
 import threading
