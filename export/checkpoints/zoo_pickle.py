@@ -17,8 +17,8 @@ import torch
 class _Pickled:
     """What an array or its dtype was to be made of."""
 
-    def __init__(self, *arguments: Any) -> None:
-        self.arguments = arguments
+    def __init__(self, *arguments: object) -> None:
+        self.arguments: tuple[Any, ...] = arguments
 
     def __setstate__(self, state: tuple[Any, ...]) -> None:
         self.state = state
