@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import shutil
@@ -19,7 +20,7 @@ from called_commands import CAMERA_INFO, HEIGHT, WIDTH
 from drawn_tags import tag_cells
 from fake_pipeline import FakePipeline
 from hypothesis import HealthCheck, settings
-from made_readings import CAMERA
+from made.readings import CAMERA
 from watched_analysis import HERE, PATIENT, Watch, Watched
 
 from fieldcam.values.status import Limits, Setup
@@ -192,6 +193,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if "real" in getattr(item, "fixturenames", ()):
             item.add_marker("real")
+
+
+def pytest_collection_finish() -> None:
+    """The garbage collector would go through all modules and tests again and again."""
+    gc.freeze()
+    gc.set_threshold(50_000, 2, 10)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

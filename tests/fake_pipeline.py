@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from made_readings import made_reading
+from made.readings import made_reading
 
 from fieldcam.values import Calibration, ClusterReading, Expectation, Settings, StereoPair
 

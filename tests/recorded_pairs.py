@@ -9,7 +9,7 @@ from typing import Protocol
 
 import cv2
 import numpy as np
-from made_readings import TAG, encoded, made_fruitlet, made_reading
+from made.readings import TAG, encoded, made_fruitlet, made_reading
 
 from fieldcam.analysis.work import DirectAnalyst
 from fieldcam.codec.readings import EncodedReading

@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 
 import textual.app
 import textual.pilot
-from made_states import NotedWalk
+from made.states import NotedWalk
 from textual.app import App
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
@@ -213,3 +213,12 @@ def check_golden(name: str, text: str) -> None:
         GOLDEN.mkdir(exist_ok=True)
         path.write_text(text, encoding="utf-8")
     assert text == path.read_text(encoding="utf-8")
+
+
+async def until(driven: Driven, text: str) -> None:
+    """Folders are read beside the screen."""
+    for _ in range(500):
+        if text in driven.text:
+            return
+        await driven.pilot.pause(0.01)
+    raise AssertionError(f"no {text} in\n{driven.text}")

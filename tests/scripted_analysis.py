@@ -10,7 +10,7 @@ from pathlib import Path
 from threading import Event, Timer
 
 import numpy as np
-from made_readings import TAG, made_fruitlet, made_reading
+from made.readings import TAG, made_fruitlet, made_reading
 
 from fieldcam.analysis.child import serve
 from fieldcam.codec.readings import dump_reading

@@ -8,7 +8,7 @@ from typing import Any
 from zlib import crc32
 
 from pytest import MonkeyPatch
-from stored_walks import MadeWalk, SteppingClock, small_store
+from walks.stored import MadeWalk, SteppingClock, small_store
 
 from fieldcam.store.connection import connect_read_only, rows
 from fieldcam.store.folder import database_in

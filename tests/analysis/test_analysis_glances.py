@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from drawn_tags import IMAGE_CORNERS, draw_tag
-from made_readings import CAMERA
+from made.readings import CAMERA
 from watched_analysis import LONG_S, Watch, pair
 
 from fieldcam.analysis.messages import (

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from made_readings import TAG, made_fruitlet, made_reading
+from made.readings import TAG, made_fruitlet, made_reading
 
 from fieldcam import errors
 from fieldcam.analysis.messages import (

@@ -16,9 +16,9 @@ from time import perf_counter
 
 import pytest
 import watched_analysis
-from made_readings import CAMERA
+from made.readings import CAMERA
 from recorded_pairs import write_pairs
-from stored_walks import small_store
+from walks.stored import small_store
 from watched_analysis import HASTY, HERE, LONG_S, Watch, pair, scripted
 
 from fieldcam.analysis import supervisor as supervising

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 from fake_pipeline import FakePipeline
-from made_readings import CAMERA
+from made.readings import CAMERA
 from recorded_pairs import save
 
 from fieldcam.analysis.supervisor import Supervisor

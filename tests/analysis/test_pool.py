@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 from distributed import LocalCluster
 from fake_pipeline import FakePipeline
-from made_readings import CAMERA
+from made.readings import CAMERA
 from recorded_pairs import write_calibration
 from scripted_analysis import read_scripted
 

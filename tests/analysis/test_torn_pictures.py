@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from fake_pipeline import FakePipeline
-from made_evidence import codes, evidence
+from made.evidence import codes, evidence
 from recorded_pairs import save
 
 from fieldcam.analysis.work import VisionWork

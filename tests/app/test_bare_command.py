@@ -10,7 +10,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from stored_walks import FIRST_DAY, MadeWalk, raw_pair, small_store
+from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
 from fieldcam.cli import app, console, main
 from fieldcam.disk.durable import storage_error

@@ -13,7 +13,7 @@ from typing import Any, cast
 import numpy as np
 import pytest
 from fake_pipeline import FakePipeline
-from made_readings import CAMERA, TAG, disc_mask, made_fruitlet, made_reading
+from made.readings import CAMERA, TAG, disc_mask, made_fruitlet, made_reading
 from recorded_pairs import AtOnce, Encoding
 
 from fieldcam.analysis.work import DirectAnalyst

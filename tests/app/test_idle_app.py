@@ -4,9 +4,9 @@ import asyncio
 from dataclasses import replace
 from pathlib import Path
 
-from live_walks import read
-from made_states import AIM, shown_with
+from made.states import AIM, shown_with
 from screens import SMALL, Driven, drive
+from walks.live import read
 
 
 def timers() -> int:

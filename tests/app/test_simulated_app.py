@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import cast
 
 import pytest
-from made_readings import CAMERA
-from made_states import AIM
-from stored_walks import raw_pair
+from made.readings import CAMERA
+from made.states import AIM
+from walks.stored import raw_pair
 
 from fieldcam.app import simulated
 from fieldcam.app.rendered import kept_row

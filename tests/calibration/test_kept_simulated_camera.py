@@ -4,8 +4,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made_readings import CAMERA
-from stored_walks import MadeWalk, small_store
+from made.readings import CAMERA
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.calibration.reading.readers import load_camera
 from fieldcam.calibration.rectified_file import rectified_file

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
-from made_evidence import codes, evidence, in_right, make_tag
-from made_readings import made_reading
+from made.evidence import codes, evidence, in_right, make_tag
+from made.readings import made_reading
 
 from fieldcam.calibration.drift import TAG_SIZE_BIAS
 from fieldcam.calibration.stored_drift import TagSizes, tag_sizes

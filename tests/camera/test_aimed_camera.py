@@ -8,7 +8,7 @@ from time import monotonic
 
 import numpy as np
 import pytest
-from stored_walks import raw_pair
+from walks.stored import raw_pair
 
 from fieldcam.app.hand_aimed import tricks, unused_receiver
 from fieldcam.camera import aimed

@@ -9,7 +9,7 @@ from typing import cast
 
 import numpy as np
 import pytest
-from stored_walks import small_store
+from walks.stored import small_store
 
 from fieldcam.app.replayed import by_day, choose_visit
 from fieldcam.camera.aimed import AimedCamera, Wanted

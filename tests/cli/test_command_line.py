@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 from called_commands import Capture, assert_one_sentence, run
 from fake_pipeline import FakePipeline
-from made_readings import made_fruitlet, made_reading
+from made.readings import made_fruitlet, made_reading
 
 from fieldcam.cli import doctor
 from fieldcam.errors import ExitCode

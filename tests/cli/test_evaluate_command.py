@@ -3,14 +3,13 @@
 import csv
 import json
 import re
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 from called_commands import Capture, assert_one_sentence, run
 from checked_pages import words_of
-from grown_walks import DAYS, GROWN, START, grown_field
-from stored_walks import MadeWalk, small_store
+from walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.cli.over_days.evaluation_words import fates_line
 from fieldcam.errors import ExitCode
@@ -18,27 +17,10 @@ from fieldcam.growth.evaluation.following_scores import FateScore
 from fieldcam.session.over_days import beside_calipers
 from fieldcam.store.rows.fruit import CaliperSize
 
-OFF_MM = 0.1
-"""The camera reads so much less than the calipers."""
-
 
 @pytest.fixture
 def field(tmp_path: Path) -> Path:
     return grown_field(tmp_path / "field")
-
-
-def caliper_table(
-    path: Path, fruit: str = "{}", days: Sequence[str] = tuple(map(str, DAYS))
-) -> Path:
-    lines = ["date,cluster,fruit,diameter_mm"]
-    for day, sizes in zip(days, (START, GROWN), strict=True):
-        for tag_id, of_tag in sizes.items():
-            lines += [
-                f"{day},{tag_id},{fruit.format(n)},{mm + OFF_MM:.2f}"
-                for n, mm in enumerate(of_tag, start=1)
-            ]
-    path.write_text("\n".join(lines) + "\n")
-    return path
 
 
 def test_clusters_that_only_one_side_has_are_named(

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, assert_one_sentence, run
-from grown_walks import DAYS, grown_field
-from stored_walks import small_store
+from walks.grown import DAYS, grown_field
+from walks.stored import small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.store.rows.orchard import Block

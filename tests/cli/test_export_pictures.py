@@ -10,10 +10,10 @@ import cv2
 import numpy as np
 import pytest
 from called_commands import Capture, assert_one_sentence, run
-from made_readings import CAMERA, disc_mask
-from photographed_field import TARGET, WINDOW, Photographed, corrected_field
+from made.readings import CAMERA, disc_mask
 from pycocotools.coco import COCO
-from stored_walks import small_store
+from walks.photographed import TARGET, WINDOW, Photographed, corrected_field
+from walks.stored import small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.exchange.ply import VERTEX

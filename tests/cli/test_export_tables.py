@@ -6,9 +6,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 from called_commands import Capture, assert_one_sentence, run
-from grown_walks import grown_field
-from stored_walks import MadeWalk, small_store
-from untagged_walks import untagged_field
+from walks.grown import grown_field
+from walks.stored import MadeWalk, small_store
+from walks.untagged import untagged_field
 
 from fieldcam.errors import ExitCode
 from fieldcam.images.colour import red_over_green

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, assert_one_sentence, run
-from planned_blocks import Measuring, measured_block
+from made.blocks import Measuring, measured_block
 
 from fieldcam.errors import ExitCode
 from fieldcam.exchange.calipers.wide import wide_table

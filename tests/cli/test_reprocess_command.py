@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, assert_one_sentence, run
-from reread_pictures import SMALLER_MM, calibrated_field, threads
+from walks.reread import SMALLER_MM, calibrated_field, threads
 
 from fieldcam.analysis.pool import Pool
 from fieldcam.errors import ExitCode

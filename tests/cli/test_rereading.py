@@ -8,9 +8,8 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, run
-from grown_walks import GROWN, START, grown_field
-from made_clusters import made_view, ring
-from test_evaluate_command import OFF_MM, caliper_table
+from made.clusters import made_view, ring
+from walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.growth.evaluation.named import NamedCluster

@@ -10,8 +10,8 @@ from zipfile import ZipFile
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from made.blocks import Measuring, measured_block
 from openpyxl import Workbook
-from planned_blocks import Measuring, measured_block
 
 from fieldcam.errors import BadInput
 from fieldcam.exchange.calipers.caliper_tables import CaliperTable, read_calipers

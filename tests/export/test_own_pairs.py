@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 import pytest
 import torch
-from photographed_field import corrected_field
-from test_stereo_training import TINY
+from tiny_stereo import TINY
+from walks.photographed import corrected_field
 
 from export.export_stereo import export_onnx
 from export.own_pairs import training, windows

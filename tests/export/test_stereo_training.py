@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 import pytest
+from tiny_stereo import TINY
 
 from export.manifest import update_manifest
 
@@ -33,16 +34,6 @@ weights = pytest.importorskip("export.checkpoints.weights_file")
 conversion = pytest.importorskip("export.export_stereo")
 
 pytestmark = pytest.mark.export
-
-TINY = replace(
-    raft.SHIPPED,
-    hidden_dims=(8, 8, 8),
-    encoder_widths=(8, 8, 8),
-    feature_dim=8,
-    motion_dim=8,
-    motion_hidden_dim=8,
-    head_dim=8,
-)
 
 
 def _batch() -> StereoBatch:
@@ -96,6 +87,12 @@ def test_confidence_is_learnt_from_what_is_right_not_from_what_is_seen() -> None
         for c in (sure, -sure)
     ]
     assert told[0] < 0.01 < 5 < told[1]
+
+
+def test_a_small_error_is_pulled_at_harder_than_a_large_one() -> None:
+    errors = torch.tensor([0.01, -0.01, 30.0], requires_grad=True)
+    losses.penalty(errors).sum().backward()
+    assert errors.grad.tolist() == pytest.approx([3.0, -3.0, 1.0], abs=0.05)
 
 
 def test_a_few_steps_lower_the_loss() -> None:

@@ -1,13 +1,12 @@
 """Fruitlets are followed from picture to picture by where they hang, not by their size."""
 
-from collections.abc import Sequence
 from dataclasses import replace
 
 import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from made_clusters import Pose, Sphere, later, made_view, made_visit, ring
+from made.clusters import Pose, Sphere, followed, later, made_view, made_visit, ring
 from paper_association import associate
 from scipy.spatial.transform import Rotation
 
@@ -18,18 +17,13 @@ from fieldcam.growth.association.paper import match_by_paper
 from fieldcam.growth.association.points import points_of
 from fieldcam.growth.association.poses import turn_vectors
 from fieldcam.growth.association.size_order import match_by_size_order
-from fieldcam.growth.places import Association, ClusterVisit, Track
+from fieldcam.growth.places import Association, ClusterVisit
 from fieldcam.growth.size_rule import SizeRule
 from fieldcam.growth.tracking import track
 from fieldcam.values import MatchWord, Place, Presence
 
 SMALL = (0.15, -0.1, 0.1)
 LARGE = (0.4, -0.35, 0.3)
-
-
-def followed(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
-    """Ids of each track's fruitlets, picture by picture."""
-    return [tuple(p.fruitlet for v in t.visits.values() for p in v.places) for t in tracks]
 
 
 @pytest.mark.parametrize("turn", [(0.0, 0.0, 0.0), SMALL, LARGE])

@@ -5,8 +5,8 @@ from datetime import date, timedelta
 
 import numpy as np
 import pytest
+from made.blocks import Measuring, day_date, measured_block
 from measuring.size_coverage import Case, Trial, trial, walked
-from planned_blocks import Measuring, day_date, measured_block
 
 from fieldcam.errors import BadInput
 from fieldcam.growth.by_sizes.outlook import outlook_of_tagged, size_outlook

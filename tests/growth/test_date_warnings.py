@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, run
-from grown_walks import DAYS, GROWN, START, grown_field
+from walks.grown import DAYS, GROWN, START, grown_field
 
 from fieldcam.growth.warnings.dates import doubtful_dates, other_year
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from made_evaluation import caliper_block, caliper_fruit, day, named_cluster
+from made.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
 from fieldcam.growth.evaluation.carried import refused_days, refused_forecasts, refused_sizes
 from fieldcam.growth.evaluation.named import fruit_of, known_records

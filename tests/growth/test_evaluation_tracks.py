@@ -4,7 +4,7 @@ from dataclasses import replace
 from datetime import date
 
 import pytest
-from made_evaluation import caliper_block, caliper_fruit, day, named_cluster
+from made.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
 from fieldcam.growth.evaluation.evaluating import aapd, score_readings, seconds_of
 from fieldcam.growth.evaluation.following_scores import (

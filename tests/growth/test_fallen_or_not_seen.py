@@ -3,8 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from made_clusters import Pose, Sphere, later, made_view, made_visit, ring
-from test_association import followed
+from made.clusters import Pose, Sphere, followed, later, made_view, made_visit, ring
 
 from fieldcam.growth.fate import chance_fallen
 from fieldcam.growth.places import ClusterVisit, Track

@@ -5,9 +5,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from checked_pages import words_of
+from made.blocks import Measuring, day_date, measured_block
 from made_records import NOT_SEEN, fast_ones, made_block, made_fruitlet, on
 from measuring.growth_coverage import Case, coverage, trial
-from planned_blocks import Measuring, day_date, measured_block
 
 from fieldcam.cli.over_days.growth_words import growth_lines
 from fieldcam.exchange.growth_report import growth_report

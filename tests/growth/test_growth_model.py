@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from made.blocks import Measuring, day_date, measured_block, true_set_pct
 from made_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
-from planned_blocks import Measuring, day_date, measured_block, true_set_pct
 
 from fieldcam.errors import BadInput
 from fieldcam.growth.crop import CropPlan, CropVerdict, crop_forecast, trunk_cm2

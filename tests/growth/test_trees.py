@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from planned_blocks import Measuring, measured_block
+from made.blocks import Measuring, measured_block
 
 from fieldcam.exchange.task_map import tree_facts
 from fieldcam.growth.crop import CropPlan, CropVerdict, crop_forecast

@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
-from live_walks import ToldCamera
 from terminals import ESCAPE, Terminal
 from torture.rowed_walk import open_row
+from walks.live import ToldCamera
 
 from fieldcam.analysis.supervisor import CHILD, Supervisor
 from fieldcam.app.running import run

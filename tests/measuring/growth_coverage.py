@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 import numpy as np
-from planned_blocks import Measuring, day_date, measured_block, true_set_pct
+from made.blocks import Measuring, day_date, measured_block, true_set_pct
 
 from fieldcam.growth.crop import CropPlan, CropVerdict
 from fieldcam.growth.forecast import forecast

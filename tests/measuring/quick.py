@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from live_walks import read
+from walks.live import read
 
 from fieldcam.analysis.child import serve
 from fieldcam.analysis.messages import Tags

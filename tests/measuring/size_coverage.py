@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 
 import numpy as np
-from planned_blocks import NOT_SEEN_BY_CAMERA, day_date, hanging
+from made.blocks import NOT_SEEN_BY_CAMERA, day_date, hanging
 
 from fieldcam.growth.by_sizes.forecast import SizeForecast, size_forecast
 from fieldcam.growth.by_sizes.walked import SampledCluster, SizeSample

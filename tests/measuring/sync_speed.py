@@ -16,8 +16,8 @@ from shutil import rmtree
 from time import perf_counter
 
 import numpy as np
-from stored_walks import MadeWalk
 from synced_folders import Laptop, Office
+from walks.stored import MadeWalk
 
 from fieldcam.store.connection import connect_read_only, rows
 from fieldcam.store.folder import database_in

@@ -9,41 +9,16 @@ from typing import Any
 
 import pytest
 from checked_pages import words_of
-from made_evaluation import caliper_block, caliper_fruit, day, named_cluster
+from evaluated_block import FOUND, evaluated
+from made.evaluation import caliper_block, day, named_cluster
 
 from fieldcam.cli.over_days.evaluation_words import evaluation_lines
 from fieldcam.errors import ExtraMissing
 from fieldcam.exchange.evaluation_report import CSV_COLUMNS, evaluation_csv, evaluation_report
-from fieldcam.growth.evaluation.evaluating import Evaluation, score_readings, seconds_of
+from fieldcam.growth.evaluation.evaluating import Evaluation, score_readings
 from fieldcam.growth.evaluation.following_scores import FateScore
 from fieldcam.report.evaluation_page import evaluation_page
-from fieldcam.values import BlockRecord, SizeSource
 
-
-def persist_pct(block: BlockRecord) -> float:
-    return 40.0 if block.source is SizeSource.CALIPERS else 42.5
-
-
-def evaluated(name: str = "North", simulated: bool = False, clusters: int = 4) -> Evaluation:
-    tags = range(17, 17 + clusters)
-    seen: dict[int, list[list[float | None]]] = {
-        0: [[9.0, 8.0, 7.5, None]],
-        4: [[12.0, 9.0, 9.5, 8.0]],
-    }
-    table = [("a", 9.1, 12.1), ("b", 8.1, 9.1), ("c", 7.6, 9.6), ("z", 6.0, None)]
-    calipers = caliper_block(
-        [caliper_fruit(tag, name, {0: one, 4: other}) for tag in tags for name, one, other in table]
-    )
-    named = [named_cluster(tag, seen, "abc?") for tag in tags]
-    readings = score_readings("RAFT-Stereo", named, calipers, persist_pct)
-    timed = seconds_of([4.0, 6.0] * 5)
-    assert timed is not None
-    return Evaluation(
-        name, persist_pct(calipers), (readings,), {"at the cluster": timed}, simulated
-    )
-
-
-FOUND = evaluated()
 NOTHING = Evaluation("North", None, ())
 NOBODY_NAMED = replace(
     FOUND,

@@ -8,8 +8,8 @@ import cv2
 import numpy as np
 import pytest
 from checked_pages import words_of
-from made_readings import grey_image, made_fruitlet
-from planned_blocks import Measuring, day_date, measured_block
+from made.blocks import Measuring, day_date, measured_block
+from made.readings import grey_image, made_fruitlet
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.outlook import Outlook, outlook

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from made_readings import TAG, grey_image, made_fruitlet, made_reading
+from made.readings import TAG, grey_image, made_fruitlet, made_reading
 
 from fieldcam.report.ink import Canvas, Rect, Typeface
 from fieldcam.report.labels import PlacedLabel, Wish, place_labels

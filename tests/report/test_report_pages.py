@@ -6,9 +6,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from planned_blocks import Measuring, measured_block
-from test_evaluation_report import FOUND
-from test_row_map import ROWS
+from evaluated_block import FOUND
+from made.blocks import Measuring, measured_block
+from mapped_trees import ROWS
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.outlook import outlook

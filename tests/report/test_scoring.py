@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast
 
 import pytest
-from made_readings import disc_mask, made_fruitlet, made_reading
+from made.readings import disc_mask, made_fruitlet, made_reading
 
 from fieldcam.report.scoring import score_capture, summary
 from fieldcam.values import Fruitlet, Mask, Status, Verdict

@@ -20,7 +20,7 @@ import pytest
 pytest.importorskip("textual_serve", reason="the extra `serve` is not installed")
 from aiohttp import ClientSession, ClientWebSocketResponse
 from served_pages import serving
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 pytestmark = pytest.mark.browser
 CHROMIUM = shutil.which("chromium") or ""

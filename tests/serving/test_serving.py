@@ -17,7 +17,7 @@ pytest.importorskip("textual_serve", reason="the extra `serve` is not installed"
 from aiohttp import ClientSession, ClientWebSocketResponse, WSServerHandshakeError, web
 from aiohttp.test_utils import TestClient, TestServer
 from served_pages import serving
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode

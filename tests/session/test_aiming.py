@@ -8,8 +8,8 @@ from typing import Any
 
 import numpy as np
 import pytest
-from live_walks import ToldAnalysis, Walked, read, walked
-from made_cues import tag
+from made.cues import tag
+from walks.live import ToldAnalysis, Walked, read, walked
 
 from fieldcam.camera.preview import Preview
 from fieldcam.disk.raw_images import decode_raw

@@ -9,10 +9,10 @@ from typing import cast
 
 import pytest
 from called_commands import Capture, run
-from made_evidence import evidence, in_right, judged, make_tag
-from made_readings import CAMERA, made_reading
+from made.evidence import evidence, in_right, judged, make_tag
+from made.readings import CAMERA, made_reading
 from recorded_pairs import AtOnce, Encoding
-from stored_walks import FIRST_DAY, MadeWalk, small_store
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.analysis.work import DirectAnalyst
 from fieldcam.app.rig import with_cards_of

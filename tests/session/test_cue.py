@@ -4,8 +4,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made_cues import good_cue, tag
-from made_states import AIM, ROUTE, shown_with
+from made.cues import good_cue, tag
+from made.states import AIM, ROUTE, shown_with
 
 from fieldcam.session.aim.automatic import Automatic, accepted_since
 from fieldcam.values import FARTHEST_MM, NEAREST_MM, ClusterState

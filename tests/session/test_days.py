@@ -4,7 +4,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from stored_walks import FIRST_DAY, MadeWalk, raw_pair, small_store
+from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
 from fieldcam.session.over_days.days import block_days, cluster_days
 from fieldcam.store.queries.history import capture_record, said

@@ -9,8 +9,8 @@ from queue import Queue
 
 import numpy as np
 import pytest
-from made_cues import good_cue
-from stored_walks import MadeWalk, small_store
+from made.cues import good_cue
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import StorageError
 from fieldcam.session.aim.preview_file import PreviewFile, preview_folder

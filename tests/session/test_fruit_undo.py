@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.session.deciding.decide import decide
 from fieldcam.session.doubt import NotNow

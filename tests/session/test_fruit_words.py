@@ -5,8 +5,8 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from live_walks import Walked, read, walked
-from stored_walks import FIRST_DAY
+from walks.live import Walked, read, walked
+from walks.stored import FIRST_DAY
 
 from fieldcam.store.queries.calipers import caliper_sizes, names_in
 from fieldcam.store.queries.counted import match_words

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from called_commands import CAMERA_INFO
 from emulated_head import DISPARITY, HEIGHT, QUICK, WIDTH, Bench
-from live_walks import Heard, ToldAnalysis, read
-from stored_walks import MadeWalk, small_store
+from walks.live import Heard, ToldAnalysis, read
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.session import shutter
 from fieldcam.session.calibrating import MISSING, OwnCalibration

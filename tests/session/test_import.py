@@ -13,7 +13,7 @@ from typing import cast
 
 import numpy as np
 import pytest
-from made_readings import made_reading
+from made.readings import made_reading
 from recorded_pairs import (
     HEIGHT,
     WIDTH,
@@ -24,7 +24,7 @@ from recorded_pairs import (
     write_image,
     write_pairs,
 )
-from stored_walks import raw_pair, small_store
+from walks.stored import raw_pair, small_store
 
 from fieldcam.analysis.work import DirectAnalyst
 from fieldcam.codec.readings import EncodedReading

@@ -6,8 +6,8 @@ from errno import EACCES
 from pathlib import Path
 
 import pytest
-from live_walks import Walked, read, walked
 from recorded_pairs import write_calibration
+from walks.live import Walked, read, walked
 
 from fieldcam.cli.doctor import Health, calibration_check
 from fieldcam.session import shutter

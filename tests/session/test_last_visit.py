@@ -6,8 +6,8 @@ from math import dist
 from pathlib import Path
 
 import pytest
-from made_clusters import GROWN, Pose, later, made_view, ring
-from revisited_cluster import DAYS, GONE, LEAF, TAG, TURNED, Revisited, revisited, without
+from made.clusters import GROWN, Pose, later, made_view, ring
+from walks.revisited import DAYS, GONE, LEAF, TAG, TURNED, Revisited, revisited, without
 
 from fieldcam.growth.second_look import cutoff_so_far
 from fieldcam.session.over_days.last_visit import last_visit

@@ -5,9 +5,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from live_walks import Walked, read
-from made_readings import encoded
-from stored_walks import MadeWalk, small_store
+from made.readings import encoded
+from walks.live import Walked, read
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.store.rows.orchard import Cluster, Route
 from fieldcam.values import ClusterReading, ReasonCode, Status

@@ -5,8 +5,8 @@ from pathlib import Path
 from time import monotonic
 
 import pytest
-from live_walks import ToldCamera, Walked, read, walked
-from made_readings import encoded
+from made.readings import encoded
+from walks.live import ToldCamera, Walked, read, walked
 
 from fieldcam.camera.port import FlashStereoDevice
 from fieldcam.errors import (

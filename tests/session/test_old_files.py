@@ -4,8 +4,8 @@ from pathlib import Path
 from threading import Event
 
 import pytest
-from live_walks import walked
-from stored_walks import FIRST_DAY, MadeWalk, small_store
+from walks.live import walked
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.session.old_files import tell_old_damage
 from fieldcam.store.recovery.integrity import NEWEST

@@ -7,8 +7,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from live_walks import ToldCamera, Walked, read, walked
-from stored_walks import FIRST_DAY
+from walks.live import ToldCamera, Walked, read, walked
+from walks.stored import FIRST_DAY
 
 from fieldcam.camera.port import FlashStereoDevice
 from fieldcam.store.queries.blocks import tree_of_tags

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from emulated_gps import TRACK, told
-from live_walks import Walked, walked
+from walks.live import Walked, walked
 
 from fieldcam.positioning.fixes import Fix, Source
 from fieldcam.store.queries.history import capture_record

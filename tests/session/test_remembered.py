@@ -6,9 +6,9 @@ from multiprocessing import Pipe
 from pathlib import Path
 
 import pytest
-from grown_walks import GROWN, LATER_DAYS, grown_field, photograph
-from made_tracks import tracked_by_id
-from stored_walks import MadeWalk, small_store
+from made.tracks import tracked_by_id
+from walks.grown import GROWN, LATER_DAYS, grown_field, photograph
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.app.ahead import FollowingAhead, follow_ordered
 from fieldcam.growth.outlook import Outlook

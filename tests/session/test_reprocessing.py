@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from grown_walks import DAYS, START
-from reread_pictures import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
-from stored_walks import small_store
+from walks.grown import DAYS, START
+from walks.reread import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
+from walks.stored import small_store
 
 from fieldcam.errors import RemoteUnreachable, StorageFull
 from fieldcam.session.over_days.block_growth import block_outlook, known_clusters

@@ -6,7 +6,7 @@ from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 
 import pytest
-from stored_walks import FIRST_DAY, small_store
+from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import BadInput, StorageFull
 from fieldcam.exchange.route_table import read_route

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 from called_commands import Capture, run
 from checked_pages import words_of
-from grown_walks import DAYS, LATER_DAYS, grown_field
 from hypothesis import given
 from hypothesis import strategies as st
-from made_clusters import made_view, ring
-from made_readings import TAG, encoded, made_fruitlet, made_reading
-from stored_walks import FIRST_DAY, MadeWalk, small_store
+from made.clusters import made_view, ring
+from made.readings import TAG, encoded, made_fruitlet, made_reading
+from walks.grown import DAYS, LATER_DAYS, grown_field
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.codec.forms import FruitletForm
 from fieldcam.growth.size_rule import SizeRule, sighting_of

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from called_commands import Capture, assert_one_sentence, run
 from checked_pages import words_of
-from grown_walks import DAYS, LATER_DAYS, grown_field, photograph
-from made_clusters import CAMERA
-from planned_blocks import Measuring, measured_block
-from stored_walks import MadeWalk, raw_pair, small_store
+from made.blocks import Measuring, measured_block
+from made.clusters import CAMERA
+from walks.grown import DAYS, LATER_DAYS, grown_field, photograph
+from walks.stored import MadeWalk, raw_pair, small_store
 
 from fieldcam.calibration.reading.documents import CALIBRATION_NAMES
 from fieldcam.calibration.rectified_file import rectified_file

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 from called_commands import Capture, assert_one_sentence, run
 from checked_pages import words_of
-from live_walks import Walked, read
 from screens import SMALL, Driven, drive
-from stored_walks import FIRST_DAY, MadeWalk, small_store
 from textual.widgets import OptionList
-from untagged_walks import CLUSTERS, NAME, untagged_block, untagged_field
+from walks.live import Walked, read
+from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.untagged import CLUSTERS, NAME, untagged_block, untagged_field
 
 from fieldcam.errors import ExitCode
 from fieldcam.session.doubt import NotNow

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, run
-from grown_walks import GROWN, LATER_DAYS, START, grown_field, photograph
-from stored_walks import FIRST_DAY, MadeWalk, small_store
+from walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.places import Association
 from fieldcam.growth.visits import visits_of

@@ -2,8 +2,8 @@
 
 from datetime import date
 
-from made_readings import encoded, made_reading
-from stored_walks import FIRST_DAY, MadeWalk
+from made.readings import encoded, made_reading
+from walks.stored import FIRST_DAY, MadeWalk
 
 from fieldcam.store.connection import rows
 from fieldcam.store.readings import reading_row

@@ -4,7 +4,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from stored_walks import small_store
+from walks.stored import small_store
 
 from fieldcam.store.recovery.verifying import verify
 from fieldcam.store.rows.orchard import Block

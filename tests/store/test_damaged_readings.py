@@ -6,12 +6,12 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from grown_walks import grown_field
 from hypothesis import given
 from hypothesis import strategies as st
-from live_walks import read, walked
-from made_readings import encoded, made_reading
-from stored_walks import MadeWalk, small_store
+from made.readings import encoded, made_reading
+from walks.grown import grown_field
+from walks.live import read, walked
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, ReadingDamaged

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from called_commands import Capture, run
 from every_word import say_everything
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.store.connection import rows

@@ -10,7 +10,7 @@ import pytest
 from called_commands import Capture, assert_one_sentence, run
 from every_word import say_everything
 from postgres_server import postgres
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import BadInput, ExitCode, RemoteError, RemoteUnreachable
 from fieldcam.store.connection import rows

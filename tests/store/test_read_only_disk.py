@@ -5,9 +5,9 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from grown_walks import grown_field
 from read_only_folders import read_only
-from stored_walks import MadeWalk, old_capture, small_store
+from walks.grown import grown_field
+from walks.stored import MadeWalk, old_capture, small_store
 
 from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only, rows

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.extra import numpy as arrays
-from made_readings import TAG, made_fruitlet, made_reading
+from made.readings import TAG, made_fruitlet, made_reading
 
 from fieldcam.codec import packing
 from fieldcam.codec.readings import dump_reading, load_reading

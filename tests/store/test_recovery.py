@@ -15,7 +15,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from recorded_pairs import AtOnce, FakeAnalyst, write_pairs
-from stored_walks import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
+from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, RowsLost, StorageBusy, StorageDamaged, StorageError

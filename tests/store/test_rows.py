@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.store.connection import connect, rows
 from fieldcam.store.migrations import migrate

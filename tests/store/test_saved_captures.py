@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from stored_walks import START, raw_pair
+from walks.stored import START, raw_pair
 
 from fieldcam.disk.raw_images import decode_raw, encode_raw
 from fieldcam.errors import ImageUnreadable, StorageError

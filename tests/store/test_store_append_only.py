@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from stored_walks import MadeWalk, SteppingClock, small_store
+from walks.stored import MadeWalk, SteppingClock, small_store
 
 from fieldcam.store.connection import rows
 from fieldcam.store.rows.judgements import Decision, Note, Undo
@@ -23,7 +23,7 @@ WRITER = """
 import sys
 from pathlib import Path
 sys.path[:0] = {tests!r}
-from stored_walks import small_store
+from walks.stored import small_store
 from fieldcam.store.rows.judgements import Note
 from fieldcam.store.rows.orchard import Block
 with small_store(Path({folder!r})) as store:

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made_readings import TAG, disc_mask, encoded, made_fruitlet, made_reading
-from stored_walks import FIRST_DAY, MadeWalk, old_capture, small_store
+from made.readings import TAG, disc_mask, encoded, made_fruitlet, made_reading
+from walks.stored import FIRST_DAY, MadeWalk, old_capture, small_store
 
 from fieldcam.session.over_days.growing import block_rows, cluster_rows, visits_read
 from fieldcam.store.clock import machine_id

@@ -10,7 +10,7 @@ from pathlib import Path
 from threading import Thread
 
 import pytest
-from stored_walks import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
+from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.errors import DatabaseTooNew, StorageDamaged, StorageError, StorageFull
 from fieldcam.store.captures import load_raw

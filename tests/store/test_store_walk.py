@@ -6,8 +6,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from made_readings import TAG, encoded, made_reading
-from stored_walks import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
+from made.readings import TAG, encoded, made_reading
+from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.store.queries.blocks import blocks, settings, sprays, visits
 from fieldcam.store.queries.durations import visit_times

@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from stored_walks import MadeWalk, SteppingClock, raw_pair, small_store
+from walks.stored import MadeWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode

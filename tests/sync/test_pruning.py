@@ -6,7 +6,6 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from stored_walks import MadeWalk, raw_pair
 from synced_folders import (
     Laptop,
     Office,
@@ -14,6 +13,7 @@ from synced_folders import (
     give_disks,
     images,
 )
+from walks.stored import MadeWalk, raw_pair
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, ImageElsewhere

@@ -5,8 +5,8 @@ from shutil import copytree
 
 import pytest
 from recorded_pairs import AtOnce, FakeAnalyst
-from stored_walks import raw_pair
 from synced_folders import Laptop, Office, content, give_each_folder_its_disk, images
+from walks.stored import raw_pair
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode

@@ -8,7 +8,7 @@ from queue import Queue
 from tempfile import TemporaryDirectory
 from typing import TypeVar
 
-from made_readings import CAMERA
+from made.readings import CAMERA
 
 from fieldcam.analysis.supervisor import Supervisor
 from fieldcam.session.live import LiveWalk

@@ -15,7 +15,7 @@ from pathlib import Path
 from queue import Queue
 from random import Random
 
-from live_walks import ToldAnalysis, read
+from walks.live import ToldAnalysis, read
 
 from fieldcam.session.live import LiveWalk
 from fieldcam.values.commands import Accept, Command, GoTo, Shoot, SkipCluster

@@ -17,7 +17,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from made_readings import CAMERA
+from made.readings import CAMERA
 from processes import children
 from terminals import Terminal
 

@@ -19,8 +19,8 @@ from random import Random
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
-from live_walks import ToldAnalysis, read
 from sqlite_utils import Database
+from walks.live import ToldAnalysis, read
 
 from fieldcam.errors import StorageError
 from fieldcam.session.live import LiveWalk

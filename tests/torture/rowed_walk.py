@@ -3,8 +3,8 @@
 import secrets
 from pathlib import Path
 
-from live_walks import ToldCamera
-from stored_walks import FIRST_DAY, raw_pair
+from walks.live import ToldCamera
+from walks.stored import FIRST_DAY, raw_pair
 
 from fieldcam.store.queries.walks import walk_route
 from fieldcam.store.rows.orchard import Block, Cluster

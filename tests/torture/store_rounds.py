@@ -19,7 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from stored_walks import FIRST_DAY, MadeWalk, raw_pair, small_store
+from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
 from fieldcam.errors import StorageError, StorageFull
 from fieldcam.session.set_up.setting_up import SetUp

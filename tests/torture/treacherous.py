@@ -3,8 +3,8 @@
 import sys
 from pathlib import Path
 
-from live_walks import read
 from scripted_analysis import DEEDS
+from walks.live import read
 
 from fieldcam.analysis.child import serve
 from fieldcam.analysis.messages import Tags

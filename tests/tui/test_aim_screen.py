@@ -5,8 +5,8 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made_cues import good_cue, tag
-from made_states import AIM, ROUTE, shown_with, verdict
+from made.cues import good_cue, tag
+from made.states import AIM, ROUTE, shown_with, verdict
 from screens import LARGE, SMALL, Driven, check_golden, drive
 
 from fieldcam.errors import CameraUnplugged, StorageFull

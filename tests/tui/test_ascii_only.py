@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len
+from slow_walk import walk_in
 from terminals import Terminal
-from test_ended_by_signals import walk_in
 
 from fieldcam.tui.looks import Look, PictureStyle, chosen_look
 from fieldcam.tui.text.ascii_only import has_utf8, in_ascii

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from screens import LARGE, SMALL, Driven, drive
-from stored_walks import FIRST_DAY, MadeWalk, small_store
 from textual.widgets import Input
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.agreement import Agreement
 from fieldcam.session.viewing import WalkView

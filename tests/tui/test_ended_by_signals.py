@@ -9,49 +9,17 @@ from pathlib import Path
 from time import monotonic, sleep
 
 import pytest
-from live_walks import ToldAnalysis, ToldCamera
-from stored_walks import MadeWalk, small_store
+from slow_walk import EXPOSED, walk_in
 from terminals import PATIENCE_S, Terminal
+from walks.stored import MadeWalk, small_store
 
-from fieldcam.app.running import run
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.session.live import LiveWalk
 from fieldcam.store.queries.history import visit_captures
 from fieldcam.tui.questions.offer import offered
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.values import RawPair
-from fieldcam.values.events import Listener
 
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
-EXPOSED = "exposed"
-
-
-class SlowCamera(ToldCamera):
-    """Exposes until a file is there, so that it can be ended in the middle."""
-
-    def __init__(self, until: Path) -> None:
-        super().__init__()
-        self._until = until
-
-    def capture(self, deadline_s: float) -> RawPair:
-        while not self._until.exists():
-            sleep(0.01)
-        return super().capture(deadline_s)
-
-
-def walk_in(folder: Path) -> None:
-    """The app on a made-up block, until it is ended."""
-    with small_store(folder) as store:
-        visit = MadeWalk(store).visit()
-
-        def start(listener: Listener) -> LiveWalk:
-            analysis = ToldAnalysis()
-            return LiveWalk(
-                store, visit, SlowCamera(folder / EXPOSED).open, lambda changed: analysis, listener
-            )
-
-        run(start)
 
 
 @pytest.mark.parametrize("number", SIGNALS)

@@ -3,22 +3,13 @@
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, Driven, drive
-from stored_walks import FIRST_DAY, small_store
+from screens import LARGE, SMALL, Driven, drive, until
+from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.session.set_up.setting_up import SetUp
 from fieldcam.store.space import Space
 from fieldcam.tui.questions.file_picker import AskFile, Folders
 from fieldcam.tui.questions.setup_questions import Questions
-
-
-async def until(driven: Driven, text: str) -> None:
-    """Folders are read beside the screen."""
-    for _ in range(500):
-        if text in driven.text:
-            return
-        await driven.pilot.pause(0.01)
-    raise AssertionError(f"no {text} in\n{driven.text}")
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from live_walks import read
-from made_cues import good_cue
-from made_states import AIM, shown_with, verdict
+from made.cues import good_cue
+from made.states import AIM, shown_with, verdict
 from screens import check_golden, settled, text_of
 from textual.pilot import Pilot
+from walks.live import read
 
 from fieldcam.session.following import NotAiming, NothingToFollow, Sight
 from fieldcam.tui.follow_app import FollowApp

@@ -9,11 +9,11 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from made_readings import TAG, encoded, made_fruitlet, made_reading
-from made_tracks import tracked_by_id
+from made.readings import TAG, encoded, made_fruitlet, made_reading
+from made.tracks import tracked_by_id
 from screens import LARGE, SMALL, Driven, check_golden, drive
-from stored_walks import FIRST_DAY, MadeWalk, small_store
 from textual.widgets import OptionList
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.places import Association, ClusterVisit, Track
 from fieldcam.growth.size_rule import SizeRule

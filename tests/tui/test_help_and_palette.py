@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from made_states import AIM
+from made.states import AIM
 from screens import SMALL, Driven, drive
 
 from fieldcam.tui.looks import Look, in_theme

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from made_states import AIM
+from made.states import AIM
 from screens import SMALL, Driven, drive
 from textual.events import Key
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 import usb.core
-from made_states import AIM, ROUTE
+from made.states import AIM, ROUTE
 from screens import LARGE, SMALL, Driven, drive
 
 from fieldcam.camera.usb3vision.usb_faults import device_error

@@ -7,10 +7,9 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, Driven, check_golden, drive
-from stored_walks import MadeWalk, small_store
-from test_file_picker import until
+from screens import LARGE, SMALL, Driven, check_golden, drive, until
 from textual.widgets import Input
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.calibration.stored_drift import TagSizes
 from fieldcam.session.battery import Battery

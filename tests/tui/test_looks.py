@@ -9,11 +9,11 @@ from types import ModuleType, SimpleNamespace
 import cv2
 import numpy as np
 import pytest
-from live_walks import read
-from made_states import AIM, shown_with, verdict
+from made.states import AIM, shown_with, verdict
 from screens import LARGE, SMALL, Driven, check_golden, drive
-from stored_walks import MadeWalk, small_store
 from textual.widget import Widget
+from walks.live import read
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import ExtraMissing
 from fieldcam.session.viewing import WalkView

@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from made_tracks import tracked_by_id
+from made.tracks import tracked_by_id
 from screens import LARGE, SMALL, Driven, drive
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.growth.places import ClusterVisit, Track
 from fieldcam.session.over_days.growing import ClusterRows

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from made_states import AIM, verdict
+from made.states import AIM, verdict
 from screens import SMALL, Driven, drive
 
 from fieldcam.tui.app import TOGETHER

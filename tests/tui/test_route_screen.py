@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from made_states import AIM
+from made.states import AIM
 from screens import LARGE, SMALL, Driven, drive
 
 from fieldcam.values import ClusterState, Stop, WalkRoute

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from live_walks import read
-from made_states import AIM, shown_with
+from made.states import AIM, shown_with
 from textual.color import Color
 from textual.theme import Theme
+from walks.live import read
 
 from fieldcam.disk.raw_images import encode_raw
 from fieldcam.tui import themes

@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from live_walks import read
-from made_states import AIM, ROUTE, shown_with, verdict
+from made.states import AIM, ROUTE, shown_with, verdict
 from screens import LARGE, SMALL, Driven, check_golden, drive
 from textual.color import Color
 from textual.widgets import Input
+from walks.live import read
 
 from fieldcam.errors import CameraUnplugged, StorageFull
 from fieldcam.tui.screens.walk_screen import WalkScreen

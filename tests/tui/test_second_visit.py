@@ -6,10 +6,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made_clusters import CAMERA, Pose, later, made_view, ring
-from made_cues import good_cue
-from revisited_cluster import LEAF, TAG, TURNED, Revisited, revisited, without
+from made.clusters import CAMERA, Pose, later, made_view, ring
+from made.cues import good_cue
 from screens import LARGE, SMALL, Driven, check_golden, drive
+from walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
 from fieldcam.tui.widgets.preview_view import same_cut
 from fieldcam.values.events import Previewed

@@ -6,11 +6,11 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from made_states import AIM
+from made.states import AIM
 from screens import LARGE, SMALL, Driven, check_golden, drive
-from stored_walks import FIRST_DAY, small_store
 from textual.geometry import Offset
 from textual.widgets import Input, OptionList
+from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import BadInput, StorageFull
 from fieldcam.session.aim.automatic import Automatic

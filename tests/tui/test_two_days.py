@@ -8,11 +8,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from live_walks import read
-from made_states import shown_with
-from made_tracks import tracked_by_id
+from made.states import shown_with
+from made.tracks import tracked_by_id
 from screens import LARGE, SMALL, Driven, check_golden, drive
-from stored_walks import FIRST_DAY, MadeWalk, small_store
+from walks.live import read
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.places import ClusterVisit, Track, TrackedVisit
 from fieldcam.session.over_days.followed import pairs_of

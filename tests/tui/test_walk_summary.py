@@ -4,9 +4,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made_states import AIM
+from made.states import AIM
 from screens import LARGE, SMALL, walk_text
-from stored_walks import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store
 
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.rows.judgements import Decision, FruitletMark, Skip

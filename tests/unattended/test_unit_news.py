@@ -5,7 +5,7 @@ from datetime import datetime
 from pathlib import Path
 
 import pytest
-from made_states import AIM
+from made.states import AIM
 from screens import SMALL, Driven
 
 from fieldcam.cli.main import main

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 from drawn_tags import IMAGE_CORNERS, draw_tag
-from made_evidence import UNREAD, evidence, judged, make_fruitlet, make_tag
+from made.evidence import UNREAD, evidence, judged, make_fruitlet, make_tag
 
 from fieldcam.values import (
     DisparityWindow,

@@ -9,8 +9,8 @@ from functools import partial
 import numpy as np
 import pytest
 from drawn_fruit import CAMERA, Drawn, Fruit, draw
-from made_evidence import make_tag
-from test_stereo_matching import RampNetwork
+from made.evidence import make_tag
+from ramp_network import RampNetwork
 
 from fieldcam.values import (
     UNTAGGED_FROM,

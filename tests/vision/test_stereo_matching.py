@@ -1,12 +1,13 @@
 """Stereo on pairs whose disparity is known: offsets, bounds, borders, resolution."""
 
 from collections.abc import Mapping
-from typing import Any, Self
+from typing import Self
 
 import cv2
 import numpy as np
 import numpy.typing as npt
 import pytest
+from ramp_network import Array, RampNetwork
 
 from fieldcam.values import FloatMap, ImageU8, Region, StereoPair
 from fieldcam.vision.onnx_session import Network
@@ -19,8 +20,6 @@ from fieldcam.vision.stereo.matching import (
 )
 from fieldcam.vision.stereo.raft import RaftMatcher, enlarged
 from fieldcam.vision.stereo.sgbm import SgbmMatcher
-
-Array = npt.NDArray[Any]
 
 
 def dotted_pair(disparity: Array) -> StereoPair:
@@ -88,22 +87,6 @@ def test_the_right_crop_repeats_the_border_beyond_the_image() -> None:
     right = np.arange(10, dtype=np.uint8)[None, :, None].repeat(3, axis=2).repeat(2, axis=0)
     crop = right_crop(right, Region(1, 0, 6, 2), 4)
     assert crop[0, :, 0].tolist() == [0, 0, 0, 0, 1]
-
-
-class RampNetwork:
-    """Answers with a disparity that is linear in the column, and given confidences."""
-
-    def __init__(self, slope: float, base: float) -> None:
-        self.slope, self.base = slope, base
-        self.shapes: list[tuple[int, ...]] = []
-
-    def run(self, inputs: Mapping[str, Array]) -> dict[str, Array]:
-        shape = inputs["left"].shape
-        self.shapes.append(shape)
-        columns = np.arange(shape[3], dtype=np.float32)
-        disparity = np.broadcast_to(self.base + self.slope * columns, (1, 1, *shape[2:]))
-        confidence = np.where(columns < 20, -1.0, 1.0) * np.ones_like(disparity)
-        return {"disparity": disparity.astype(np.float32), "confidence": confidence}
 
 
 def raft(network: Network, scale: float = 0.5, offset_px: int = 0) -> RaftMatcher:

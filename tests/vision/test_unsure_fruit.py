@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from made_evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
+from made.evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
 
 from fieldcam.values import UNTAGGED_FROM, DisparityWindow, Expectation, Flag, ReasonCode, Status
 from fieldcam.vision.judging.doubt import unsure_places

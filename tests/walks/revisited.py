@@ -5,9 +5,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from made_clusters import Pose, Sphere, made_view, ring
-from made_readings import encoded
-from stored_walks import MadeWalk, small_store
+from made.clusters import Pose, Sphere, made_view, ring
+from made.readings import encoded
 
 from fieldcam.session.over_days.last_visit import LastVisit, last_visit
 from fieldcam.session.viewing import VisitView
@@ -15,6 +14,7 @@ from fieldcam.store.readings import reading_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.values import Action, EntryId
 from fieldcam.values.state import WalkState
+from walks.stored import MadeWalk, small_store
 
 TAG, GONE, DAYS = 11, 1, 4
 TURNED = Pose((0.1, -0.1, 0.1), (6.0, -4.0, 425.0))

@@ -6,7 +6,6 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from grown_walks import DAYS, grown_field
 from recorded_pairs import write_calibration
 
 from fieldcam import __version__
@@ -20,6 +19,7 @@ from fieldcam.store.queries.recipes import Recipe
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.readings import stored_reading
 from fieldcam.values import Expectation, SavedCapture, Settings
+from walks.grown import DAYS, grown_field
 
 SMALLER_MM = 0.3
 NEW = Recipe(find_models().hashes, Settings())

@@ -2,10 +2,9 @@
 
 from dataclasses import replace
 
-from made_readings import TAG
-
 from fieldcam.values import TagPose
 from fieldcam.values.cue import Cue
+from made.readings import TAG
 
 
 def tag(tag_id: int, range_mm: float = 440.0) -> TagPose:

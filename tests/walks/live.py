@@ -10,8 +10,7 @@ from threading import Lock
 from typing import Self, TypeVar
 
 import numpy as np
-from made_readings import TAG, encoded, made_fruitlet, made_reading
-from stored_walks import MadeWalk, raw_pair, small_store
+from made.readings import TAG, encoded, made_fruitlet, made_reading
 
 from fieldcam.camera.port import FlashStereoDevice
 from fieldcam.camera.preview import Preview
@@ -37,6 +36,7 @@ from fieldcam.values.commands import Command, Shoot
 from fieldcam.values.events import AnotherDay, Changed, LiveEvent, Saved, VerdictReady
 from fieldcam.values.state import WalkState
 from fieldcam.values.status import AnalysisState, AnalysisStatus
+from walks.stored import MadeWalk, raw_pair, small_store
 
 PATIENCE_S = 10.0
 _Event = TypeVar("_Event", bound=LiveEvent)

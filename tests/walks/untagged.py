@@ -4,9 +4,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import numpy as np
-from made_readings import encoded, made_fruitlet, made_reading
+from made.readings import encoded, made_fruitlet, made_reading
 from measuring.size_coverage import walked
-from stored_walks import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.by_sizes.walked import SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety
@@ -15,6 +14,7 @@ from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store
 from fieldcam.values import UNTAGGED_FROM, Action, EntryId, Expectation, Setting
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 DAYS = (3, 12)
 CLUSTERS = 24

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made_readings import TAG, encoded, made_fruitlet, made_reading
+from made.readings import TAG, encoded, made_fruitlet, made_reading
 from sqlite_utils import Database
 
 from fieldcam.store.clock import Moment

@@ -3,11 +3,10 @@
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
-from made_clusters import FIRST_DAY, made_view, made_visit, ring
-
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.growth.places import ClusterVisit
 from fieldcam.values import BlockRecord, FruitletRecord, Place, Presence, Sighting, SizeSource
+from made.clusters import FIRST_DAY, made_view, made_visit, ring
 
 Sizes = Mapping[str, float | None]
 """By the fruit's name; None where it has fallen."""

@@ -4,14 +4,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from made_clusters import made_view, ring
-from made_readings import encoded
-from stored_walks import FIRST_DAY, MadeWalk, small_store
+from made.clusters import made_view, ring
+from made.readings import encoded
 
 from fieldcam.store.readings import reading_row
 from fieldcam.store.rows.fruit import CaliperIdentity
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.values import Action, TagPose
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 START = {11: (9.0, 8.0, 7.5, 8.5), 12: (7.0, 7.5, 8.2, 9.1)}
 GROWN = {11: (12.0, 9.0, 9.5, 8.9), 12: (10.5, 7.9, 8.4, 12.0)}
@@ -47,3 +47,21 @@ def photograph(
     (key,) = walk.store.append(reading_row(capture, encoded(read), 400.0))
     walk.store.append(Decision(capture, Action.ACCEPT))
     walk.store.append(*(CaliperIdentity(key, n, str(n + 1)) for n in range(len(sizes))))
+
+
+OFF_MM = 0.1
+"""The camera reads so much less than the calipers."""
+
+
+def caliper_table(
+    path: Path, fruit: str = "{}", days: Sequence[str] = tuple(map(str, DAYS))
+) -> Path:
+    lines = ["date,cluster,fruit,diameter_mm"]
+    for day, sizes in zip(days, (START, GROWN), strict=True):
+        for tag_id, of_tag in sizes.items():
+            lines += [
+                f"{day},{tag_id},{fruit.format(n)},{mm + OFF_MM:.2f}"
+                for n, mm in enumerate(of_tag, start=1)
+            ]
+    path.write_text("\n".join(lines) + "\n")
+    return path

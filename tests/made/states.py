@@ -7,8 +7,8 @@ from tempfile import TemporaryDirectory
 from typing import Literal
 
 import numpy as np
-from live_walks import read
-from stored_walks import small_store
+from walks.live import read
+from walks.stored import small_store
 
 from fieldcam.disk.raw_images import encode_raw
 from fieldcam.values import (

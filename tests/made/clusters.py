@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
-from fieldcam.growth.places import ClusterVisit, View
+from fieldcam.growth.places import ClusterVisit, Track, View
 from fieldcam.values import (
     Calibration,
     ClusterReading,
@@ -159,3 +159,8 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
         edges = [_project(x + pose.leaf_mm[k], 0, z)[0] for k in ("from", "to")]
         disparity[(columns >= edges[0]) & (columns <= edges[1])] = CAMERA.disparity_px(z - 40)
     return DisparityWindow(region, disparity)
+
+
+def followed(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
+    """Ids of each track's fruitlets, picture by picture."""
+    return [tuple(p.fruitlet for v in t.visits.values() for p in v.places) for t in tracks]

@@ -5,8 +5,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 import numpy as np
-from made_readings import CAMERA, TAG, encoded, made_fruitlet, made_reading
-from stored_walks import START, MadeWalk, small_store
+from made.readings import CAMERA, TAG, encoded, made_fruitlet, made_reading
 
 from fieldcam.calibration.rectified_file import rectified_file
 from fieldcam.store.readings import reading_row
@@ -22,6 +21,7 @@ from fieldcam.values import (
     RawPair,
     Region,
 )
+from walks.stored import START, MadeWalk, small_store
 
 TARGET, OTHER = ((100.0, 100.0), (130.0, 100.0), (160.0, 104.5)), ((300.0, 100.0),)
 """Middles of the fruitlets of both clusters: 0, 1, 2 and 3."""

@@ -1,0 +1,15 @@
+"""A stereo network that learns in seconds."""
+
+from dataclasses import replace
+
+from export import raft
+
+TINY = replace(
+    raft.SHIPPED,
+    hidden_dims=(8, 8, 8),
+    encoder_widths=(8, 8, 8),
+    feature_dim=8,
+    motion_dim=8,
+    motion_hidden_dim=8,
+    head_dim=8,
+)

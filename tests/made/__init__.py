@@ -1,0 +1,1 @@
+"""Values that are made by hand, for the tests of several packages."""

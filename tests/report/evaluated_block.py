@@ -1,0 +1,32 @@
+"""An evaluation for pages to show."""
+
+from made.evaluation import caliper_block, caliper_fruit, named_cluster
+
+from fieldcam.growth.evaluation.evaluating import Evaluation, score_readings, seconds_of
+from fieldcam.values import BlockRecord, SizeSource
+
+
+def persist_pct(block: BlockRecord) -> float:
+    return 40.0 if block.source is SizeSource.CALIPERS else 42.5
+
+
+def evaluated(name: str = "North", simulated: bool = False, clusters: int = 4) -> Evaluation:
+    tags = range(17, 17 + clusters)
+    seen: dict[int, list[list[float | None]]] = {
+        0: [[9.0, 8.0, 7.5, None]],
+        4: [[12.0, 9.0, 9.5, 8.0]],
+    }
+    table = [("a", 9.1, 12.1), ("b", 8.1, 9.1), ("c", 7.6, 9.6), ("z", 6.0, None)]
+    calipers = caliper_block(
+        [caliper_fruit(tag, name, {0: one, 4: other}) for tag in tags for name, one, other in table]
+    )
+    named = [named_cluster(tag, seen, "abc?") for tag in tags]
+    readings = score_readings("RAFT-Stereo", named, calipers, persist_pct)
+    timed = seconds_of([4.0, 6.0] * 5)
+    assert timed is not None
+    return Evaluation(
+        name, persist_pct(calipers), (readings,), {"at the cluster": timed}, simulated
+    )
+
+
+FOUND = evaluated()

@@ -1,0 +1,1 @@
+"""Walks that tests of several packages begin with, stored or running."""
