@@ -19,8 +19,11 @@ UNSEEN_WEIGHT = 0.4
 RIGHT_PX = 2.0
 """An estimate that is off by less, in px of the input, is one to be confident of."""
 
-FRUIT_WEIGHT = 4.0
+FRUIT_WEIGHT = 10.0
 """Weight of pixels on fruitlets: smooth, few, and the only ones that are sized."""
+
+FINE_PX = 0.5
+"""Errors of about this size and below, in px of the input, count more than their share."""
 
 CONFIDENCE_WEIGHT = 1.0
 MATCHING_WEIGHT = 0.3
@@ -40,7 +43,7 @@ class StereoLoss:
 
 
 def stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> StereoLoss:
-    """L1 of every iteration, cross-entropy of the confidence and of the correlations.
+    """Error of every iteration, cross-entropy of the confidence and of the correlations.
 
     Confidence is learnt as the chance that the estimate is right, not as the chance
     that the other eye sees the pixel: behind an edge the surface often goes on.
@@ -50,13 +53,18 @@ def stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> StereoLoss:
     weight = weight * (1 + (FRUIT_WEIGHT - 1) * batch.fruit)
     weight = weight / weight.sum().clamp(min=1)
     sequence = weighed_up(
-        [(weight * (found - batch.disparity).abs()).sum() for found in prediction.disparities]
+        [(weight * penalty(found - batch.disparity)).sum() for found in prediction.disparities]
     )
     error = (prediction.disparities[-1].detach() - batch.disparity).abs()
     right = (batch.known & (error < RIGHT_PX)).float()
     each = nnf.binary_cross_entropy_with_logits(prediction.confidence, right, reduction="none")
     confidence = (each * batch.decided).sum() / batch.decided.sum().clamp(min=1)
     return StereoLoss(sequence, confidence, matching_loss(prediction.volume, batch))
+
+
+def penalty(error_px: Tensor) -> Tensor:
+    """L1 that is three times as steep near zero, where sizes are decided; any shape."""
+    return error_px.abs() + 2 * FINE_PX * torch.log1p(error_px.abs() / FINE_PX)
 
 
 def weighed_up(terms: Sequence[Tensor]) -> Tensor:

@@ -10,6 +10,7 @@ import torch
 
 from export.checkpoints.long_run import left_by_a_run, save_checkpoint
 from export.checkpoints.weights_file import load_model, save_tensors
+from export.learning import Muon
 from export.raft import RaftConfig, RaftStereo
 
 WARM_UP_SHARE = 0.03
@@ -36,7 +37,7 @@ class TrainingState:
         torch.manual_seed(seed)
         self.model = network.requires_grad_(True)
         self.average = copy.deepcopy(self.model).eval().requires_grad_(False)
-        self.optimizer = torch.optim.AdamW(self.model.parameters(), lr=peak_rate, weight_decay=1e-4)
+        self.optimizer = Muon(self.model.parameters(), lr=peak_rate, weight_decay=1e-2)
         self.progress = Progress()
         self._peak_rate = peak_rate
 
