@@ -4,20 +4,19 @@
     fieldcam models add segmentation OUT/segmentation.onnx
 
 Detectron2 keeps colours, anchors and thresholds in the config.yaml that it writes beside its
-weights; torchvision's own are taken for its networks. The graph takes pictures of any size, and
+weights; for torchvision they are its own, or named. The graph takes pictures of any size, and
 is compared with PyTorch before anything is written.
 """
 
 import argparse
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import torch
-from torch import Tensor, nn
-from torchvision.models.detection import MaskRCNN, maskrcnn_resnet50_fpn_v2
-from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
+from torch import Tensor
+from torchvision.models.detection import MaskRCNN
 from torchvision.models.detection.generalized_rcnn import GeneralizedRCNN
 
 from export.checkpoints.foreign_weights import read_weights
@@ -26,6 +25,7 @@ from export.detectron2 import build_detectron2, read_config
 from export.export_segmentation import manifest_entry, parity_images, write_onnx
 from export.own_weights import hand_over, run_command
 from export.segmentation.stock_graph import Agreement, StockGraph, agreement
+from export.segmentation.torchvision_network import Arguments, build_torchvision, read_arguments
 from fieldcam.cli.arguments import Parser, positive_number
 from fieldcam.errors import BadInput
 
@@ -35,8 +35,10 @@ SCORE_THRESHOLD = 0.4
 """The paper's authors' at inference."""
 FOR_EVALUATION = 0.05
 """Down to this score both programs report boxes; it is meant for precision-recall curves."""
-BODIES = {2: "resnet18", 6: "resnet50", 23: "resnet101", 36: "resnet152"}
-"""torchvision's, by the blocks of their third stage."""
+ASSUMED = (
+    "Weights do not tell anchors, colours and thresholds: torchvision's defaults were taken"
+    " (anchors of 32 to 512 px). --config names others."
+)
 
 
 def load_network(path: Path, config: Path | None, from_coco: bool) -> GeneralizedRCNN:
@@ -50,8 +52,11 @@ def load_network(path: Path, config: Path | None, from_coco: bool) -> Generalize
         if "backbone.bottom_up.stem.conv1.weight" in weights:
             said = read_config(config or path.with_name("config.yaml"))
             network = build_detectron2(weights, said)
+        elif "backbone.body.conv1.weight" not in weights:
+            raise LookupError("no ResNet")
         else:
-            network = _torchvision(weights, from_coco)
+            made_with = read_arguments(config) if config else Arguments()
+            network = build_torchvision(weights, made_with, from_coco)
         with torch.no_grad():  # parts that do not fit each other show only now
             StockGraph(network)(torch.zeros(3, 64, 64))
     except (LookupError, ValueError, RuntimeError) as problem:
@@ -61,26 +66,6 @@ def load_network(path: Path, config: Path | None, from_coco: bool) -> Generalize
             "RAFT-Stereo goes through export.raft_stereo.",
         ) from problem
     return network
-
-
-def _torchvision(weights: Mapping[str, Tensor], from_coco: bool) -> GeneralizedRCNN:
-    kinds = len(weights["roi_heads.box_predictor.cls_score.bias"])
-    if "rpn.head.conv.1.0.weight" in weights:
-        model = maskrcnn_resnet50_fpn_v2(weights=None, weights_backbone=None, num_classes=kinds)
-    else:
-        blocks = sum(
-            n.startswith("backbone.body.layer3.") and n.endswith("conv1.weight") for n in weights
-        )
-        body = resnet_fpn_backbone(
-            backbone_name=BODIES[blocks], weights=None, norm_layer=nn.BatchNorm2d
-        )
-        model = MaskRCNN(body, kinds)
-    model.load_state_dict(weights)
-    if from_coco:
-        for norm in model.backbone.modules():
-            if isinstance(norm, nn.BatchNorm2d):
-                norm.eps = 0.0
-    return model.eval()
 
 
 def fruitlet_classes(kinds: int, names: Sequence[str], fruitlets: Sequence[str]) -> list[int]:
@@ -168,6 +153,8 @@ def _export(options: argparse.Namespace) -> None:
         found = export_proven(graph, built)
         target = hand_over(built, options.out, manifest_entry(graph, about))
     sys.stdout.write(f"{target}: as PyTorch, {found}\n")
+    if isinstance(network, MaskRCNN) and options.config is None:
+        sys.stderr.write(f"{ASSUMED}\n")
 
 
 def _parser() -> Parser:
@@ -180,7 +167,7 @@ def _parser() -> Parser:
     parser.add_argument("out", type=Path, help="an .onnx file, or the folder for segmentation.onnx")
     parser.add_argument("--config", type=Path, metavar="YAML",
                         help="Detectron2's configuration (config.yaml beside the "
-                        "checkpoint)")  # fmt: skip
+                        "checkpoint), or what a torchvision network was made with")  # fmt: skip
     parser.add_argument("--classes", type=_names, default=(), metavar="A,B,...",
                         help="what the network tells apart, in the order of its "
                         "classes")  # fmt: skip

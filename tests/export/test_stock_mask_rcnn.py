@@ -79,6 +79,31 @@ def test_masks_end_where_detectron2_ends_them() -> None:
     assert (mine & theirs).sum() / (mine | theirs).sum() > 0.99
 
 
+def test_torchvision_with_anchors_and_colours_of_its_own(tmp_path: Path) -> None:
+    from torchvision.models.detection import MaskRCNN
+    from torchvision.models.detection.anchor_utils import AnchorGenerator
+    from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
+
+    torch.manual_seed(1)
+    body = resnet_fpn_backbone(backbone_name="resnet34", weights=None)
+    sizes = [[side, 1.5 * side] for side in (8, 16, 32, 64, 128)]
+    own = {"min_size": 160, "image_std": [50, 50, 50], "rpn_post_nms_top_n_test": 20}
+    source = MaskRCNN(body, 2, rpn_anchor_generator=AnchorGenerator(sizes, [[1]] * 5), **own)
+    path, config = tmp_path / "mine.pth", tmp_path / "mine.yaml"
+    torch.save(source.state_dict(), path)
+    with pytest.raises(BadInput, match="2 anchors at each place, not 3"):
+        conversion.load_network(path, None, from_coco=False)
+    config.write_text("anchors: 8")
+    with pytest.raises(BadInput, match="may name anchor_sizes"):
+        conversion.load_network(path, config, from_coco=False)
+    config.write_text(json.dumps({"anchor_sizes": sizes, "aspect_ratios": [1], **own}))
+    graph = graphs.StockGraph(conversion.load_network(path, config, from_coco=False))
+    picture = torch.from_numpy(made_picture(160, 224))
+    with torch.no_grad():
+        ours, theirs = graph(picture)[0], source.eval()([picture / 255])[0]["boxes"]
+    assert len(theirs) and torch.allclose(ours, theirs, atol=0.01)
+
+
 def test_torchvision_finds_the_same(tmp_path: Path) -> None:
     from torchvision.models.detection import MaskRCNN
     from torchvision.models.detection.backbone_utils import resnet_fpn_backbone

@@ -1,0 +1,81 @@
+"""A Mask R-CNN of torchvision, from its weights and from what these do not tell."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+from torch import Tensor, nn
+from torchvision.models.detection import MaskRCNN, maskrcnn_resnet50_fpn_v2
+from torchvision.models.detection.anchor_utils import AnchorGenerator
+from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
+from torchvision.models.detection.rpn import RPNHead
+
+from fieldcam.errors import BadInput
+
+BODIES = {4: "resnet18", 12: "resnet34", 18: "resnet50", 69: "resnet101", 108: "resnet152"}
+"""By the convolutions of their third stage."""
+Positive = Annotated[float, msgspec.Meta(gt=0)]
+Count = Annotated[int, msgspec.Meta(gt=0)]
+Level = tuple[Positive, ...]
+
+
+class Arguments(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What the network was made with; names and defaults are torchvision's."""
+
+    anchor_sizes: tuple[Level, Level, Level, Level, Level] = ((32,), (64,), (128,), (256,), (512,))
+    aspect_ratios: Level = (0.5, 1.0, 2.0)
+    min_size: Count = 800
+    max_size: Count = 1333
+    image_mean: tuple[float, float, float] = (0.485, 0.456, 0.406)
+    image_std: tuple[Positive, Positive, Positive] = (0.229, 0.224, 0.225)
+    rpn_pre_nms_top_n_test: Count = 1000
+    rpn_post_nms_top_n_test: Count = 1000
+    rpn_nms_thresh: Positive = 0.7
+    box_score_thresh: Annotated[float, msgspec.Meta(ge=0, lt=1)] = 0.05
+    box_nms_thresh: Positive = 0.5
+    box_detections_per_img: Count = 100
+
+
+def read_arguments(path: Path) -> Arguments:
+    """Of a YAML file; raises BadInput."""
+    try:
+        return msgspec.yaml.decode(path.read_bytes(), type=Arguments)
+    except OSError as problem:
+        raise BadInput(f"{path} cannot be read: {problem.strerror}.") from problem
+    except msgspec.DecodeError as problem:
+        raise BadInput(
+            f"{path} describes no network of torchvision: {' '.join(str(problem).split())}.",
+            f"It may name {', '.join(Arguments.__struct_fields__)}.",
+        ) from problem
+
+
+def build_torchvision(weights: Mapping[str, Tensor], said: Arguments, from_coco: bool) -> MaskRCNN:
+    """Ready for inference; raises LookupError or RuntimeError for weights of another network."""
+    given = msgspec.structs.asdict(said)
+    sizes, ratios = given.pop("anchor_sizes"), given.pop("aspect_ratios")
+    given["num_classes"] = len(weights["roi_heads.box_predictor.cls_score.bias"])
+    if "rpn.head.conv.1.0.weight" in weights:
+        model = maskrcnn_resnet50_fpn_v2(weights=None, weights_backbone=None, **given)
+    else:
+        name = BODIES[sum(n.startswith("backbone.body.layer3.") and ".conv" in n for n in weights)]
+        body = resnet_fpn_backbone(backbone_name=name, weights=None, norm_layer=nn.BatchNorm2d)
+        model = MaskRCNN(body, **given)
+    anchors = AnchorGenerator(sizes, (ratios,) * len(sizes))
+    _set_anchors(model, anchors, learnt=len(weights["rpn.head.cls_logits.bias"]))
+    model.load_state_dict(weights)
+    if from_coco:
+        for norm in model.backbone.modules():
+            if isinstance(norm, nn.BatchNorm2d):
+                norm.eps = 0.0
+    return model.eval()
+
+
+def _set_anchors(model: MaskRCNN, anchors: AnchorGenerator, learnt: int) -> None:
+    if other := set(anchors.num_anchors_per_location()) - {learnt}:
+        raise BadInput(
+            f"The network has {learnt} anchors at each place, not {min(other)}.",
+            "Name its anchor_sizes and aspect_ratios in a file, with --config.",
+        )
+    model.rpn.anchor_generator = anchors
+    model.rpn.head = RPNHead(model.backbone.out_channels, learnt, len(model.rpn.head.conv))
