@@ -6,6 +6,7 @@ What cannot be right is left out and told, a sentence for each kind, and the res
 from __future__ import annotations
 
 import math
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -22,6 +23,8 @@ from fieldcam.errors import BadInput
 
 MAX_MASKS = 255
 """Of one picture; fruit beyond them counts by its box."""
+NAMES_FRUIT = re.compile("fruit|apple", re.IGNORECASE)
+"""Beside empty classes, the one with labels is taken unasked only under such a name."""
 _File = TypeVar("_File")
 
 
@@ -30,6 +33,12 @@ class CocoImage(msgspec.Struct, frozen=True):
     file_name: str
     width: int = 0
     height: int = 0
+    attributes: Any = None
+
+    @property
+    def lacks_fruit(self) -> bool:
+        """Fruit that was added by hand has no label: it would be learnt as leaves."""
+        return isinstance(self.attributes, dict) and bool(self.attributes.get("without_mask"))
 
 
 class CocoCategory(msgspec.Struct, frozen=True):
@@ -100,6 +109,9 @@ class CocoReader:
             if file.suffix.lower() in PICTURES and file.is_file():
                 known.setdefault(file.name, []).append(file)
         for image in content.images:
+            if image.lacks_fruit:
+                self.told["pictures have fruit to be drawn; then set without_mask to 0"] += 1
+                continue
             found = self._find(path, image, known)
             if found is not None and (size := self._size(found, image)):
                 if (first := self.labelled_in.setdefault(found.resolve(), path)) != path:
@@ -116,7 +128,8 @@ class CocoReader:
         names = {each.id: each.name for each in content.categories if each.id in used}
         if not used:
             raise BadInput(f"{path} has pictures, but no labels.")
-        if not self.fruit and len(used) == 1:
+        plain = len(content.categories) <= 1 or all(map(NAMES_FRUIT.search, names.values()))
+        if not self.fruit and len(used) == 1 and plain:
             return used
         chosen = {key for key, name in names.items() if name in self.fruit}
         if missing := [name for name in self.fruit if name not in names.values()]:

@@ -30,6 +30,8 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
     if not data.exists():
         raise BadInput(f"There is no {data}.", SHAPES)
     folder, files = data.parent, [data]
+    if folder.name == "annotations":  # the pictures lie beside it
+        folder = folder.parent
     if data.is_dir():
         folder, files = data, [path for path in sorted(data.rglob("*.json")) if is_coco(path)]
     reader = CocoReader(folder, fruit)
@@ -37,8 +39,7 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
     for what, times in reader.told.items():
         sys.stderr.write(f"Left out: {times} {what}.\n")
     if not files:
-        if not fruit:
-            _refuse_several(folder)
+        _check_classes(folder, fruit)
         found += read_tiles(folder, fruit)
     if not any(has_fruit(picture) for picture in found):
         raise BadInput(f"{data} holds no pictures with labels.", SHAPES)
@@ -72,12 +73,13 @@ def split(
     return kept, held_back
 
 
-def _refuse_several(folder: Path) -> None:
+def _check_classes(folder: Path, fruit: Sequence[str]) -> None:
     files = (path for path in label_files(folder).values() if path.is_file())
-    lines = (line for path in files for line in path.read_text("utf-8", "replace").splitlines())
+    texts = (path.read_text("utf-8-sig", "replace") for path in files)
+    lines = (line for text in texts for line in text.splitlines())
     classes = sorted({line.split()[0] for line in lines if line.strip()})
-    if len(classes) > 1:
+    if classes and (set(fruit) - set(classes) if fruit else len(classes) > 1):
         raise BadInput(
             f"The labels in {folder} are of classes {', '.join(classes)}.",
-            f"Say which is fruit: --fruitlet {classes[0]}.",
+            f"Say which is fruit, by its number: --fruitlet {classes[0]}.",
         )

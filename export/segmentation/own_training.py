@@ -9,6 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from export.checkpoints.weights_file import load_tensors
 from export.export_segmentation import (
     FruitletGraph,
     check_parity,
@@ -30,6 +31,8 @@ from fieldcam.words import number_of
 
 SHIPPED = WEIGHTS / "segmentation.safetensors"
 COOLING_STEPS = 200
+SAME_IOU = 0.005
+ALL_THE_SAME = "To use it all the same"
 CARRIED = ("scale", "edge_bias_px", "uncertainty", "max_width_sd", "attribution")
 """Of the shipped network's entry in the manifest: how sure its outlines are, and whose pictures
 taught it."""
@@ -43,9 +46,7 @@ def train_on_labels(options: argparse.Namespace) -> None:
     """
     recipe = own_recipe(options)
     held_back = recipe.validation.own
-    before = None
-    if recipe.start is not None:
-        before = _scored(load_weights(recipe.start)[0], held_back)
+    before = _scored(load_weights(recipe.start or SHIPPED)[0], held_back)
     names = ([each.path.name for each in part] for part in (recipe.sources.own, held_back))
     keep_to_fold(recipe.out / "last.pt", *names)
     run = train_until_stopped(recipe)
@@ -53,15 +54,20 @@ def train_on_labels(options: argparse.Namespace) -> None:
         sys.stderr.write("Stopped; the same command goes on from here.\n")
         return
     after = _scored(run.average, held_back)
-    sys.stdout.write(compared("pictures", {} if before is None else before.told, after.told))
+    sys.stdout.write(compared("pictures", before.told, after.told))
     target = _written(run, after)
     sys.stdout.write(f"{advice(before, after)}: fieldcam models add segmentation {target}\n")
 
 
-def advice(before: CocoScores | None, after: CocoScores) -> str:
+def advice(before: CocoScores, after: CocoScores) -> str:
     """Whether to use the network; the lab decides, since few pictures held back prove little."""
-    if before is not None and (after.boxes["all"] or 0) < (before.boxes["all"] or 0):
-        return "It finds fruit less well than what it began with. To use it all the same"
+    if not after.recall:
+        return f"It finds no fruit. {ALL_THE_SAME}"
+    shown_worse = after.precision * after.recall < before.precision * before.recall
+    if shown_worse or (after.boxes["all"] or 0) < (before.boxes["all"] or 0):
+        return f"It finds fruit less well than before. {ALL_THE_SAME}"
+    if (after.mask_iou or 0) < (before.mask_iou or 0) - SAME_IOU:
+        return f"It draws outlines less well than before. {ALL_THE_SAME}"
     return "Put it to use"
 
 
@@ -106,9 +112,13 @@ def own_recipe(options: argparse.Namespace) -> Recipe:
     )
 
 
-def _carried(start: Path | None) -> dict[str, Any]:
-    """What stays true of the shipped network when its heads learn on."""
-    known = find_models().segmentation.facts if start == SHIPPED else {}
+def carried(start: Path | None) -> dict[str, Any]:
+    """What stays true of the shipped network when it learns on, in one run or in several."""
+    shipped = load_tensors(SHIPPED)[2]
+    about = load_tensors(start)[2] if start else None
+    while about and about != shipped:
+        about = about.get("recipe", {}).get("started_from")
+    known = find_models().segmentation.facts if about else {}
     return {name: known[name] for name in CARRIED if name in known}
 
 
@@ -121,7 +131,7 @@ def _written(run: Run, quality: CocoScores) -> Path:
         built = Path(folder) / "segmentation.onnx"
         write_onnx(graph, built)
         worst = check_parity(graph, built, parity_images())
-        about |= {"held_back": asdict(quality), **_carried(recipe.start)}
+        about |= {"held_back": asdict(quality), **carried(recipe.start)}
         target = hand_over(built, recipe.out, manifest_entry(graph, about))
     sys.stderr.write(f"{target}: differs from PyTorch by at most {json.dumps(worst)}\n")
     return target

@@ -115,7 +115,7 @@ def read_tiles(folder: Path, fruit: Sequence[str] = ()) -> tuple[Tile, ...]:
 
 def _read_tile(path: Path, labels: Path, fruit: Sequence[str]) -> Tile | None:
     try:
-        boxes = read_labels(labels.read_text("utf-8"), fruit)
+        boxes = read_labels(labels.read_text("utf-8-sig"), fruit)
     except (OSError, UnicodeDecodeError, LabelError) as problem:
         sys.stderr.write(f"{path.name} is left out: {labels.name}: {problem}\n")
         return None

@@ -19,7 +19,7 @@ from export.segmentation.coco_scores import CocoScores, score_windows
 from export.segmentation.mask_branch import MaskShape
 from export.segmentation.mask_rcnn import Detections, FruitletMaskRCNN, NetworkShape
 from export.segmentation.own_labels import has_masks, own_pictures, split
-from export.segmentation.state import save_weights
+from export.segmentation.state import load_weights, save_weights
 from export.train_segmentation import main
 from fieldcam.errors import BadInput
 from fieldcam.models import NetworkRole, described
@@ -333,3 +333,40 @@ def test_numbers_that_cannot_be_are_refused(
 def test_a_network_that_became_worse_is_not_recommended(precision: float, said: str) -> None:
     before, after = (CocoScores({"all": each}, {}, None, 1, 1) for each in (0.77, precision))
     assert said in own_training.advice(before, after)
+
+
+@pytest.mark.parametrize(
+    ("iou", "recall", "said"), [(0.9, 0, "no fruit"), (0.9, 0.6, "finds"), (0.8, 0.7, "outlines")]
+)
+def test_average_precision_alone_does_not_recommend(iou: float, recall: float, said: str) -> None:
+    before = CocoScores({"all": 0.7}, {}, 0.9, 0.9, 0.7)
+    assert said in own_training.advice(before, CocoScores({"all": 0.8}, {}, iou, 0.9, recall))
+
+
+def test_what_descends_from_the_shipped_network_keeps_its_calibration(tmp_path: Path) -> None:
+    path, shipped = tmp_path / "lab.safetensors", load_weights(own_training.SHIPPED)[1]
+    for start in (shipped, None):
+        save_weights(FruitletMaskRCNN(SHAPE), {"recipe": {"started_from": start}}, path)
+        assert ("uncertainty" in own_training.carried(path)) == (start is shipped)
+
+
+def test_leaves_are_not_learnt_in_place_of_an_empty_class(tmp_path: Path) -> None:
+    with pytest.raises(BadInput, match="It has: leaf"):
+        own_pictures(coco(tmp_path, label(), names=("leaf", "fruitlet")))
+
+
+def test_an_exported_file_finds_its_pictures_but_for_those_that_lack_fruit(tmp_path: Path) -> None:
+    document = json.loads((coco(tmp_path, label()) / "labels.json").read_text())
+    document["images"][1]["attributes"] = {"without_mask": 1}
+    path = tmp_path / "annotations" / "instances.json"
+    path.parent.mkdir()
+    path.write_text(json.dumps(document))
+    assert [each.path.name for each in own_pictures(path)] == ["a.png"]
+
+
+@pytest.mark.parametrize("fruit", [("apple",), ("0", "7")])
+def test_classes_of_yolo_are_numbers_that_it_has(tmp_path: Path, fruit: tuple[str, ...]) -> None:
+    (yolo(tmp_path) / "labels/train/IMG_0.txt").write_text("0 0.5 0.5 0.2 0.2", "utf-8-sig")
+    assert all(each.boxes for each in own_pictures(tmp_path, ("0",)))
+    with pytest.raises(BadInput, match=r"of classes 0\."):
+        own_pictures(tmp_path, fruit)
