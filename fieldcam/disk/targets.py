@@ -34,6 +34,7 @@ def check_new_target(path: Path, suffix: str, why: str) -> None:
     check_target(path, suffix, why)
     if path.exists():
         raise BadInput(f"{path} is there already.", "Name a file that does not exist.")
+    _check_access(path)
 
 
 def check_new_targets(paths: Iterable[Path], suffix: str, why: str) -> None:
@@ -52,6 +53,10 @@ def check_new_folder(path: Path) -> None:
         raise BadInput(f"{path} is there already.", "Name a folder that does not exist.")
     if not path.absolute().parent.is_dir():
         raise BadInput(f"There is no folder {path.parent} to make {path.name} in.")
+    _check_access(path)
+
+
+def _check_access(path: Path) -> None:
     if not os.access(path.absolute().parent, os.W_OK | os.X_OK):
         raise BadInput(f"{path} cannot be written: {os.strerror(errno.EACCES)}.")
 
