@@ -17,6 +17,7 @@ from fieldcam.cli.arguments import positive_count
 from fieldcam.cli.console import table
 from fieldcam.disk.durable import storage_error, write_durably
 from fieldcam.errors import BadInput, ExitCode, FieldcamError
+from fieldcam.models import description_of
 from fieldcam.words import or_dash
 
 WEIGHTS = Path(__file__).parent / "weights"
@@ -54,7 +55,7 @@ def hand_over(built: Path, out: Path, facts: Mapping[str, Any]) -> Path:
     target = out if out.suffix == ".onnx" else out / built.name
     write_durably(target, built.read_bytes())
     described = json.dumps(facts, indent=2).encode() + b"\n"
-    write_durably(target.with_name(f"{target.name}.json"), described)
+    write_durably(description_of(target), described)
     return target
 
 

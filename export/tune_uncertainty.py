@@ -19,10 +19,10 @@ from scipy.optimize import minimize
 
 from export.ablation import ObservedPipeline, analyse
 from export.render_orchard import TUNING, pairs_in
-from fieldcam.models import find_models
+from fieldcam.models import Uncertainty, find_models
 from fieldcam.values import Settings
 from fieldcam.vision.sizing.diameters import size_fruitlet
-from fieldcam.vision.sizing.parameters import SizingParameters, Uncertainty
+from fieldcam.vision.sizing.parameters import SizingParameters
 
 Floats = npt.NDArray[np.float64]
 LIMITS_MM = (0.2, 0.3, 0.4, 0.5, 0.6, 0.8, 1.2)

@@ -6,8 +6,9 @@ into DATA/models, and those come before the shipped ones.
 
 import json
 import math
+import os
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from enum import StrEnum
 from hashlib import file_digest
 from pathlib import Path
@@ -21,6 +22,7 @@ from fieldcam.processor import BYTES_ARE_FAST, processor_class
 MANIFEST_NAME = "manifest.json"
 MANIFEST_SCHEMA = 1
 SHIPPED_FOLDER = Path(__file__).parent / "models_onnx"
+PRECISION_VARIABLE = "FIELDCAM_PRECISION"
 SHIPPED_NETWORKS = (
     "The shipped networks learnt from photographs by day; masks and flash light were rendered."
 )
@@ -67,11 +69,43 @@ class ModelFile:
 
 
 @dataclass(frozen=True, slots=True)
+class Uncertainty:
+    """What a size's standard deviation is made of; `export.tune_uncertainty` fits it to true
+    errors.
+
+    The parts are independent. The outline's own says how well its points hold the ellipse, which
+    is too little: they err together, and the eye's depth errs as well.
+    """
+
+    of_outline: float = 2.53
+    """Times the outline's standard deviation."""
+    of_width: float = 0.0
+    """Times what the network says of its mask's width, where it says something."""
+    least_mm: float = 0.0
+    of_diameter: float = 0.0051
+
+    def sd_mm(self, diameter_mm: float, outline_sd_mm: float, width_sd: float | None) -> float:
+        """Standard deviation of a diameter; `width_sd` is a share of it."""
+        parts = (
+            self.of_outline * outline_sd_mm,
+            self.of_width * (width_sd or 0.0) * diameter_mm,
+            self.least_mm,
+            self.of_diameter * diameter_mm,
+        )
+        return math.hypot(*parts)
+
+
+@dataclass(frozen=True, slots=True)
 class SegmentationModel(ModelFile):
     """A Mask R-CNN graph."""
 
     score_threshold: float
     """Instances that score less are not reported."""
+    scale: float
+    """Input pixels per image pixel."""
+    edge_bias_px: float
+    max_width_sd: float
+    uncertainty: Uncertainty
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,8 +150,10 @@ def models_folder(data: Path) -> Path:
     return data / "models"
 
 
-def fastest() -> Precision:
-    """What this machine's processor is fastest with."""
+def chosen_precision() -> Precision:
+    """The one that the environment names, else what this machine's processor is fastest with."""
+    if (named := os.environ.get(PRECISION_VARIABLE, "")) in tuple(Precision):
+        return Precision(named)
     return Precision.INT8 if processor_class() in BYTES_ARE_FAST else Precision.FLOAT32
 
 
@@ -125,13 +161,13 @@ def find_models(
     data: Path | None = None, shipped: Path | None = None, named: Path | None = None
 ) -> Models:
     """The networks to use: of the folder that was named, else the user's own, else the shipped
-    in the precision that this machine is fastest with.
+    in the chosen precision.
     """
     entries = {} if named is None else _named_entries(named)
     if data is not None and (models_folder(data) / MANIFEST_NAME).exists():
         entries = _entries(models_folder(data), Origin.USER) | entries
     if len(entries) < len(NetworkRole):
-        entries = _entries(shipped or fastest().folder, Origin.SHIPPED) | entries
+        entries = _entries(shipped or chosen_precision().folder, Origin.SHIPPED) | entries
     for role in NetworkRole:
         if role not in entries:
             raise ModelMissing(
@@ -193,8 +229,13 @@ def _settings_of_replaced(role: NetworkRole, data: Path, shipped: Path | None) -
     return {"search_px": stereo.search_px, "multiple": stereo.multiple, "scale": stereo.scale}
 
 
+def description_of(source: Path) -> Path:
+    """The file beside a network that says what the app must know of it."""
+    return source.with_name(f"{source.name}.json")
+
+
 def _sidecar(source: Path) -> dict[str, Any] | None:
-    path = source.with_name(source.name + ".json")
+    path = description_of(source)
     if not path.exists():
         return None
     try:
@@ -262,25 +303,45 @@ def _segmentation(model: ModelFile) -> SegmentationModel:
     return SegmentationModel(
         model.role, model.path, model.sha256, model.origin, model.facts,
         score_threshold=threshold,
+        scale=_number(model, "scale") if "scale" in model.facts else 1.0,
+        edge_bias_px=_finite(model, "edge_bias_px", model.facts.get("edge_bias_px", 0.0)),
+        max_width_sd=_number(model, "max_width_sd") if "max_width_sd" in model.facts else math.inf,
+        uncertainty=_uncertainty(model),
     )  # fmt: skip
+
+
+def _uncertainty(model: ModelFile) -> Uncertainty:
+    parts, known = model.facts.get("uncertainty", {}), [each.name for each in fields(Uncertainty)]
+    if not isinstance(parts, dict) or parts.keys() - known:
+        raise ModelMissing(f"The {model.role} network's uncertainty may name {', '.join(known)}.")
+    return Uncertainty(**{name: _finite(model, name, value) for name, value in parts.items()})
 
 
 def _stereo(model: ModelFile) -> StereoModel:
     return StereoModel(
         model.role, model.path, model.sha256, model.origin, model.facts,
         search_px=_number(model, "search_px"),
-        multiple=int(_number(model, "multiple")),
+        multiple=_whole(model, "multiple"),
         scale=_number(model, "scale"),
-        offset_px=int(_number(model, "offset_px")) if model.facts.get("offset_px") else 0,
+        offset_px=_whole(model, "offset_px") if model.facts.get("offset_px") else 0,
     )  # fmt: skip
 
 
+def _whole(model: ModelFile, name: str) -> int:
+    if not (value := _number(model, name)).is_integer():
+        raise ModelMissing(f"The {model.role} network's {name} must be a whole number.")
+    return int(value)
+
+
 def _number(model: ModelFile, name: str) -> float:
-    value = model.facts.get(name)
+    if (value := _finite(model, name, model.facts.get(name))) <= 0:
+        raise ModelMissing(f"The {model.role} network's {name} must be above zero.")
+    return value
+
+
+def _finite(model: ModelFile, name: str, value: object) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
         raise ModelMissing(f"The manifest says no {name} for the {model.role} network.")
-    if value <= 0:
-        raise ModelMissing(f"The {model.role} network's {name} must be above zero.")
     return float(value)
 
 

@@ -3,7 +3,7 @@ from pathlib import Path
 import pytest
 
 from fieldcam import models
-from fieldcam.models import Precision, fastest
+from fieldcam.models import Precision, chosen_precision
 from fieldcam.processor import processor_class
 
 
@@ -37,4 +37,4 @@ def test_networks_have_8_bits_where_those_are_fast(
 ) -> None:
     monkeypatch.setattr(models, "processor_class", lambda: processor)
 
-    assert fastest() is precision
+    assert chosen_precision() is precision

@@ -19,6 +19,7 @@ import numpy.typing as npt
 
 from export.ablation import analyse
 from export.manifest import update_manifest
+from export.own_weights import run_command
 from export.quantize.graph import quantize
 from export.render_orchard import TUNING, pairs_in
 from fieldcam.models import Models, NetworkRole, find_models
@@ -48,7 +49,7 @@ def inputs_of_pairs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole
     masks, stereo = models.segmentation, models.stereo
     seen = Recorder(OnnxModel(masks.path, segmentation.SIGNATURE))
     matched = Recorder(OnnxModel(stereo.path, raft.SIGNATURE))
-    segmenter = segmentation.Segmenter(seen, masks.score_threshold)
+    segmenter = segmentation.Segmenter(seen, masks.score_threshold, masks.scale)
     matcher = raft.RaftMatcher(
         matched, stereo.search_px, stereo.multiple, stereo.scale, stereo.offset_px
     )
@@ -65,8 +66,13 @@ def main(argv: list[str] | None = None) -> int:
     )
     parser.add_argument("models", type=Path, help="folder of networks in float32")
     parser.add_argument("--out", type=Path, required=True)
-    options = parser.parse_args(argv)
-    models, folders = find_models(named=options.models), list(pairs_in(TUNING))
+    return run_command(lambda: _write(parser.parse_args(argv)))
+
+
+def _write(options: argparse.Namespace) -> None:
+    models = find_models(named=options.models)
+    sys.stderr.write(f"Calibrating on {TUNING}; pairs that are missing take minutes to render.\n")
+    folders = list(pairs_in(TUNING))
     inputs = inputs_of_pairs(models, folders[:: len(folders) // PAIRS])
     options.out.mkdir(parents=True, exist_ok=True)
     for model in models.files:
@@ -75,7 +81,6 @@ def main(argv: list[str] | None = None) -> int:
         facts = {**model.facts, "quantized_from": model.sha256, "precision": "int8"}
         update_manifest(path, model.role, facts)
         sys.stderr.write(f"{path}: {path.stat().st_size / 1e6:.1f} MB\n")
-    return 0
 
 
 if __name__ == "__main__":

@@ -10,7 +10,15 @@ from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, a
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate, table
 from fieldcam.cli.networks import check_network
 from fieldcam.errors import ModelMissing
-from fieldcam.models import ModelFile, NetworkRole, add_model, described, find_models, verify_model
+from fieldcam.models import (
+    ModelFile,
+    NetworkRole,
+    add_model,
+    described,
+    description_of,
+    find_models,
+    verify_model,
+)
 from fieldcam.store.folder import data_path, data_path_if_any
 
 
@@ -58,6 +66,11 @@ def _add(arguments: argparse.Namespace) -> None:
     check_network(described(role, arguments.file, data), arguments.file)
     added = add_model(role, arguments.file, data)
     emit_either(arguments.json, _entry(added), [f"{added.role}: {added.path}"])
+    if not (description := description_of(arguments.file)).exists():
+        narrate(
+            f"There is no {description.name}, so the settings of the network before were taken;"
+            " sizes are wrong if they do not fit. Add it again with that file beside it."
+        )
 
 
 def _problem(model: ModelFile) -> ModelMissing | None:

@@ -2,9 +2,14 @@
 
 from collections.abc import Iterator, Mapping
 
+from fieldcam.models import PRECISION_VARIABLE, Precision
 from fieldcam.tui import looks, sound
 
-CHOICES = {sound.VARIABLE: sound.CHOICES, looks.VARIABLE: tuple(looks.PictureStyle)}
+CHOICES = {
+    sound.VARIABLE: sound.CHOICES,
+    looks.VARIABLE: tuple(looks.PictureStyle),
+    PRECISION_VARIABLE: tuple(Precision),
+}
 
 
 def not_followed(environ: Mapping[str, str]) -> Iterator[str]:

@@ -46,7 +46,7 @@ from fieldcam.vision.regions import around_tag, in_the_middle, search_px
 from fieldcam.vision.segmentation import Segmentation, Segmenter
 from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
 from fieldcam.vision.sizing.observations import Observation, observations
-from fieldcam.vision.sizing.parameters import SizingParameters, Uncertainty
+from fieldcam.vision.sizing.parameters import SizingParameters
 from fieldcam.vision.stereo.matching import (
     StereoMatcher,
     default_max_disparity,
@@ -114,17 +114,13 @@ class Pipeline:
     @classmethod
     def from_models(cls, models: Models) -> Self:
         """The pipeline on the networks of an installation."""
-        facts = models.segmentation.facts
-        uncertainty = Uncertainty(**facts.get("uncertainty", {}))
-        bias = float(facts.get("edge_bias_px", 0.0))
+        masks = models.segmentation
+        sizing = SizingParameters(uncertainty=masks.uncertainty, edge_bias_px=masks.edge_bias_px)
         return cls(
-            Segmenter.from_model(models.segmentation),
+            Segmenter.from_model(masks),
             {Matcher.RAFT: RaftMatcher.from_model(models.stereo), Matcher.SGBM: SgbmMatcher()},
             models.hashes,
-            Parameters(
-                sizing=SizingParameters(uncertainty=uncertainty, edge_bias_px=bias),
-                max_width_sd=float(facts.get("max_width_sd", math.inf)),
-            ),
+            Parameters(sizing=sizing, max_width_sd=masks.max_width_sd),
         )
 
     def analyse(

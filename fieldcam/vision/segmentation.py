@@ -58,8 +58,7 @@ class Segmenter:
     @classmethod
     def from_model(cls, model: SegmentationModel) -> Self:
         """For a network's file and what the manifest says about it."""
-        scale = float(model.facts.get("scale", 1.0))
-        return cls(OnnxModel(model.path, SIGNATURE), model.score_threshold, scale)
+        return cls(OnnxModel(model.path, SIGNATURE), model.score_threshold, model.scale)
 
     def segment(self, image: ImageU8, region: Region | None = None) -> Segmented:
         """Fruitlets of an image (H, W, 3) or (H, W), or of a region of it."""

@@ -15,6 +15,7 @@ from fieldcam.models import (
     SHIPPED_NETWORKS,
     NetworkRole,
     Origin,
+    Precision,
     add_model,
     find_models,
     verify_model,
@@ -179,3 +180,33 @@ def test_no_room_to_try_a_network_is_told(shipped: Path, monkeypatch: pytest.Mon
     model = find_models(shipped=shipped).stereo
     with pytest.raises(StorageFull, match="No room"):
         check_network(model, model.path)
+
+
+@pytest.mark.parametrize("precision", Precision)
+def test_the_environment_names_the_precision(
+    precision: Precision, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("FIELDCAM_PRECISION", precision)
+    assert find_models().stereo.path.parent == precision.folder
+
+
+@pytest.mark.parametrize(
+    ("role", "name", "value"),
+    [
+        (NetworkRole.SEGMENTATION, "scale", "x"),
+        (NetworkRole.SEGMENTATION, "edge_bias_px", None),
+        (NetworkRole.SEGMENTATION, "max_width_sd", -1),
+        (NetworkRole.SEGMENTATION, "uncertainty", {"a": 1}),
+        (NetworkRole.SEGMENTATION, "uncertainty", 3),
+        (NetworkRole.STEREO, "multiple", 0.5),
+    ],
+)
+def test_a_description_that_sizing_cannot_use_is_refused(
+    tmp_path: Path, role: NetworkRole, name: str, value: object
+) -> None:
+    good = {"score_threshold": 0.5, "search_px": 32, "multiple": 16, "scale": 0.5}
+    (tmp_path / "a.onnx").write_bytes(b"network")
+    (tmp_path / "a.onnx.json").write_text(json.dumps({**good, name: value}))
+    with pytest.raises(ModelMissing, match=name):
+        add_model(role, tmp_path / "a.onnx", tmp_path / "data")
+    assert not (tmp_path / "data").exists()

@@ -7,11 +7,12 @@ import numpy as np
 import pytest
 from drawn_fruit import CAMERA, Drawn, Fruit, draw
 
+from fieldcam.models import Uncertainty
 from fieldcam.values import DisparityWindow, Flag, Region
 from fieldcam.vision.clouds import fruitlet_cloud
 from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
 from fieldcam.vision.sizing.observations import Observation, observations
-from fieldcam.vision.sizing.parameters import Corrections, SizingParameters, Uncertainty
+from fieldcam.vision.sizing.parameters import Corrections, SizingParameters
 
 
 def observed_in(drawn: Drawn) -> list[Observation]:

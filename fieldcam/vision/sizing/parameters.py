@@ -1,8 +1,8 @@
 """What can be switched and set about the default way of sizing."""
 
-import math
 from dataclasses import dataclass, field
 
+from fieldcam.models import Uncertainty
 from fieldcam.vision.sizing.ellipse import FitParameters
 
 
@@ -20,33 +20,6 @@ class Corrections:
     """Depth of the fruitlet's centre instead of the median disparity."""
     perspective: bool = True
     """Tangent cone and obliqueness of the line of sight."""
-
-
-@dataclass(frozen=True, slots=True)
-class Uncertainty:
-    """What a size's standard deviation is made of; `export.tune_uncertainty` fits it to true
-    errors.
-
-    The parts are independent. The outline's own says how well its points hold the ellipse, which
-    is too little: they err together, and the eye's depth errs as well.
-    """
-
-    of_outline: float = 2.53
-    """Times the outline's standard deviation."""
-    of_width: float = 0.0
-    """Times what the network says of its mask's width, where it says something."""
-    least_mm: float = 0.0
-    of_diameter: float = 0.0051
-
-    def sd_mm(self, diameter_mm: float, outline_sd_mm: float, width_sd: float | None) -> float:
-        """Standard deviation of a diameter; `width_sd` is a share of it."""
-        parts = (
-            self.of_outline * outline_sd_mm,
-            self.of_width * (width_sd or 0.0) * diameter_mm,
-            self.least_mm,
-            self.of_diameter * diameter_mm,
-        )
-        return math.hypot(*parts)
 
 
 @dataclass(frozen=True, slots=True)
