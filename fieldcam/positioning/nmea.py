@@ -21,6 +21,8 @@ MAX_SENTENCE_BYTES = 200
 """Bytes of a sentence, with room for those of receivers that do not keep to 82."""
 FOREIGN_BYTES = 1_000
 """So much without a sentence, and it is another language or speed."""
+MAX_OTHER_SENTENCES = 60
+"""Between two that tell position and accuracy; four satellite systems send up to 40."""
 _WHY_CLOSED = {
     errno.ENOENT: ("is not there", "Is the GPS receiver plugged in?"),
     errno.EACCES: ("may not be read by you", "Add yourself to the group dialout, and log in anew."),
@@ -57,7 +59,7 @@ def _opened(path: Path, speed: int) -> Serial:
 
 def _spoken(line: Serial) -> Iterator[Fix | None]:
     """Ends where nothing of it is NMEA."""
-    foreign, error_m = 0, None
+    foreign, others, error_m = 0, 0, None
     while foreign < FOREIGN_BYTES:
         if not (said := line.read_until(b"\n", MAX_SENTENCE_BYTES)):
             raise TimeoutError
@@ -65,9 +67,13 @@ def _spoken(line: Serial) -> Iterator[Fix | None]:
         if sentence is None:
             foreign += len(said)
             continue
-        foreign = 0
+        foreign, others = 0, 0 if sentence.msgID == "GGA" else others + 1
+        if others > MAX_OTHER_SENTENCES:
+            raise ReceiverTrouble(
+                "The GPS receiver sends no GGA sentences.", "Switch them on in its settings."
+            )
         if sentence.msgID == "GST":
-            error_m = joined_m(sentence.stdLong, sentence.stdLat)
+            error_m = joined_m(*_fields(sentence, "stdLong", "stdLat"))
         elif sentence.msgID == "GGA":
             yield _fix(sentence, error_m)
 
@@ -84,6 +90,10 @@ def _parsed(said: bytes) -> NMEAMessage | None:
 
 
 def _fix(gga: NMEAMessage, error_m: float | None) -> Fix | None:
-    if gga.quality not in _MEASURED:
-        return None
-    return made_fix(gga.lat, gga.lon, error_m or diluted_m(gga.HDOP), gga.time)
+    quality, lat, lon, hdop, time = _fields(gga, "quality", "lat", "lon", "HDOP", "time")
+    return made_fix(lat, lon, error_m or diluted_m(hdop), time) if quality in _MEASURED else None
+
+
+def _fields(sentence: NMEAMessage, *names: str) -> list[object]:
+    """None for those that a short sentence lacks."""
+    return [getattr(sentence, name, None) for name in names]

@@ -19,6 +19,8 @@ REPEATED_S = 2.0
 REOPEN_EVERY_S = 2.0
 FASTEST_M_PER_S = 30.0
 """Of a crew that drives to the next block."""
+WALKING_M_PER_S = 2.0
+"""After a jump: else a wrong place would soon be one that a crew can have driven to."""
 SCATTER_M = 50.0
 """Fixes below leaves lie so far apart without anybody moving."""
 STEADY_S = 120.0
@@ -40,10 +42,10 @@ class _Heard:
     fix: Fix
     at_s: float
 
-    def may_follow(self, before: "_Heard") -> bool:
+    def may_follow(self, before: "_Heard", m_per_s: float = FASTEST_M_PER_S) -> bool:
         """Whether somebody can have got here since."""
         way_m = before.fix.distance_m(self.fix)
-        return way_m <= SCATTER_M + FASTEST_M_PER_S * (self.at_s - before.at_s)
+        return way_m <= SCATTER_M + m_per_s * (self.at_s - before.at_s)
 
 
 class Receiver:
@@ -124,7 +126,8 @@ class Receiver:
         if anchor is None:
             return ""
         steady = heard.at_s - self._kept_since_s >= STEADY_S
-        if not steady and not heard.may_follow(anchor):
+        m_per_s = WALKING_M_PER_S if self._kept_since_s > anchor.at_s else FASTEST_M_PER_S
+        if not steady and not heard.may_follow(anchor, m_per_s):
             return JUMPED.format(anchor.fix.distance_m(fix) / 1000)
         self._believed = heard
         return ""

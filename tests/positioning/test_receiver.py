@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import count, islice
 from pathlib import Path
+from threading import Event
 from time import sleep
 
 import pytest
@@ -17,6 +18,7 @@ from emulated_gps import (
     gga,
     gst,
     reports,
+    sentence,
     told,
     tpv,
 )
@@ -273,3 +275,35 @@ def test_another_one_may_be_plugged_in_later(
     second.touch()
     with pytest.raises(ReceiverTrouble, match="usb-GPS_B is no serial line"):
         next(source())
+
+
+def test_short_sentences_cost_nothing() -> None:
+    short = sentence("GPGGA,120000") + sentence("GPGST,120000")
+    line = EmulatedLine(lambda second: short + gga(TRACK[0], second))
+    receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
+    assert next(each for each in reports(receiver) if each.position)
+    receiver.close()
+    line.unplug()
+
+
+def test_a_receiver_that_tells_no_accuracy_is_named() -> None:
+    line = EmulatedLine(lambda _: sentence("GPRMC,120000,A,4807.0,N,01131.0,E,0,0,230526,,") * 20)
+    receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
+    assert "no GGA" in next(each.trouble for each in reports(receiver) if each.trouble)
+    receiver.close()
+    line.unplug()
+
+
+def test_a_jump_does_not_become_a_drive(monkeypatch: pytest.MonkeyPatch) -> None:
+    away, all_said = GeoPoint(TRACK[0].latitude_deg + 0.005, TRACK[0].longitude_deg), Event()
+
+    def source() -> Iterator[Fix | None]:
+        for second in range(1, 60):
+            monkeypatch.setattr("fieldcam.positioning.receiver._now_s", partial(float, second))
+            yield lie(TRACK[0] if second < 4 else away, second)
+        all_said.set()
+
+    receiver = Receiver(source)
+    assert all_said.wait(10)
+    receiver.close()
+    assert receiver.status().position is None
