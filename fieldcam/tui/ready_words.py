@@ -32,7 +32,7 @@ class ReadyList(Enum):
         "skips.txt",
         (
             "Card is gone",
-            "Whole cluster has fallen",
+            "Cluster not found",
             "Branch is broken",
             "Out of reach",
             "Wet leaves",

@@ -400,6 +400,15 @@ def test_no_more_are_fallen_or_hidden_than_there_were(later: Walked) -> None:
     assert [mark.count for mark in state.marks] == [1] * 5
 
 
+def test_all_may_have_fallen_where_the_picture_was_of_a_neighbour(later: Walked) -> None:
+    later.start()
+    later.shoot(read(11, 4))
+    later.after(Retake(), Done)
+    for _ in range(5):
+        _, state = later.after(AnswerQuestion(Answer.FALLEN), Done)
+    assert state.told == 5
+
+
 def test_a_cluster_that_nobody_counted_has_a_bound_too(walk: Walked) -> None:
     walk.start()
     walk.shoot()

@@ -125,7 +125,8 @@ def _check_room(view: WalkView, answer: Answer, tag_id: int, shown: Shown) -> No
     before, marked = view.expectation(tag_id).fruitlets, _marked(view, tag_id)
     if before is None and answer is Answer.FALLEN:
         raise NotNow("No earlier visit is known here: nothing can have fallen since.")
-    known = marked + (shown.living or 0)
+    counts = shown.record.action in (None, Action.ACCEPT)
+    known = marked + ((shown.living or 0) if counts else 0)
     if known < (MAX_FRUITLETS if before is None else before):
         return
     if marked:

@@ -6,6 +6,7 @@ from typing import ClassVar
 from textual.binding import Binding, BindingType
 
 from fieldcam.session.over_days.last_visit import LastVisit, last_visit
+from fieldcam.tui.keys import key
 from fieldcam.tui.own_keys import movable
 from fieldcam.tui.questions.asking import AskWords
 from fieldcam.tui.ready_words import ReadyList, ready_words
@@ -60,7 +61,11 @@ class AtCluster(Page):
         self.ask(STEPS[by], Step(by))
 
     def action_skip(self) -> None:
-        asked = AskWords("Skip it today. Why? Enter: no reason.", ready_words(ReadyList.SKIPS))
+        question = (
+            "Skip it today. Why? Enter: no reason.\n"
+            f"All fallen? First a picture, {key('R')}, and {key('F')} for each fruitlet."
+        )
+        asked = AskWords(question, ready_words(ReadyList.SKIPS))
         self.app.push_screen(asked, self._skipped)
 
     def _skipped(self, why: str | None) -> None:
