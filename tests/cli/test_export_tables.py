@@ -54,6 +54,15 @@ def test_pictures_of_clusters_without_a_tag_are_marked(capsys: Capture, tmp_path
     assert {row["without_tag"] for row in table(taken) if row["block"] == "Free"} == {"True"}
 
 
+@pytest.mark.parametrize(("kind", "name"), [("geojson", "a.geojson"), ("wide", "a.csv")])
+def test_nothing_is_followed_without_tags(
+    capsys: Capture, tmp_path: Path, kind: str, name: str
+) -> None:
+    field = untagged_field(tmp_path / "free")
+    code, _, err = run(capsys, "export", kind, tmp_path / name, "--data", field, "--block", "Free")
+    assert code == ExitCode.BAD_INPUT and "has no tags" in err
+
+
 def test_no_table_takes_another_ones_place(capsys: Capture, field: Path, tmp_path: Path) -> None:
     there = tmp_path / "said.csv"
     there.write_text("precious")

@@ -166,7 +166,13 @@ def _followed(database: Database, block: BlockSummary) -> BlockRecord:
     from fieldcam.growth.places import Association
     from fieldcam.session.over_days.block_growth import block_record, known_clusters
     from fieldcam.session.over_days.growing import block_rows
+    from fieldcam.store.queries.blocks import is_without_tags
 
+    if is_without_tags(database, block.id):
+        raise BadInput(
+            f"Block {block.name} has no tags, so its fruitlets and trees are not followed.",
+            "`fieldcam export csv` writes its sizes.",
+        )
     method = Association.GEOMETRY
     rows = block_rows(database, block.id)
     if not rows:
