@@ -84,6 +84,8 @@ class CropForecast:
     fruit_by_potential: float
     """The set times FRUITLETS_PER_BLOOM_CLUSTER for each bloom cluster, as Malusim shows it;
     too high where clusters carry fewer."""
+    spray_pending: bool = False
+    """A spray had not yet shown its effect when the fruit was measured."""
 
     @property
     def verdict(self) -> CropVerdict | None:
@@ -96,7 +98,10 @@ class CropForecast:
         """The verdict for the end of a sentence; empty without one."""
         if self.verdict is None:
             return ""
-        return _AGAINST_TARGET[self.verdict].format(round(self.plan.target_fruit or 0.0, 1))
+        told = _AGAINST_TARGET[self.verdict].format(round(self.plan.target_fruit or 0.0, 1))
+        if self.spray_pending and self.verdict is CropVerdict.TOO_MANY:
+            return f"{told} only if that holds once the last spray has worked"
+        return told
 
     @property
     def per_cm2(self) -> str:
@@ -120,7 +125,8 @@ class CropForecast:
         told = f"{_over(self.fruit - target)} the target ({low} to {high})"
         if (price := self.plan.price_per_fruit) is None:
             return told
-        return f"{told}, worth {abs(self.fruit - target) * price:.2f} a tree at {price:g} each"
+        what = "surplus" if self.fruit >= target else "loss"
+        return f"{told}, a {what} of {abs(self.fruit - target) * price:.2f} at {price:g} each"
 
 
 def verdict_of(fruit: Interval, target: float) -> CropVerdict:

@@ -5,7 +5,7 @@ begin here.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 
 from fieldcam.growth.by_sizes.outlook import SizeOutlook, outlook_of_tagged
@@ -14,7 +14,7 @@ from fieldcam.growth.forecast import Forecast, forecast, trend
 from fieldcam.growth.influence import ClusterInfluence, influences
 from fieldcam.growth.turning import target_limits, what_ifs
 from fieldcam.growth.visits import chosen_interval
-from fieldcam.growth.warnings.block import warnings_about
+from fieldcam.growth.warnings.block import spray_warnings, warnings_about
 from fieldcam.growth.warnings.dates import last_spray
 from fieldcam.growth.warnings.warning import Warning
 from fieldcam.values import BlockRecord, SprayRecord
@@ -76,11 +76,12 @@ def outlook(
     same = (each for each in steps if (each.start.first, each.end.first) == interval)
     found = next(same, None) or forecast(block, *interval)
     by_size_order = forecast(in_size_order, *interval)
+    pending = any(spray_warnings(found.end, sprays))
     return Outlook(
         found,
         steps,
         by_size_order,
-        None if plan is None else crop_forecast(found, plan),
+        None if plan is None else replace(crop_forecast(found, plan), spray_pending=pending),
         warnings_about(found, sprays, by_size_order, today),
         influences(found),
         tuple(sprays),

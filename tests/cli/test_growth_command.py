@@ -99,7 +99,7 @@ def test_the_text_begins_with_what_it_means(capsys: Capture, calipers: Path) -> 
     lines = out.splitlines()
     assert code == ExitCode.OK
     assert lines[0].startswith("Block gala, 2026-05-14 to 2026-05-18: ")
-    assert "more than the target of 60: thin again" in lines[1]
+    assert "more than the target of 60: thin again only if" in lines[1]
     assert "The second visit was 6 days after the last spray." in lines
     assert [line for line in lines if "The last spray was 6 days before" in line]
     assert len(lines[lines.index("Clusters, those that count most first:") :]) == 62

@@ -251,6 +251,8 @@ def _plan(arguments: argparse.Namespace) -> CropPlan | None:
     if arguments.per_cm2 is not None:
         if trunk is None:
             raise BadInput("--per-cm2 needs the tree's trunk.", "Name its girth with --trunk.")
+        if target is not None:
+            narrate("--per-cm2 is not used: --target goes first.")
         target = target or checked_load(arguments.per_cm2) * trunk
     if arguments.bloom_clusters is not None:
         return CropPlan(arguments.bloom_clusters, target, trunk, arguments.price)

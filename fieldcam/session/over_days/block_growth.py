@@ -115,12 +115,10 @@ def untagged_outlook(
     samples, plan = walked_sizes(database, block), crop_plan(database, block)
     growth = size_outlook(record.name, samples, between, plan, today)
     after = BlockVisit((growth.found.after.day,), frozenset())
-    warnings = (
-        *picture_warnings(record),
-        *spray_warnings(after, sprays(database, block)),
-        *growth.warnings,
-    )
-    return replace(growth, warnings=warnings)
+    pending = tuple(spray_warnings(after, sprays(database, block)))
+    warnings = (*picture_warnings(record), *pending, *growth.warnings)
+    crop = growth.crop and replace(growth.crop, spray_pending=bool(pending))
+    return replace(growth, warnings=warnings, crop=crop)
 
 
 def block_outlook(

@@ -62,7 +62,7 @@ def lines(state: SetUpState) -> tuple[Line, ...]:
         Subject.BLOOM: _bloom(state),
         Subject.TARGET: _number(state.number(Setting.TARGET_FRUIT_PER_TREE)),
         Subject.TRUNK: _trunk(state),
-        Subject.DENSITY: _number(state.number(Setting.TARGET_FRUIT_PER_CM2)),
+        Subject.DENSITY: _density(state),
         Subject.PRICE: _number(state.number(Setting.PRICE_PER_FRUIT)),
         Subject.SPRAYS: _sprays(state),
         Subject.VISITS: _visits(state),
@@ -103,6 +103,13 @@ def tree_line(tree: TreeFacts) -> str:
 
 def trunk_line(tree: TreeFacts) -> str:
     return f"tree {tree.label}: {_girth(tree.girth_mm)}"
+
+
+def _density(state: SetUpState) -> str:
+    density = state.number(Setting.TARGET_FRUIT_PER_CM2)
+    if density is None or state.number(Setting.TARGET_FRUIT_PER_TREE) is None:
+        return _number(density)
+    return f"{_number(density)}, not used: the target per tree goes first"
 
 
 def _girth(girth_mm: float | None) -> str:
