@@ -63,6 +63,12 @@ def test_an_untagged_cluster_without_any_size_is_taken_again() -> None:
     assert judged(seen).status is Status.RETAKE
 
 
+def test_a_doubtful_box_without_depth_is_asked_about_and_spoils_no_picture() -> None:
+    leaf = make_fruitlet(BESIDE, (Flag.NO_DEPTH, Flag.BAD_OUTLINE), in_target=False)
+    verdict = judged(evidence(fruitlets=(make_fruitlet(), leaf), expectation=Expectation()))
+    assert [reason.code for reason in verdict.reasons] == [ReasonCode.UNSURE_FRUIT]
+
+
 def test_what_hangs_elsewhere_is_no_doubt_about_this_cluster() -> None:
     assert unsure_places(evidence(faint_px=(FAR_ASIDE,))) == ()
     behind = evidence(faint_px=(BESIDE,), window=_flat(520.0))

@@ -69,14 +69,19 @@ def unsure_places(evidence: Evidence) -> tuple[Middle, ...]:
     faint = [p for p in evidence.faint_px if _beside(p, _range_at(evidence, p), evidence, tag)]
     unsized = [f.center_px for f in _unsized(target)]
     # Fruit without depth has a reason of its own.
-    others = (f for f in evidence.fruitlets if not f.in_target and Flag.NO_DEPTH not in f.flags)
+    others = (f for f in evidence.fruitlets if not f.in_target and not lacks_only_depth(f))
     apart = [f.center_px for f in others if _beside(f.center_px, f.range_mm, evidence, tag)]
     return (*faint, *unsized, *apart)
 
 
+def lacks_only_depth(fruitlet: Fruitlet) -> bool:
+    """What has neither depth nor a fruit's outline is mostly a leaf far behind."""
+    return Flag.NO_DEPTH in fruitlet.flags and Flag.BAD_OUTLINE not in fruitlet.flags
+
+
 def _unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
     """Hidden ones are usual, until most of a cluster is without a size."""
-    without = [f for f in target if f.diameter_mm is None and Flag.NO_DEPTH not in f.flags]
+    without = [f for f in target if f.diameter_mm is None and not lacks_only_depth(f)]
     if len(without) > MAX_UNSURE * len(target):
         return without
     return [f for f in without if Flag.BAD_OUTLINE in f.flags]

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 
 from fieldcam.values import Flag, Fruitlet, ReasonCode, Status, TagPose, Verdict
-from fieldcam.vision.judging.doubt import Middle, judge_cluster, judge_doubt
+from fieldcam.vision.judging.doubt import Middle, judge_cluster, judge_doubt, lacks_only_depth
 from fieldcam.vision.judging.evidence import Evidence, Quality
 from fieldcam.vision.judging.eyes import judge_eyes
 from fieldcam.vision.judging.findings import NO_DEPTH, Finding, confirm, judge_range, retake
@@ -194,7 +194,7 @@ def _at_border(evidence: Evidence, tag: TagPose) -> bool:
 def _lost(evidence: Evidence, tag: TagPose) -> int:
     """How many fruitlets beside the tag have no depth, so that whose they are is not known."""
     beside = (f for f in evidence.fruitlets if f.in_target or _near(evidence, f, tag))
-    return sum(Flag.NO_DEPTH in f.flags for f in beside)
+    return sum(map(lacks_only_depth, beside))
 
 
 def _near(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:
