@@ -36,7 +36,7 @@ class SizingParameters:
     max_sd_mm: float = 0.5
     """A diameter less certain than this is not given out."""
     max_sd_share: float = 0.12
-    min_coverage: float = 0.45
+    min_coverage: float = 0.35
     min_visible_fraction: float = 0.35
     max_residual_px: float = 1.0
     max_residual_share: float = 0.03
