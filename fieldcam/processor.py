@@ -5,9 +5,9 @@ from pathlib import Path
 
 CLASSES = ("avx512_vnni", "avx_vnni", "avx512f", "avx2")
 """As Linux calls what onnxruntime makes use of; the best first."""
-BYTES_ARE_FAST = CLASSES[:2]
-"""These multiply and add 8 bits in one step. With AVX2 alone a pair takes a fifth less time in
-8 bits, which is not worth what it costs: one verdict in ten is another one."""
+BYTES_ARE_FAST = ("avx512_vnni", "avx_vnni", "avx2")
+"""VNNI multiplies and adds 8 bits in one step; with AVX2 alone a pair still takes a fifth less
+time. AVX-512 without VNNI was not measured."""
 
 
 @cache

@@ -30,7 +30,12 @@ def test_a_machine_that_does_not_describe_itself_has_no_class(tmp_path: Path) ->
 
 @pytest.mark.parametrize(
     ("processor", "precision"),
-    [("avx512_vnni", Precision.INT8), ("avx_vnni", Precision.INT8), ("avx2", Precision.FLOAT32)],
+    [
+        ("avx512_vnni", Precision.INT8),
+        ("avx_vnni", Precision.INT8),
+        ("avx2", Precision.INT8),
+        ("", Precision.FLOAT32),
+    ],
 )
 def test_networks_have_8_bits_where_those_are_fast(
     processor: str, precision: Precision, monkeypatch: pytest.MonkeyPatch
