@@ -8,6 +8,8 @@ SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info[:2] < (3, 14))
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 	$$p -c '$(SUPPORTED)' >/dev/null 2>&1 && { echo $$p; break; }; done)
 INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
+# One more than there are cores, since tests also wait.
+WORKERS ?= $(shell expr $$(nproc) + 1)
 DEMO_ARGS ?=
 PYTEST_ARGS ?=
 TORTURE_ARGS ?=
@@ -25,7 +27,7 @@ demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
 
 test: lint
-	$(BIN)/python -m pytest --numprocesses auto --dist worksteal --ignore tests/export $(PYTEST_ARGS)
+	$(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export $(PYTEST_ARGS)
 
 lint: $(VENV)/.test-ready
 	$(BIN)/ruff check .
