@@ -25,8 +25,8 @@ from fieldcam.values.state import CameraState
 SWITCH_S = 0.001
 """How long one thread may keep the interpreter from the others: to save a picture it is
 asked for a dozen times, each of which may wait for so long behind a drawing screen."""
-COLLECT_AFTER = (700, 4, 500)
-"""Thresholds of the garbage collector. A picture in cells is ten thousand objects: with Python's
+COLLECT_AFTER = (700, 4, 400)
+"""Thresholds of the garbage collector. Each screen is thousands of objects: with Python's
 own, every second picture brings a full collection, and keys wait 40 to 80 ms for it."""
 
 

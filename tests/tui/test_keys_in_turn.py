@@ -46,6 +46,15 @@ def test_the_letters_of_a_note_are_no_commands(key: str) -> None:
     assert drive(SMALL, script).walk.asked == [WriteNote("Some rust"), SkipCluster("Card is gone")]
 
 
+def test_a_question_that_is_asked_again_begins_empty() -> None:
+    async def script(driven: Driven) -> None:
+        await driven.tell(AIM)
+        await burst(driven, "nab\rnc\rk1k1k\r")
+
+    skips = map(SkipCluster, ("Card is gone", "Card is gone", ""))
+    assert drive(SMALL, script).walk.asked == [WriteNote("ab"), WriteNote("c"), *skips]
+
+
 def test_a_turn_that_never_ends_does_not_hold_the_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.tui.keys_in_turn.MAX_TURN_S", 0.05)
 

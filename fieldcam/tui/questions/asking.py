@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import ClassVar, Literal
 
-from textual.app import ComposeResult
+from textual.app import App, ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.events import Key
@@ -86,6 +86,17 @@ class AskWords(AskText):
         lines = [f"{key}  {line}" for key, line in self._lines.items()]
         own = "Or your own; where it begins with a number, a space first:"
         super().__init__("\n".join(filter(None, (question, *lines, ready.problem, own))))
+
+    def kept_by(self, app: App[object]) -> "AskWords":
+        """The same question as it was built before, which opens in half the time."""
+        if not app.is_screen_installed(self._question):
+            app.install_screen(self, self._question)
+        return app.get_screen(self._question, AskWords)
+
+    def on_screen_suspend(self) -> None:
+        if self not in self.app.screen_stack:
+            for field in self.query(Input):
+                field.clear()
 
     def on_input_changed(self, event: Input.Changed) -> None:
         if event.value in self._lines:

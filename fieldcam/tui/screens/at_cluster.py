@@ -66,7 +66,7 @@ class AtCluster(Page):
             f"All fallen? First a picture, {key('R')}, and {key('F')} for each fruitlet."
         )
         asked = AskWords(question, ready_words(ReadyList.SKIPS))
-        self.app.push_screen(asked, self._skipped)
+        self.app.push_screen(asked.kept_by(self.app), self._skipped)
 
     def _skipped(self, why: str | None) -> None:
         if why is not None:

@@ -221,7 +221,7 @@ class WalkScreen(AtCluster):
 
     def action_note(self) -> None:
         asked = AskWords("A note on this picture:", ready_words(ReadyList.NOTES))
-        self.app.push_screen(asked, self._noted)
+        self.app.push_screen(asked.kept_by(self.app), self._noted)
 
     def action_correct_tag(self) -> None:
         if self._has_picture():

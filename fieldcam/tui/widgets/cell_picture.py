@@ -1,7 +1,7 @@
 """The still picture in cells of the terminal: half blocks, or a background alone."""
 
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from textwrap import wrap
 
 import numpy as np
@@ -17,6 +17,8 @@ from fieldcam.tui.widgets.sketch import Label, Painted
 from fieldcam.values import ImageU8
 
 HALF = "▀"
+LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
+"""Of a colour's channel. With 32 of them cells repeat, and are made and spelled out only once."""
 
 
 class BlockPicture(PictureView):
@@ -83,18 +85,23 @@ def labelled(strips: list[Strip], labels: Sequence[Label], cell_px: tuple[int, i
         row = min(max(0, int(label.y / cell_px[1])), len(cells) - 1)
         first = int(label.x / cell_px[0] - (len(label.text) - 1) / 2)
         first = min(max(0, first), len(cells[row]) - len(label.text))
-        style = Style.from_color(_rgb([0, 0, 0]), _rgb([*label.ground])) + Style(bold=True)
+        style = Style.from_color(_rgb(0, 0, 0), _rgb(*label.ground)) + Style(bold=True)
         for place, letter in enumerate(label.text, first):
             cells[row][place] = Segment(letter, style)
     return [Strip(line, len(line)) for line in cells]
 
 
 def _strip(top: ImageU8, bottom: ImageU8, glyph: str) -> Strip:
-    pairs = np.concatenate([top, bottom], axis=1).tolist()
-    cells = [Segment(glyph, Style.from_color(_rgb(p[:3]), _rgb(p[3:]))) for p in pairs]
-    return Strip(cells, len(cells))
+    pairs = LEVELS[np.concatenate([top, bottom], axis=1)].tolist()
+    return Strip([_cell(glyph, *pair) for pair in pairs], len(pairs))
 
 
-def _rgb(values: list[int]) -> Color:
+@lru_cache(8192)
+def _cell(glyph: str, *colours: int) -> Segment:
+    return Segment(glyph, Style.from_color(_rgb(*colours[:3]), _rgb(*colours[3:])))
+
+
+@lru_cache(4096)
+def _rgb(*values: int) -> Color:
     # `Color.from_triplet` spells out each colour's name, which takes twice as long as all else.
     return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))
