@@ -9,8 +9,8 @@ from box_scores import score_boxes, total, yolo_boxes
 from fieldcam.cli.networks import checked_models, open_segmenter
 from fieldcam.exchange.images import read_image
 
-# Measured: precision 0.88, recall 0.68; many wrong boxes are apples too far away to be labelled.
-MIN_PRECISION, MIN_RECALL = 0.84, 0.64
+# Measured: precision 0.89, recall 0.69; many wrong boxes are apples too far away to be labelled.
+MIN_PRECISION, MIN_RECALL = 0.85, 0.65
 
 
 def photographs(real: Path) -> list[Path]:
