@@ -173,12 +173,12 @@ def test_pictures_differ_least_at_the_right_disparity(tmp_path: Path) -> None:
     assert 4 * loss(DISPARITY_PX) < loss(DISPARITY_PX + 0.5) < loss(DISPARITY_PX + 1)
 
 
-def judged_as(monkeypatch: pytest.MonkeyPatch, *figures: float) -> None:
-    """Whatever a network is worth, it counts as this, each time that it is asked about."""
-    told = iter(figures)
+def judged_as(monkeypatch: pytest.MonkeyPatch, before: float, after: float) -> None:
+    """Whatever a network is worth, it counts as `before` at first, and as `after` from then on."""
+    told = iter([before])
 
     def judged(*arguments: object) -> PairScores:
-        found, figure = score_pairs(*arguments), next(told)  # type: ignore[arg-type]
+        found, figure = score_pairs(*arguments), next(told, after)  # type: ignore[arg-type]
         if found.error_px is None:
             return replace(found, difference=figure)
         return replace(found, error_px=figure)
@@ -195,7 +195,7 @@ def test_a_first_network_ends_in_one_for_the_app(
 ) -> None:
     monkeypatch.setattr(windows, "LayeredScenes", partial(LayeredScenes, textures=1))
     monkeypatch.setattr(training, "export_onnx", partial(export_onnx, sizes=((64, 64),)))
-    judged_as(monkeypatch, 5.0, 4.0, 4.0)
+    judged_as(monkeypatch, 5.0, 4.0)
     torch.manual_seed(2)
     start, out = tmp_path / "start.safetensors", tmp_path / "out"
     save_network(RaftStereo(TINY), {}, start)
@@ -217,7 +217,7 @@ def test_a_network_that_became_worse_is_none_for_the_app(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(windows, "LayeredScenes", partial(LayeredScenes, textures=1))
-    judged_as(monkeypatch, 4.0, 5.0, 5.0)
+    judged_as(monkeypatch, 4.0, 5.0)
     save_network(RaftStereo(TINY), {}, tmp_path / "start")
     for number in range(2):
         write_pair(tmp_path / "pairs", f"{number}_left.png", f"{number}_right.png", number)
