@@ -22,7 +22,7 @@ from export.manifest import update_manifest
 from export.own_weights import run_command
 from export.quantize.graph import quantize
 from export.render_orchard import TUNING, pairs_in
-from fieldcam.models import Models, NetworkRole, find_models
+from fieldcam.models import Models, NetworkRole, Precision, find_models
 from fieldcam.values import Matcher, Settings
 from fieldcam.vision import segmentation
 from fieldcam.vision.onnx_session import Arrays, Network, OnnxModel
@@ -70,7 +70,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _write(options: argparse.Namespace) -> None:
-    models = find_models(named=options.models)
+    models = find_models(shipped=Precision.FLOAT32.folder, named=options.models)
     sys.stderr.write(f"Calibrating on {TUNING}; pairs that are missing take minutes to render.\n")
     folders = list(pairs_in(TUNING))
     inputs = inputs_of_pairs(models, folders[:: len(folders) // PAIRS])
