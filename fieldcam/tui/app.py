@@ -122,6 +122,7 @@ class FieldcamApp(OpeningApp):
         )
         self._first_news: News | None = None
         """What the next walk begins with."""
+        self._standing = News("")
         self._tricks = tuple(tricks)
         for theme in themes.ALL:
             self.register_theme(theme)
@@ -314,6 +315,10 @@ class FieldcamApp(OpeningApp):
         self.log_lines.append(f"{datetime.now():%H:%M:%S}  {told.sentence}")
         if told.tune is not None:
             self.sound.play(told.tune)
+        if told.late:
+            told = self._standing.followed_by(told.sentence)
+        else:
+            self._standing = told
         for frame in self.frames:
             frame.hear(told)
 

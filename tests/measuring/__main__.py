@@ -25,7 +25,7 @@ from measuring.quick import QUICK
 KEYS = {
     "right": ("\x1b[C", "Next tag", "At tag"),
     "left": ("\x1b[D", "Previous tag", "At tag"),
-    "capture": (" ", "Taking the picture", "saved"),
+    "capture": (" ", "Taking", "saved"),
     "skip": ("k\r", "Skip", "skipped"),
     "undo": ("u", "Undo …", "Undone"),
 }

@@ -446,6 +446,19 @@ def test_the_route_has_a_cursor_where_no_cluster_is_due() -> None:
     assert drive(SMALL, script).walk.asked == [GoTo(11), GoTo(21)]
 
 
+@pytest.mark.parametrize(
+    "answer",
+    [Done("Said before."), Refused("Said before."), StorageTrouble(StorageFull("Said before."))],
+)
+def test_the_last_verdict_stands_beside_the_answer_to_a_key(answer: LiveEvent) -> None:
+    async def script(driven: Driven) -> None:
+        verdicts = (VerdictReady(SAVED, tag, Verdict(Status.RETAKE), 400.0) for tag in (10, 11))
+        await driven.tell(AIM, answer, *verdicts, AIM)
+        assert "Said before. Tag 11: RETAKE (0.4 s)." in driven.text
+
+    drive(SMALL, script)
+
+
 def test_what_was_not_saved_stays_until_something_is() -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(StorageTrouble(StorageFull("Only 3 MB are free.")), AIM)

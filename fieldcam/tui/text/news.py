@@ -1,6 +1,6 @@
 """What an event is worth: a sentence, whether it is bad, and a sound."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fieldcam.tui.keys import key
 from fieldcam.tui.sound import Tune
@@ -20,6 +20,12 @@ class News:
     tune: Tune | None = None
     unsaved: bool = False
     """Something could not be written."""
+    late: bool = False
+    """It comes when the operator may have gone on, and must not hide the answer to a key."""
+
+    def followed_by(self, sentence: str) -> "News":
+        """The same news, with more on its line."""
+        return replace(self, sentence=f"{self.sentence} {sentence}".lstrip())
 
 
 def news(event: events.LiveEvent, state: WalkState | None = None) -> News | None:
@@ -44,7 +50,7 @@ def news(event: events.LiveEvent, state: WalkState | None = None) -> News | None
             name = _name(tag_id)
             if newer:
                 name = f"An earlier picture of {name.lower()}"
-            return News(f"{name}: {status.upper()} ({took}).", tune=TUNES[status])
+            return News(f"{name}: {status.upper()} ({took}).", tune=TUNES[status], late=True)
         case events.AnalysisTrouble(_, tag_id, error):
             return News(f"{_name(tag_id)}: {error}", bad=True, tune=Tune.BAD)
         case events.CameraReady(missed, notes):
