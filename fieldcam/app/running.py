@@ -25,9 +25,10 @@ from fieldcam.values.state import CameraState
 SWITCH_S = 0.001
 """How long one thread may keep the interpreter from the others: to save a picture it is
 asked for a dozen times, each of which may wait for so long behind a drawing screen."""
-COLLECT_AFTER = (700, 4, 400)
+COLLECT_AFTER = (700, 4, 25)
 """Thresholds of the garbage collector. Each screen is thousands of objects: with Python's
-own, every second picture brings a full collection, and keys wait 40 to 80 ms for it."""
+own, every second picture brings a full collection, and keys wait 40 to 80 ms for it. With
+these every thirtieth does; until then each picture leaves 0.2 MB of cycles."""
 
 
 def run(
