@@ -14,15 +14,14 @@ import numpy as np
 from fieldcam import __version__
 from fieldcam.processor import processor_class
 from fieldcam.values import (
-    BEST_RANGE_MM,
     Calibration,
     ClusterReading,
     DisparityWindow,
     Expectation,
+    Fruitlet,
     Instance,
     Matcher,
     Method,
-    Region,
     Settings,
     StereoPair,
     TagPose,
@@ -42,23 +41,17 @@ from fieldcam.vision.judging.doubt import unsure_places
 from fieldcam.vision.judging.evidence import Evidence
 from fieldcam.vision.judging.quality import measure_quality
 from fieldcam.vision.judging.verdicts import judge
-from fieldcam.vision.regions import around_tag, in_the_middle, search_px
 from fieldcam.vision.segmentation import Segmentation, Segmenter
 from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
 from fieldcam.vision.sizing.observations import Observation, observations
 from fieldcam.vision.sizing.parameters import SizingParameters
-from fieldcam.vision.stereo.matching import (
-    StereoMatcher,
-    default_max_disparity,
-    match_coarse,
-    match_region,
-    match_whole,
-)
+from fieldcam.vision.stereo.matching import StereoMatcher
 from fieldcam.vision.stereo.raft import RaftMatcher
 from fieldcam.vision.stereo.sgbm import SgbmMatcher
 from fieldcam.vision.tags.detection import choose_tag, detect_tags
 from fieldcam.vision.tags.other_families import other_family
 from fieldcam.vision.tags.right_eye import TagReader, find_in_right
+from fieldcam.vision.task import Task
 
 if TYPE_CHECKING:
     from fieldcam.models import Models
@@ -77,21 +70,6 @@ class Parameters:
 
 
 PAPER = Parameters(PAPER_CLOUDS, PAPER_CLUSTERS)
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Task:
-    """One pair, and how it is to be read."""
-
-    pair: StereoPair
-    calibration: Calibration
-    expectation: Expectation
-    settings: Settings
-
-    @property
-    def everywhere(self) -> bool:
-        """Whether the whole image is searched."""
-        return self.settings.whole_image or self.settings.method is Method.PAPER
 
 
 class Pipeline:
@@ -143,31 +121,12 @@ class Pipeline:
             tags = () if untagged else self._read_tags(pair.left, calibration, settings.tag_size_mm)
             tag = choose_tag(tags, task.expectation.tag_id, pair.size_px)
             right_tag = find_in_right(self._read_tags, pair.right, tag, calibration)
-        region = _region(task, tag)
+        region = task.region(tag)
         with clock.stage("segmentation"):
             segmented = self._segmenter.segment(pair.left, region)
-            instances = segmented.instances
         with clock.stage("stereo"):
-            window = self._match(task, region, tag)
-            if untagged:
-                window = self._match_closer(task, region, window, instances)
-        parameters = self._parameters_of(settings.method)
-        with clock.stage("clouds"):
-            clouds = [
-                fruitlet_cloud(each.visible, window, calibration, parameters.clouds)
-                for each in instances
-            ]
-        with clock.stage("clustering"):
-            groups, target = self._cluster(instances, clouds, tag, settings.method)
-            if untagged:
-                target = _in_the_middle(groups, instances, pair.size_px)
-        with clock.stage("sizing"):
-            observed = observations(instances, clouds, window, calibration)
-            sizes = self.sizes(observed, settings.method)
-        fruitlets = tuple(
-            make_fruitlet(k, instance, cloud, size, calibration, groups, target)
-            for k, (instance, cloud, size) in enumerate(zip(instances, clouds, sizes, strict=True))
-        )
+            window = task.matched(self._matchers[settings.stereo], tag, segmented.instances)
+        fruitlets = self._fruitlets(task, tag, segmented.instances, window, clock)
         with clock.stage("judge"):
             quality = measure_quality(pair, region, tag, window, fruitlets)
             evidence = Evidence(
@@ -195,69 +154,65 @@ class Pipeline:
             processor=processor_class(),
         )
 
-    def _parameters_of(self, method: Method) -> Parameters:
-        return PAPER if method is Method.PAPER else self.parameters
-
-    def _match(self, task: Task, region: Region, tag: TagPose | None) -> DisparityWindow:
-        pair, matcher = task.pair, self._matchers[task.settings.stereo]
-        bound = default_max_disparity(pair.size_px[0])
-        range_mm = None if tag is None else tag.range_mm
-        likely_px = None if range_mm is None else round(task.calibration.disparity_px(range_mm))
-        if task.everywhere:
-            return match_whole(pair, matcher, bound, likely_px)
-        if range_mm is None or likely_px is None:
-            return match_coarse(pair, matcher, bound)
-        near = matcher.spanning(search_px(range_mm, task.calibration))
-        return match_region(pair, region, likely_px, near)
-
-    def _match_closer(
-        self, task: Task, region: Region, coarse: DisparityWindow, instances: Sequence[Instance]
-    ) -> DisparityWindow:
-        """Around the range of the fruitlet in the middle, which stands in for the tag's."""
-        if task.everywhere:
-            return coarse
-        size_px = task.pair.size_px
-        for instance in sorted(instances, key=lambda each: _off_middle_px([each], size_px)):
-            seen = coarse.over(instance.visible.region)[instance.visible.window]
-            if np.isfinite(seen).any():
-                offset_px = round(float(np.nanmedian(seen)))
-                search = search_px(BEST_RANGE_MM[0], task.calibration)  # as the region was cut
-                near = self._matchers[task.settings.stereo].spanning(search)
-                return match_region(task.pair, region, offset_px, near)
-        return coarse
-
-    def _cluster(
+    def _fruitlets(
         self,
-        instances: Sequence[Instance],
-        clouds: Sequence[FruitletCloud],
+        task: Task,
         tag: TagPose | None,
-        method: Method,
-    ) -> tuple[tuple[Community, ...], Community]:
-        """Communities of fruitlets, by their indices, and the tagged one (empty if none)."""
-        parameters = self._parameters_of(method)
-        placed = [
-            (k, cloud.centroid_mm)
-            for k, cloud in enumerate(clouds)
-            if cloud.centroid_mm is not None
-            and (instances[k].width_sd or 0.0) <= parameters.max_width_sd
-        ]
-        centroids = np.array([c for _, c in placed], dtype=np.float64).reshape(-1, 3)
-        found = clusters(centroids, parameters.clustering)
-        if method is not Method.PAPER:
-            certain = parameters.sizing.min_score
-            sure = [n for n, (k, _) in enumerate(placed) if instances[k].score >= certain]
-            found = rejoined(with_singles(found, sure), centroids, parameters.clustering.merge_mm)
-        groups = tuple(tuple(placed[i][0] for i in group) for group in found)
-        if tag is None or tag.translation_mm is None:
-            return groups, ()
-        best = target_cluster(found, centroids, tag.translation_mm)
-        return groups, () if best is None else groups[best]
+        instances: Sequence[Instance],
+        window: DisparityWindow,
+        clock: _Clock,
+    ) -> tuple[Fruitlet, ...]:
+        """All that follows from what the two networks found."""
+        calibration, method = task.calibration, task.settings.method
+        parameters = PAPER if method is Method.PAPER else self.parameters
+        with clock.stage("clouds"):
+            clouds = [
+                fruitlet_cloud(each.visible, window, calibration, parameters.clouds)
+                for each in instances
+            ]
+        with clock.stage("clustering"):
+            groups, target = _clustered(task, tag, instances, clouds, parameters)
+        with clock.stage("sizing"):
+            sizes = self.sizes(observations(instances, clouds, window, calibration), method)
+        return tuple(
+            make_fruitlet(k, instance, cloud, size, calibration, groups, target)
+            for k, (instance, cloud, size) in enumerate(zip(instances, clouds, sizes, strict=True))
+        )
 
     def sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
         """Of all fruitlets of one picture, in their order."""
         if method is Method.PAPER:
             return [size_by_paper(each) for each in observed]
         return [size_fruitlet(each, self.parameters.sizing) for each in observed]
+
+
+def _clustered(
+    task: Task,
+    tag: TagPose | None,
+    instances: Sequence[Instance],
+    clouds: Sequence[FruitletCloud],
+    parameters: Parameters,
+) -> tuple[tuple[Community, ...], Community]:
+    """Communities of fruitlets, by their indices, and the one that is meant (empty if none)."""
+    placed = [
+        (k, cloud.centroid_mm)
+        for k, cloud in enumerate(clouds)
+        if cloud.centroid_mm is not None
+        and (instances[k].width_sd or 0.0) <= parameters.max_width_sd
+    ]
+    centroids = np.array([c for _, c in placed], dtype=np.float64).reshape(-1, 3)
+    found = clusters(centroids, parameters.clustering)
+    if task.settings.method is not Method.PAPER:
+        certain = parameters.sizing.min_score
+        sure = [n for n, (k, _) in enumerate(placed) if instances[k].score >= certain]
+        found = rejoined(with_singles(found, sure), centroids, parameters.clustering.merge_mm)
+    groups = tuple(tuple(placed[i][0] for i in group) for group in found)
+    if task.expectation.untagged and groups:
+        return groups, min(groups, key=lambda g: task.off_middle_px([instances[k] for k in g]))
+    if tag is None or tag.translation_mm is None:
+        return groups, ()
+    best = target_cluster(found, centroids, tag.translation_mm)
+    return groups, () if best is None else groups[best]
 
 
 class _Clock:
@@ -273,29 +228,3 @@ class _Clock:
             yield
         finally:
             self.timing_ms[name] = (perf_counter() - start) * 1000
-
-
-def _region(task: Task, tag: TagPose | None) -> Region:
-    size_px = task.pair.size_px
-    if task.everywhere:
-        return Region.whole(*size_px)
-    if task.expectation.untagged:
-        return in_the_middle(task.calibration, *size_px)
-    return Region.whole(*size_px) if tag is None else around_tag(tag, task.calibration, *size_px)
-
-
-def _in_the_middle(
-    groups: Sequence[Community], instances: Sequence[Instance], size_px: tuple[int, int]
-) -> Community:
-    """The cluster that hangs nearest to the middle of the image; empty where there is none."""
-
-    def off_px(group: Community) -> float:
-        return _off_middle_px([instances[k] for k in group], size_px)
-
-    return min(groups, key=off_px, default=())
-
-
-def _off_middle_px(instances: Sequence[Instance], size_px: tuple[int, int]) -> float:
-    """How far from the middle of the image the middle of some fruitlets is."""
-    places = np.array([each.visible.center_px for each in instances])
-    return float(np.linalg.norm(places.mean(axis=0) - np.array(size_px) / 2))

@@ -1,0 +1,86 @@
+"""One pair and how it is to be read: where in it fruitlets are looked for, and how deep."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from fieldcam.values import (
+    BEST_RANGE_MM,
+    Calibration,
+    DisparityWindow,
+    Expectation,
+    Instance,
+    Method,
+    Region,
+    Settings,
+    StereoPair,
+    TagPose,
+)
+from fieldcam.vision.regions import around_tag, in_the_middle, search_px
+from fieldcam.vision.stereo.matching import (
+    StereoMatcher,
+    default_max_disparity,
+    match_coarse,
+    match_region,
+    match_whole,
+)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Task:
+    """Around the tag where there is one, in the middle of the image where none is expected."""
+
+    pair: StereoPair
+    calibration: Calibration
+    expectation: Expectation
+    settings: Settings
+
+    @property
+    def everywhere(self) -> bool:
+        """Whether the whole image is searched."""
+        return self.settings.whole_image or self.settings.method is Method.PAPER
+
+    def region(self, tag: TagPose | None) -> Region:
+        """What is searched of the left image."""
+        size_px = self.pair.size_px
+        if self.everywhere:
+            return Region.whole(*size_px)
+        if self.expectation.untagged:
+            return in_the_middle(self.calibration, *size_px)
+        return (
+            Region.whole(*size_px) if tag is None else around_tag(tag, self.calibration, *size_px)
+        )
+
+    def matched(
+        self, matcher: StereoMatcher, tag: TagPose | None, instances: Sequence[Instance]
+    ) -> DisparityWindow:
+        """Disparities of the region; coarse ones where nothing says how far the cluster is."""
+        bound = default_max_disparity(self.pair.size_px[0])
+        range_mm = None if tag is None else tag.range_mm
+        likely_px = None if range_mm is None else round(self.calibration.disparity_px(range_mm))
+        if self.everywhere:
+            return match_whole(self.pair, matcher, bound, likely_px)
+        if range_mm is None or likely_px is None:
+            coarse = match_coarse(self.pair, matcher, bound)
+            return self._closer(matcher, coarse, instances) if self.expectation.untagged else coarse
+        near = matcher.spanning(search_px(range_mm, self.calibration))
+        return match_region(self.pair, self.region(tag), likely_px, near)
+
+    def off_middle_px(self, instances: Sequence[Instance]) -> float:
+        """How far from the middle of the image the middle of some fruitlets is."""
+        places = np.array([each.visible.center_px for each in instances])
+        return float(np.linalg.norm(places.mean(axis=0) - np.array(self.pair.size_px) / 2))
+
+    def _closer(
+        self, matcher: StereoMatcher, coarse: DisparityWindow, instances: Sequence[Instance]
+    ) -> DisparityWindow:
+        """Around the range of the fruitlet in the middle, which stands in for the tag's."""
+        for instance in sorted(instances, key=lambda each: self.off_middle_px([each])):
+            seen = coarse.over(instance.visible.region)[instance.visible.window]
+            if np.isfinite(seen).any():
+                offset_px = round(float(np.nanmedian(seen)))
+                search = search_px(BEST_RANGE_MM[0], self.calibration)  # as the region was cut
+                near = matcher.spanning(search)
+                return match_region(self.pair, self.region(None), offset_px, near)
+        return coarse
