@@ -15,7 +15,6 @@ from queue import SimpleQueue
 from fieldcam.camera.port import DEADLINE_S, FlashStereoDevice
 from fieldcam.errors import FieldcamError, ReadingDamaged
 from fieldcam.positioning.fixes import Source
-from fieldcam.positioning.receiver import Receiver
 from fieldcam.session.aim.aiming import Aiming
 from fieldcam.session.aim.preview_file import PreviewFile, preview_folder
 from fieldcam.session.calibrating import CameraCalibration
@@ -23,13 +22,14 @@ from fieldcam.session.deciding.decide import decide
 from fieldcam.session.deciding.shots import due_shot, second_shot
 from fieldcam.session.doubt import Doubtful, NewDay, NotNow
 from fieldcam.session.going_home import GoingHome
-from fieldcam.session.old_files import tell_old_damage
+from fieldcam.session.locating import Locating
+from fieldcam.session.old_files import OldFiles
 from fieldcam.session.reading import Analysis, Readings
 from fieldcam.session.shutter import Shot, Shutter
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.seals import WHY
 from fieldcam.store.store import Store
-from fieldcam.values import EntryId, GpsStatus, Position, events
+from fieldcam.values import EntryId, events
 from fieldcam.values import commands as c
 from fieldcam.values.events import AnotherDay
 from fieldcam.values.state import CameraState
@@ -71,28 +71,18 @@ class LiveWalk:
         """The picture that was asked for, until it is saved or missed."""
         self._camera_trouble = ""
         self._camera_notes: tuple[str, ...] = ()
-        self._analysis = start_analysis(lambda status: self.do(c.Refresh()))
+        refresh = partial(self.do, c.Refresh())
+        self._analysis = start_analysis(lambda status: refresh())
         self._calibration = calibration
         self._readings = Readings(
-            self._view,
-            self._analysis,
-            self._inbox.put,
-            listener,
-            *(() if calibration is None else (calibration.completed,)),
+            self._view, self._analysis, self._inbox.put, listener, calibration
         )
         self._inbox.put(partial(self._readings.take_up, again=False))
         file = PreviewFile(preview_folder(store.folder.path))
-        self._closed = threading.Event()
-        looked_at = store.folder.path, listener, self._closed
-        self._old_files = threading.Thread(
-            target=tell_old_damage, args=looked_at, name="old files", daemon=True
-        )
-        self._old_files.start()
-        self._home = GoingHome(store.folder, partial(self.do, c.Refresh()))
         self._aiming = Aiming(file, self._analysis, listener, calibration)
-        self._find_gps = find_gps
-        self._receiver: Receiver | None = None
-        self._unlocated = ""
+        self._old_files = OldFiles(store.folder.path, listener)
+        self._home = GoingHome(store.folder, refresh)
+        self._locating = Locating(find_gps, refresh, listener)
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
         self._thread.start()
         self._shutter = Shutter(
@@ -104,7 +94,7 @@ class LiveWalk:
             self._aiming,
             deadline_s,
             calibration,
-            self._position,
+            self._locating.position,
         )
 
     def do(self, command: c.Command) -> None:
@@ -123,15 +113,13 @@ class LiveWalk:
 
     def close(self) -> None:
         """Save what was asked for, then end; pictures without a reading wait in the store."""
-        self._closed.set()
-        self._old_files.join()
+        self._old_files.close()
         self._home.close()
         self._shutter.close()
         self._analysis.close()
         self._inbox.put(None)
         self._thread.join()
-        if self._receiver is not None:
-            self._receiver.close()
+        self._locating.close()
 
     def _obey(self, command: _Ordered, insist: bool = False) -> None:
         try:
@@ -229,28 +217,9 @@ class LiveWalk:
             analysis=status,
             homeward=self._home.state,
             uncalibrated=self._uncalibrated,
-            gps=self._gps_status(),
+            gps=self._locating.status(),
         )
         self._tell(events.Changed(told))
-
-    def _position(self) -> Position | None:
-        """In the camera's thread, at each shutter."""
-        return None if self._receiver is None else self._receiver.status().position
-
-    def _gps_status(self) -> GpsStatus | None:
-        """A trouble stops no picture, and is said once; so is its end."""
-        if self._receiver is None:
-            if (gps := self._find_gps()) is None:
-                return None
-            self._receiver = Receiver(gps, partial(self.do, c.Refresh()))
-        found = self._receiver.status()
-        if found.position is not None and self._unlocated:
-            self._unlocated = ""
-            self._tell(events.Done("The GPS receiver knows where it is again."))
-        elif found.trouble not in ("", self._unlocated):
-            self._unlocated = found.trouble
-            self._tell(events.Unlocated(found.trouble))
-        return found
 
     @property
     def _uncalibrated(self) -> str:

@@ -19,6 +19,22 @@ from fieldcam.values.events import Damaged, Listener
 PAUSE_S = 0.1
 
 
+class OldFiles:
+    """Looks from the moment it is made until `close`."""
+
+    def __init__(self, folder: Path, tell: Listener) -> None:
+        self._closed = threading.Event()
+        self._thread = threading.Thread(
+            target=tell_old_damage, args=(folder, tell, self._closed), name="old files", daemon=True
+        )
+        self._thread.start()
+
+    def close(self) -> None:
+        """Waits for one file at most."""
+        self._closed.set()
+        self._thread.join()
+
+
 def tell_old_damage(
     folder: Path, tell: Listener, closed: threading.Event, pause_s: float = PAUSE_S
 ) -> None:

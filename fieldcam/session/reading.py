@@ -10,6 +10,7 @@ from typing import Protocol
 from fieldcam.codec.readings import EncodedReading
 from fieldcam.errors import AnalysisFailed, AnalysisOff, AnalysisTimeout, FieldcamError
 from fieldcam.session.aim.aiming import Looker
+from fieldcam.session.calibrating import CameraCalibration
 from fieldcam.session.deciding.learning import learned
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.queries.imports import failed_alike
@@ -148,8 +149,8 @@ class Readings:
     analysis: Analysis
     post: Callable[[Callable[[], None]], None]
     tell: Listener
-    completed: Callable[[SavedCapture], SavedCapture | None] = lambda saved: saved
-    """Gives a picture what else its reading needs; None: it waits for that."""
+    calibration: CameraCalibration | None = None
+    """What a picture waits for before it is read; None where the analysis knows the camera."""
     under_way: set[EntryId] = field(default_factory=set)
     """Pictures that the analysis has, whatever came of them before."""
     _late: set[EntryId] = field(default_factory=set)
@@ -159,7 +160,7 @@ class Readings:
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool = False
     ) -> None:
         """The newest picture is urgent: the operator stands before its cluster."""
-        complete = self.completed(saved)
+        complete = saved if self.calibration is None else self.calibration.completed(saved)
         if complete is not None:
             self._submit(complete, expectation, urgent, again)
 

@@ -1,7 +1,7 @@
 """Damage of old pictures is found while the app runs, though a start looks only at new ones."""
 
+import threading
 from pathlib import Path
-from threading import Event
 
 import pytest
 from walks.live import walked
@@ -27,7 +27,7 @@ def season(folder: Path) -> Path:
 
 def told_of(folder: Path) -> list[events.LiveEvent]:
     heard: list[events.LiveEvent] = []
-    tell_old_damage(folder, heard.append, Event(), pause_s=0.0)
+    tell_old_damage(folder, heard.append, threading.Event(), pause_s=0.0)
     return heard
 
 
@@ -58,3 +58,4 @@ def test_a_walk_ends_in_the_middle_of_it(tmp_path: Path) -> None:
     season(tmp_path / "before")
     with walked(tmp_path / "before") as walk:
         walk.start()
+    assert "old files" not in {thread.name for thread in threading.enumerate()}
