@@ -71,26 +71,28 @@ def register(commands: Subparsers[Parser]) -> None:
 def _demo(arguments: argparse.Namespace) -> None:
     if arguments.replay is not None:
         _replay(arguments)
-        return
-    if arguments.season:
-        if arguments.without_tags:
-            raise BadInput(
-                "--season and --without-tags do not go together: its clusters have tags."
-            )
+    elif arguments.season:
         _season(arguments)
-        return
-    if arguments.without_tags and not (arguments.headless or arguments.json):
+    elif arguments.without_tags and not (arguments.headless or arguments.json):
         raise BadInput(
             "--without-tags goes with --headless.",
             "In the app Set-up (E) says that a block has no tags.",
         )
-    if _in_the_app(arguments):
-        from fieldcam.app.simulated import walk_simulated_row
+    elif _in_the_app(arguments):
+        _row_on_screen(arguments)
+    else:
+        _row_beside_truth(arguments)
 
-        checked_models(arguments.data)
-        chosen = (arguments.data, arguments.seed, arguments.clusters, arguments.days)
-        launch(partial(walk_simulated_row, *chosen))
-        return
+
+def _row_on_screen(arguments: argparse.Namespace) -> None:
+    from fieldcam.app.simulated import walk_simulated_row
+
+    checked_models(arguments.data)
+    chosen = (arguments.data, arguments.seed, arguments.clusters, arguments.days)
+    launch(partial(walk_simulated_row, *chosen))
+
+
+def _row_beside_truth(arguments: argparse.Namespace) -> None:
     from fieldcam.camera.simulated import plan_block
     from fieldcam.report.scoring import summary
 
@@ -138,6 +140,8 @@ def _replay(arguments: argparse.Namespace) -> None:
 def _season(arguments: argparse.Namespace) -> None:
     from fieldcam.app.season import keep_season, season_folder, walk_season
 
+    if arguments.without_tags:
+        raise BadInput("--season and --without-tags do not go together: its clusters have tags.")
     if _in_the_app(arguments):
         checked_models(arguments.data)
         launch(partial(walk_season, arguments.data))

@@ -82,12 +82,7 @@ def send(
                     memory, lacking=_not_in(there, memory.lacking.union(batch.objects))
                 )
                 done += batch.pictures
-            if there:
-                # Some places change nothing that lies there, not even what is damaged.
-                sizes = transport.list(OBJECT_FOLDER)
-                damaged = {path for path in there if sizes.get(path) != plain_bytes(data / path)}
-                names = {path.rpartition("/")[2] for path in damaged}
-                memory = replace(memory, lacking=memory.lacking | names)
+            memory = replace(memory, lacking=memory.lacking | _damaged(data, transport, there))
             arrived = _whole(pictures, memory) - before
             yield SyncProgress(arrived, arrived)
         except TargetFull as error:
@@ -99,6 +94,12 @@ def send(
         finally:
             # Where even this is cut, the next sync looks at what lies there.
             note(data, memory, arrived=bool(there))
+
+
+def _damaged(data: Path, transport: Transport, sent: set[str]) -> set[str]:
+    """Names of objects that differ in size there: some places replace nothing that they have."""
+    sizes = transport.list(OBJECT_FOLDER) if sent else {}
+    return {path.rpartition("/")[2] for path in sent if sizes.get(path) != plain_bytes(data / path)}
 
 
 def _whole(pictures: Iterable[StoredPicture], memory: TargetMemory) -> int:

@@ -72,6 +72,13 @@ def register(commands: Subparsers[Parser]) -> None:
     parser.add_argument(
         "--to", dest="end", type=day, metavar="DATE", help="the second (the newest)"
     )
+    _add_crop(parser)
+    parser.add_argument("--report", type=Path, metavar="HTML", help="write a page to print")
+    add_json(parser)
+
+
+def _add_crop(parser: Parser) -> None:
+    """What Set-up says of a stored block."""
     parser.add_argument(
         "--bloom-clusters", type=positive_number, metavar="N", help="mean flower clusters of a tree"
     )
@@ -95,8 +102,6 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="DATE",
         help="a day of thinning; may be given again",
     )
-    parser.add_argument("--report", type=Path, metavar="HTML", help="write a page to print")
-    add_json(parser)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
