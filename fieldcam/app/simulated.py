@@ -49,7 +49,7 @@ def walk_simulated_row(data: Path | None, seed: int, clusters: int, days: Sequen
         store = stack.enter_context(open_store(path, DataKind.SIMULATED))
         orchard = stack.enter_context(closing(OrchardProcess(partial(plan_block, seed, clusters))))
         block = kept_row(store, seed, orchard.row, "by hand")
-        day, visit = _visit(store, block, orchard.row.first_day, days)
+        day, visit = due_visit(store, block, orchard.row.first_day, days)
         last = _last_day(path, days)
         found = (last,) if walk_route(store.database, visit).settled else ()
         afterwards = last if day == days[-1] else NEXT_DAY
@@ -99,7 +99,7 @@ def _last_day(path: Path, days: Sequence[int]) -> str:
     )
 
 
-def _visit(
+def due_visit(
     store: Store, block: EntryId, first_day: date, days: Sequence[int]
 ) -> tuple[int, EntryId]:
     """The first of the days on which something is left to do or to decide, else the last one."""

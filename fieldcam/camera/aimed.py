@@ -128,7 +128,8 @@ class AimedCamera:
     def make_first(self, tag_id: int, deadline_s: float) -> None:
         """Wait until the picture that is due first is made, so that its shutter need not."""
         self.aim(tag_id)
-        with self.open()._lock:
+        self.open()
+        with self._lock:
             making = self._ahead[self._wanted(self._aim)]
         wait((making,), deadline_s)
 

@@ -13,7 +13,7 @@ from walks.stored import raw_pair
 
 from fieldcam.app import simulated
 from fieldcam.app.rendered import kept_row
-from fieldcam.app.simulated import _visit
+from fieldcam.app.simulated import due_visit
 from fieldcam.camera.aimed import AimedCamera
 from fieldcam.camera.simulated import SimulatedRow
 from fieldcam.cli import demo, main
@@ -38,23 +38,23 @@ def store(tmp_path: Path) -> Iterator[Store]:
 def test_the_next_day_comes_when_the_first_one_is_done(store: Store) -> None:
     block = kept_row(store, 1, ROW, "by hand")
     assert kept_row(store, 1, ROW, "by hand") == block
-    day, visit = _visit(store, block, ROW.first_day, (0, 2, 4))
+    day, visit = due_visit(store, block, ROW.first_day, (0, 2, 4))
     stops = walk_route(store.database, visit).stops
     assert (day, [(stop.tag_id, stop.tree_label) for stop in stops]) == (
         0,
         [(8, "1"), (9, "1"), (10, "2")],
     )
     store.append(*(Skip(visit, tag_id) for tag_id in ROW.tag_ids))
-    assert _visit(store, block, ROW.first_day, (0, 2, 4))[0] == 2
+    assert due_visit(store, block, ROW.first_day, (0, 2, 4))[0] == 2
 
 
 def test_a_day_with_an_undecided_picture_is_gone_on_with(store: Store) -> None:
     block = kept_row(store, 1, ROW, "by hand")
-    _, visit = _visit(store, block, ROW.first_day, (0, 2))
+    _, visit = due_visit(store, block, ROW.first_day, (0, 2))
     store.append(*(Skip(visit, tag_id) for tag_id in ROW.tag_ids[1:]))
     store.save(raw_pair(simulated=True), visit=visit, tag_expected=ROW.tag_ids[0])
     assert walk_route(store.database, visit).next_tag() is None
-    assert _visit(store, block, ROW.first_day, (0, 2)) == (0, visit)
+    assert due_visit(store, block, ROW.first_day, (0, 2)) == (0, visit)
 
 
 class NoRenderer:
@@ -81,7 +81,7 @@ def test_the_demo_says_what_comes_after_the_day(
     """With so many of two days walked before."""
     with open_store(tmp_path, DataKind.SIMULATED) as store:
         for _ in range(walked):
-            _, visit = _visit(store, kept_row(store, 1, ROW, "by hand"), ROW.first_day, (0, 2))
+            _, visit = due_visit(store, kept_row(store, 1, ROW, "by hand"), ROW.first_day, (0, 2))
             store.append(*(Skip(visit, tag_id) for tag_id in ROW.tag_ids))
         if walked == 2:
             for seed in range(2):

@@ -2,7 +2,6 @@
 
 import threading
 import time
-from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
@@ -20,8 +19,7 @@ from fieldcam.camera.head import eyes
 from fieldcam.camera.head.logs import camera_log
 from fieldcam.camera.usb3vision import bootstrap
 from fieldcam.camera.usb3vision.bootstrap import ClockSample
-from fieldcam.camera.usb3vision.channel import ATTEMPTS, ControlChannel
-from fieldcam.camera.usb3vision.gencp import Ack
+from fieldcam.camera.usb3vision.channel import ATTEMPTS
 from fieldcam.camera.usb3vision.transport import TransferFault
 from fieldcam.errors import (
     CameraBusy,
@@ -187,8 +185,8 @@ def test_cameras_without_the_register_that_latches_their_clock(
         monkeypatch.setattr(eyes, "has", lambda features, name: name != "TimestampLatch")
     with bench.opened() as head:
         assert_pair(head.capture(DEADLINE_S))
-        assert head._head is not None
-        assert all((eye.clock is not None) is latched for eye in head._head.eyes)
+        for camera in bench.cameras:
+            assert bool(camera.settings.integer("TimestampLatchValue")) is latched
         bench.cameras[1].faults.arm(Fault.SILENT)
         with pytest.raises(CaptureTimeout):
             head.capture(BRIEF_S)
@@ -282,16 +280,10 @@ def test_a_camera_that_fell_silent_is_soon_given_back_and_works_again(
             camera.faults.arm(Fault.NO_ACK, ALWAYS)
         with pytest.raises(CameraSilent):
             head.attend()
-        commands: list[object] = []
-        attempt = ControlChannel._attempt
-
-        def counted(channel: ControlChannel, packet: bytes, ack_bytes: int) -> Ack:
-            commands.append(channel)
-            return attempt(channel, packet, ack_bytes)
-
-        monkeypatch.setattr(ControlChannel, "_attempt", counted)
+        for camera in bench.cameras:
+            camera.commands = 0
     # Each costs a second: those that find out, and one to stop it.
-    assert max(Counter(commands).values()) <= ATTEMPTS + 1
+    assert 0 < max(each.commands for each in bench.cameras) <= ATTEMPTS + 1
     for camera in bench.cameras:
         camera.faults.disarm(Fault.NO_ACK)
     with finder.open() as head:
@@ -362,8 +354,7 @@ def test_a_layout_that_the_pictures_do_not_look_like_is_told(tmp_path: Path) -> 
 def test_a_camera_that_another_program_cut_is_known_by_its_own_size(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
     with bench.opened() as head:
-        assert head._head is not None
-        head._head.leader.features.integer("Width").value = HEIGHT
+        bench.cameras[0].settings.register("Width").integer = HEIGHT
     with bench.opened() as head:
         assert_pair(head.capture(DEADLINE_S))
 

@@ -41,6 +41,8 @@ class Camera:
         self.identity = identity
         self.sensor = sensor
         self.faults = Faults()
+        self.commands = 0
+        """How many came on the control channel."""
         self.pipes = {endpoint: InPipe(1024) for endpoint in (CONTROL_IN, EVENT_IN, STREAM_IN)}
         self._head = head
         head.wire(self)
@@ -74,6 +76,7 @@ class Camera:
     def received(self, endpoint: int, data: bytes, now_ns: int) -> None:
         if endpoint != CONTROL_OUT:
             return
+        self.commands += 1
         for reply in self._control.answer(data):
             after_ns = round((reply.after_ms + self.sensor.ack_ms) * 1e6)
             self.pipes[CONTROL_IN].send(reply.data, now_ns + after_ns)

@@ -87,9 +87,10 @@ def test_an_accepted_cluster_is_followed_before_anybody_asks(
 def test_a_spoilt_cache_costs_only_time(
     tmp_path: Path, followed: list[int], spoilt: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    file = tmp_path / "kept.json"
-    monkeypatch.setattr(remembered, "_file", lambda block: file)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with small_store(grown_field(tmp_path / "field")) as store:
+        remembered.remember(MadeWalk(store).block, ())
+        (file,) = (tmp_path / "cache").rglob("*.json")
         file.write_bytes(spoilt)
         assert asked(store).growth is not None
         assert len(followed) == 4 and len(remembered.remembered(MadeWalk(store).block)) == 2
