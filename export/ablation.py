@@ -18,8 +18,8 @@ import numpy as np
 from export.evaluate import Outcome, figures
 from export.render_orchard import VALIDATION, pairs_in
 from export.rendered import RenderedPair, read_truth
-from fieldcam.exchange.reading_report import reading_report
 from fieldcam.models import find_models
+from fieldcam.report.documents.reading_report import reading_report
 from fieldcam.values import Expectation, Matcher, Method, Settings
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet

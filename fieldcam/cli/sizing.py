@@ -71,7 +71,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 def _size(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.images import check_png_target, write_png
-    from fieldcam.exchange.reading_report import reading_report
+    from fieldcam.report.documents.reading_report import reading_report
     from fieldcam.report.overlay import draw_overlay
     from fieldcam.vision.pipeline import Pipeline
 

@@ -10,11 +10,11 @@ from made_records import NOT_SEEN, fast_ones, made_block, made_fruitlet, on
 from measuring.growth_coverage import Case, coverage, trial
 
 from fieldcam.cli.over_days.growth_words import growth_lines
-from fieldcam.exchange.growth_report import growth_report
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import forecast
 from fieldcam.growth.outlook import outlook
 from fieldcam.growth.resampling import interval90
+from fieldcam.report.documents.growth_report import growth_report
 from fieldcam.report.growth_page import growth_page
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.tui.text.growth_words import verdict_lines

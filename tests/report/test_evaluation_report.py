@@ -14,9 +14,13 @@ from made.evaluation import caliper_block, day, named_cluster
 
 from fieldcam.cli.over_days.evaluation_words import evaluation_lines
 from fieldcam.errors import ExtraMissing
-from fieldcam.exchange.evaluation_report import CSV_COLUMNS, evaluation_csv, evaluation_report
 from fieldcam.growth.evaluation.evaluating import Evaluation, score_readings
 from fieldcam.growth.evaluation.following_scores import FateScore
+from fieldcam.report.documents.evaluation_report import (
+    CSV_COLUMNS,
+    evaluation_csv,
+    evaluation_report,
+)
 from fieldcam.report.evaluation_page import evaluation_page
 
 NOTHING = Evaluation("North", None, ())

@@ -15,7 +15,7 @@ from made.readings import TAG, made_fruitlet, made_reading
 from fieldcam.codec import packing
 from fieldcam.codec.readings import dump_reading, load_reading
 from fieldcam.errors import ReadingInvalid
-from fieldcam.exchange.reading_report import reading_report
+from fieldcam.report.documents.reading_report import reading_report
 from fieldcam.values import (
     READING_SCHEMA_VERSION,
     Calibration,

@@ -47,7 +47,7 @@ def register(commands: Subparsers[Parser]) -> None:
 def _evaluate(arguments: argparse.Namespace) -> None:
     from fieldcam.cli.over_days.evaluation_words import evaluation_lines
     from fieldcam.exchange.calipers.caliper_tables import read_calipers
-    from fieldcam.exchange.evaluation_report import evaluation_report
+    from fieldcam.report.documents.evaluation_report import evaluation_report
     from fieldcam.session.over_days.beside_calipers import evaluated
     from fieldcam.values import SizeSource
 
@@ -98,7 +98,7 @@ def _check_targets(arguments: argparse.Namespace) -> None:
 
 def _write(arguments: argparse.Namespace, found: Evaluation) -> None:
     from fieldcam.disk.targets import write_target
-    from fieldcam.exchange.evaluation_report import evaluation_csv
+    from fieldcam.report.documents.evaluation_report import evaluation_csv
     from fieldcam.report.evaluation_page import evaluation_page
 
     if arguments.csv is not None:

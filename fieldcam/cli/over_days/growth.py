@@ -157,7 +157,7 @@ def _of_untagged(
     arguments: argparse.Namespace, store: ReadOnlyStore, block: BlockSummary, simulated: bool
 ) -> _Told:
     from fieldcam.cli.over_days.growth_words import untagged_growth_lines
-    from fieldcam.exchange.growth_report import untagged_report
+    from fieldcam.report.documents.growth_report import untagged_report
     from fieldcam.report.untagged_page import untagged_page
     from fieldcam.session.over_days.block_growth import untagged_outlook
 
@@ -204,7 +204,7 @@ def _told(
     trees: Sequence[TreeForecast] = (),
 ) -> _Told:
     from fieldcam.cli.over_days.growth_words import growth_lines
-    from fieldcam.exchange.growth_report import growth_report
+    from fieldcam.report.documents.growth_report import growth_report
     from fieldcam.report.growth_page import growth_page
 
     page = partial(growth_page, growth, notes, thumbnails, simulated, trees)

@@ -1,0 +1,1 @@
+"""What commands print for scripts: the JSON and CSV of the command line's contract."""
