@@ -18,9 +18,9 @@ from scripted_analysis import read_scripted
 
 from fieldcam.analysis import cluster as clusters
 from fieldcam.analysis import pool as pools
-from fieldcam.analysis.cluster import cluster
-from fieldcam.analysis.parcels import HUNG, Kit, Parcel, read_here, read_there
-from fieldcam.analysis.pool import Pool, local_pool
+from fieldcam.analysis.batch.dask_workers import cluster
+from fieldcam.analysis.batch.parcels import HUNG, Kit, Parcel, read_here, read_there
+from fieldcam.analysis.batch.pool import Pool, local_pool
 from fieldcam.analysis.work import VisionWork
 from fieldcam.cli import self_test
 from fieldcam.codec.readings import EncodedReading, dump_reading, parse_reading

@@ -10,7 +10,7 @@ import pytest
 from called_commands import Capture, assert_one_sentence, run
 from walks.reread import SMALLER_MM, calibrated_field, threads
 
-from fieldcam.analysis.pool import Pool
+from fieldcam.analysis.batch.pool import Pool
 from fieldcam.errors import ExitCode
 from fieldcam.values.status import Setup
 
@@ -22,7 +22,7 @@ def field(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         with ThreadPoolExecutor(size) as executor:
             yield threads(executor)
 
-    monkeypatch.setattr("fieldcam.analysis.pool.local_pool", pool_of_threads)
+    monkeypatch.setattr("fieldcam.analysis.batch.pool.local_pool", pool_of_threads)
     return calibrated_field(tmp_path / "field")
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from recorded_pairs import write_calibration
 
 from fieldcam import __version__
-from fieldcam.analysis.pool import Pool
+from fieldcam.analysis.batch.pool import Pool
 from fieldcam.calibration.reading.documents import CALIBRATION_NAMES
 from fieldcam.codec.readings import dump_reading
 from fieldcam.errors import AnalysisFailed, FieldcamError

@@ -28,7 +28,7 @@ from fieldcam.values import Settings
 from fieldcam.words import number_of, or_dash
 
 if TYPE_CHECKING:
-    from fieldcam.analysis.pool import Pool
+    from fieldcam.analysis.batch.pool import Pool
     from fieldcam.session.over_days.choosing import Chosen
     from fieldcam.session.over_days.reprocessing import Reread
     from fieldcam.store.queries.recipes import ReadingTotals, ReadPicture, Recipe
@@ -172,10 +172,10 @@ def _outcomes(
 
 def _pool(arguments: argparse.Namespace, setup: Setup, log: Path) -> AbstractContextManager[Pool]:
     if arguments.scheduler is not None:
-        from fieldcam.analysis.cluster import cluster
+        from fieldcam.analysis.batch.dask_workers import cluster
 
         return cluster(setup, arguments.scheduler)
-    from fieldcam.analysis.pool import cores, local_pool
+    from fieldcam.analysis.batch.pool import cores, local_pool
 
     return local_pool(setup, arguments.workers or cores(), log)
 

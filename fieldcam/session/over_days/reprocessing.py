@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass, replace
 
-from fieldcam.analysis.pool import Pool
+from fieldcam.analysis.batch.pool import Pool
 from fieldcam.errors import AnalysisOff, FieldcamError, RemoteError, StorageError
 from fieldcam.session.calibrating import OwnCalibration
 from fieldcam.session.reading import keep_beside

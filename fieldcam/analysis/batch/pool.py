@@ -9,8 +9,8 @@ from multiprocessing import get_context
 from pathlib import Path
 from typing import Any, ParamSpec, TypeVar
 
+from fieldcam.analysis.batch.parcels import PAIR_S, read_here
 from fieldcam.analysis.child import behave
-from fieldcam.analysis.parcels import PAIR_S, read_here
 from fieldcam.analysis.process import ending, open_log
 from fieldcam.codec.readings import EncodedReading, parse_reading
 from fieldcam.errors import AnalysisFailed, AnalysisTimeout, FieldcamError

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from concurrent.futures import CancelledError
 from contextlib import contextmanager
 
-from fieldcam.analysis.parcels import PAIR_S, Kit, Parcel, read_there
-from fieldcam.analysis.pool import Pool
+from fieldcam.analysis.batch.parcels import PAIR_S, Kit, Parcel, read_there
+from fieldcam.analysis.batch.pool import Pool
 from fieldcam.errors import AnalysisFailed, ExtraMissing, FieldcamError, RemoteUnreachable
 from fieldcam.values.status import Setup
 

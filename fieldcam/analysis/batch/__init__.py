@@ -1,0 +1,1 @@
+"""Many stored pairs at once, in processes of this machine or of others."""
