@@ -8,7 +8,7 @@ from typing import Any, Self
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.calibration.reading.readers import load_rectified
+from fieldcam.calibration.formats.readers import load_rectified
 from fieldcam.exchange.images import read_pair
 from fieldcam.values import BoolMask, Calibration, FloatMap, Region, StereoPair
 

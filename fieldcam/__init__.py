@@ -9,5 +9,5 @@ os.environ["ORT_DISABLE_TELEMETRY"] = "1"
 
 __version__ = "0.1.0"
 
-RELEASED = date(2026, 5, 1)
+EARLIEST_DAY = date(2026, 5, 1)
 """Raised with the version: no clock that is right says an earlier day while this one runs."""

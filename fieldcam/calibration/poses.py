@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 
 from fieldcam.calibration.boards import Pixels
-from fieldcam.calibration.reading.documents import Array
+from fieldcam.calibration.formats.documents import Array
 from fieldcam.calibration.rig import pinhole
 
 USUAL_FOCAL = 1.2

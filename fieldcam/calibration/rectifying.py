@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 
 from fieldcam.calibration.boards import BoardView, Pixels
-from fieldcam.calibration.reading.documents import Array
+from fieldcam.calibration.formats.documents import Array
 from fieldcam.calibration.rig import BASELINE_RANGE_MM, EyeLens, StereoRig
 from fieldcam.calibration.solving import Lens, RawStereo
 from fieldcam.errors import CalibrationInvalid

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.calibration.reading.documents import MILLIMETRES_PER_UNIT, Array, CalibrationDocument
+from fieldcam.calibration.formats.documents import MILLIMETRES_PER_UNIT, Array, CalibrationDocument
 from fieldcam.values import Calibration
 
 BASELINE_RANGE_MM = (10.0, 1000.0)

@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 import yaml
 
-from fieldcam.calibration.reading.documents import (
+from fieldcam.calibration.formats.documents import (
     CALIBRATION_NAMES,
     MILLIMETRES_PER_UNIT,
     SERIALS,

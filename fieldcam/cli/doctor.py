@@ -134,8 +134,8 @@ def _intact_models(data: Path) -> Models:
 
 def _self_test(models: Models) -> Check:
     """Time the second of two runs, as the networks are opened in the first."""
-    from fieldcam.cli.self_test import CAMERA, TAG_ID, drawn_pair
     from fieldcam.vision.pipeline import Pipeline
+    from fieldcam.vision.self_test import CAMERA, TAG_ID, drawn_pair
 
     pipeline, pair = Pipeline.from_models(models), drawn_pair()
     try:
@@ -153,7 +153,7 @@ def _self_test(models: Models) -> Check:
 
 def calibration_check(data: Path) -> Check:
     """Of the one in use."""
-    from fieldcam.calibration.reading.readers import load_camera
+    from fieldcam.calibration.formats.readers import load_camera
     from fieldcam.store.calibrations import calibration_in_use
 
     try:

@@ -29,7 +29,7 @@ def checked_models(data: Path | None, named: Path | None = None) -> Models:
 
 def check_network(model: ModelFile, source: Path) -> None:
     """Raise unless a file alone, without those beside it, is a network that can be used."""
-    from fieldcam.cli.self_test import drawn_pair
+    from fieldcam.vision.self_test import drawn_pair
     from fieldcam.vision.trial import try_network
 
     with TemporaryDirectory() as folder:

@@ -7,8 +7,8 @@ comes.
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fieldcam.calibration.reading.readers import load_camera
-from fieldcam.calibration.reading.sources import open_documents
+from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.formats.sources import open_documents
 from fieldcam.calibration.rectified_file import rectified_file
 from fieldcam.errors import CalibrationInvalid, FieldcamError, StorageError
 from fieldcam.foreign.bounds import CALIBRATION

@@ -13,12 +13,12 @@ from recorded_pairs import save
 
 from fieldcam.analysis.supervisor import Supervisor
 from fieldcam.analysis.work import DirectAnalyst, VisionWork
-from fieldcam.cli import self_test
 from fieldcam.codec.readings import dump_reading
 from fieldcam.errors import CalibrationInvalid
 from fieldcam.models import find_models
 from fieldcam.values import Expectation, Settings, StereoPair
 from fieldcam.values.status import Setup
+from fieldcam.vision import self_test
 from fieldcam.vision.pipeline import Pipeline
 
 

@@ -22,7 +22,6 @@ from fieldcam.analysis.batch.dask_workers import cluster
 from fieldcam.analysis.batch.parcels import HUNG, Kit, Parcel, read_here, read_there
 from fieldcam.analysis.batch.pool import Pool, local_pool
 from fieldcam.analysis.work import VisionWork
-from fieldcam.cli import self_test
 from fieldcam.codec.readings import EncodedReading, dump_reading, parse_reading
 from fieldcam.errors import (
     AnalysisFailed,
@@ -44,6 +43,7 @@ from fieldcam.values import (
     StereoPair,
 )
 from fieldcam.values.status import Setup
+from fieldcam.vision import self_test
 
 CARD_MM = 30.0
 EXPECTED = Expectation(17, 4)

@@ -7,7 +7,7 @@ import pytest
 from made.readings import CAMERA
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.calibration.reading.readers import load_camera
+from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.rectified_file import rectified_file
 from fieldcam.session.calibrating import keep_known
 from fieldcam.values import Calibration

@@ -247,7 +247,7 @@ def test_no_eye_is_left_without_the_other(
             raise StorageFull(f"No room is left to write {path}.")
         write(path, content)
 
-    monkeypatch.setattr("fieldcam.session.grabbing.write_durably", until_full)
+    monkeypatch.setattr("fieldcam.camera.grabbing.write_durably", until_full)
     plug(taken(1))
     code, out, err = run(capsys, tmp_path)
     assert (code, out) == (ExitCode.STORAGE, "") and "No room" in err

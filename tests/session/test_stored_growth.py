@@ -11,7 +11,7 @@ from made.clusters import CAMERA
 from walks.grown import DAYS, LATER_DAYS, grown_field, photograph
 from walks.stored import MadeWalk, raw_pair, small_store
 
-from fieldcam.calibration.reading.documents import CALIBRATION_NAMES
+from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
 from fieldcam.calibration.rectified_file import rectified_file
 from fieldcam.errors import BadInput, ExitCode
 from fieldcam.exchange.calipers.wide import wide_table

@@ -10,7 +10,7 @@ from recorded_pairs import write_calibration
 
 from fieldcam import __version__
 from fieldcam.analysis.batch.pool import Pool
-from fieldcam.calibration.reading.documents import CALIBRATION_NAMES
+from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
 from fieldcam.codec.readings import dump_reading
 from fieldcam.errors import AnalysisFailed, FieldcamError
 from fieldcam.models import find_models

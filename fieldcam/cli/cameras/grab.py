@@ -23,8 +23,8 @@ from fieldcam.errors import BadInput, CameraUnplugged, DeviceError, StorageError
 from fieldcam.values import ReasonCode
 
 if TYPE_CHECKING:
+    from fieldcam.camera.grabbing import EyeLight, Grabbed
     from fieldcam.camera.port import FlashStereoDevice
-    from fieldcam.session.grabbing import EyeLight, Grabbed
 
 Entry = dict[str, Any]
 DOUBTS = {
@@ -91,7 +91,7 @@ def _check_folder(folder: Path) -> None:
 
 def _pairs(arguments: argparse.Namespace) -> Iterator[Grabbed]:
     from fieldcam.camera.finding import open_camera
-    from fieldcam.session.grabbing import grab_pairs
+    from fieldcam.camera.grabbing import grab_pairs
     from fieldcam.session.set_up.today import clock_doubt, day_of
     from fieldcam.store.clock import now
     from fieldcam.store.folder import data_path_if_any

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from datetime import date, datetime, timedelta
 
-from fieldcam import RELEASED
+from fieldcam import EARLIEST_DAY
 from fieldcam.exchange.capture_folder import recording_day
 from fieldcam.growth.warnings.dates import MAX_SEASON
 from fieldcam.store.clock import Moment
@@ -25,7 +25,7 @@ def clock_doubt(day: date, walked: Iterable[date]) -> str | None:
     last = max(walked, default=day)
     if last > day:
         why = f", but the last visit was on {told(last)}"
-    elif day < RELEASED:
+    elif day < EARLIEST_DAY:
         why = ", which is before this version of fieldcam was made"
     else:
         return None

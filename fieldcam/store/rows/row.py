@@ -23,7 +23,7 @@ from fieldcam.values import EntryId
 _Made = TypeVar("_Made")
 Letters = Callable[[EntryId, int], str]
 """What screens call a fruitlet of a reading."""
-Reader = Callable[[Any], object]
+_ColumnReader = Callable[[Any], object]
 """Makes of a column's value what the field is."""
 
 
@@ -93,7 +93,7 @@ def from_columns(kind: type[_Made], values: Mapping[str, Any]) -> _Made:
 
 
 @cache
-def _form(kind: type) -> tuple[tuple[str, ...], tuple[tuple[str, Reader], ...]]:
+def _form(kind: type) -> tuple[tuple[str, ...], tuple[tuple[str, _ColumnReader], ...]]:
     """The columns, and what those are read by that are not taken as they are."""
     hints = get_type_hints(kind)
     names = tuple(field.name for field in fields(kind) if field.init)
@@ -113,7 +113,7 @@ def _stored(value: object) -> object:
     return value
 
 
-def _reader(hint: object) -> Reader:
+def _reader(hint: object) -> _ColumnReader:
     """What makes of a value that `_stored` gave one of this type; anything else it leaves."""
     kind = get_args(hint)[0] if NoneType in get_args(hint) else hint
     if get_origin(kind) in (tuple, frozenset, dict):

@@ -6,7 +6,7 @@ from functools import partial
 
 from textual.app import App
 
-from fieldcam import RELEASED
+from fieldcam import EARLIEST_DAY
 from fieldcam.errors import BadInput, FieldcamError
 from fieldcam.exchange.route_table import read_route
 from fieldcam.session.set_up.setting_up import (
@@ -92,7 +92,7 @@ class Questions:
             self.take(partial(self.setup.choose_block, known[index]))
 
         def another() -> None:
-            season = Field("Season (year)", str(max(self.state.day, RELEASED).year))
+            season = Field("Season (year)", str(max(self.state.day, EARLIEST_DAY).year))
             name = Field("Name", check=partial(answers.name, what="The block"))
             fields = [name, Field("Orchard"), Field("Variety"), season]
             self._form("A block is one variety of one orchard in one season.", fields, self._block)
@@ -181,7 +181,7 @@ class Questions:
         known = self.state.sprays
 
         def another() -> None:
-            today = self.state.day.isoformat() if self.state.day >= RELEASED else ""
+            today = self.state.day.isoformat() if self.state.day >= EARLIEST_DAY else ""
             day = Field("Day", today, answers.day)
             product = Field("Product", check=partial(answers.name, what="The product"))
             fields = [day, product, Field("Rate, with its unit")]

@@ -1,7 +1,7 @@
 """Kalibr's camchain: two cameras as OpenCV's programs would name their numbers."""
 
-from fieldcam.calibration.reading.documents import Array, CalibrationDocument
-from fieldcam.calibration.reading.lens_models import check_lens
+from fieldcam.calibration.formats.documents import Array, CalibrationDocument
+from fieldcam.calibration.formats.lens_models import check_lens
 
 EYES = ("cam0", "cam1")
 FROM_FIRST = "T_cn_cnm1"

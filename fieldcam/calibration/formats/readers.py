@@ -10,7 +10,7 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.calibration.reading.camera_info import (
+from fieldcam.calibration.formats.camera_info import (
     PROJECTION,
     Window,
     check_picture,
@@ -18,9 +18,9 @@ from fieldcam.calibration.reading.camera_info import (
     raw_eye,
     window,
 )
-from fieldcam.calibration.reading.documents import Array, CalibrationDocument
-from fieldcam.calibration.reading.lens_models import read_lens
-from fieldcam.calibration.reading.sources import (
+from fieldcam.calibration.formats.documents import Array, CalibrationDocument
+from fieldcam.calibration.formats.lens_models import read_lens
+from fieldcam.calibration.formats.sources import (
     EXTRINSICS,
     INTRINSICS,
     LEFT,

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.calibration.reading.documents import Array, CalibrationDocument
-from fieldcam.calibration.reading.lens_models import read_lens
+from fieldcam.calibration.formats.documents import Array, CalibrationDocument
+from fieldcam.calibration.formats.lens_models import read_lens
 from fieldcam.calibration.rig import EyeLens
 
 PROJECTION = ("P", "p", "projection_matrix")

@@ -8,12 +8,12 @@ import codecs
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from fieldcam.calibration.reading.documents import CalibrationDocument
-from fieldcam.calibration.reading.kalibr import is_kalibr, spelt_out
-from fieldcam.calibration.reading.ost_text import is_ost, ost_eyes
-from fieldcam.calibration.reading.printed import one_camera, unwrapped
-from fieldcam.calibration.reading.tarball import STEMS, SUFFIXES, tarball_texts
-from fieldcam.calibration.reading.yaml_entries import Entry, YamlRefused, yaml_mappings
+from fieldcam.calibration.formats.documents import CalibrationDocument
+from fieldcam.calibration.formats.kalibr import is_kalibr, spelt_out
+from fieldcam.calibration.formats.ost_text import is_ost, ost_eyes
+from fieldcam.calibration.formats.printed import one_camera, unwrapped
+from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES, tarball_texts
+from fieldcam.calibration.formats.yaml_entries import Entry, YamlRefused, yaml_mappings
 from fieldcam.errors import CalibrationInvalid
 from fieldcam.foreign.bounds import CALIBRATION, TARBALL
 from fieldcam.foreign.files import open_foreign, too_large

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from pathlib import Path
 
-from fieldcam.calibration.reading.yaml_entries import Entry
+from fieldcam.calibration.formats.yaml_entries import Entry
 from fieldcam.errors import CalibrationInvalid
 
 SAME_CAMERA = ("header",)

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from fieldcam.calibration.reading.documents import Array, CalibrationDocument
+from fieldcam.calibration.formats.documents import Array, CalibrationDocument
 
 NAMED_UNDER = ("camera_model", "distortion_model", "distortion_type", "lens_model", "model_type")
 FLAGGED_UNDER = ("fisheye", "fisheye_model", "is_fisheye")

@@ -8,7 +8,7 @@ width                           camera matrix
 
 import re
 
-from fieldcam.calibration.reading.yaml_entries import Entry
+from fieldcam.calibration.formats.yaml_entries import Entry
 
 SECTION = re.compile(r"\[([^\[\]]{1,200})\]")
 NAMES = {
