@@ -14,7 +14,7 @@ from statistics import median
 import numpy as np
 
 from fieldcam.errors import BadInput
-from fieldcam.growth.following import FollowedFruitlet, follow, growth_of_sure
+from fieldcam.growth.between_visits import FollowedFruitlet, follow, growth_of_sure
 from fieldcam.growth.grown import Growth
 from fieldcam.growth.noise import NOISE
 from fieldcam.growth.reference import FASTEST, Reference, mean_of_fastest

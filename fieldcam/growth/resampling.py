@@ -13,13 +13,13 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from fieldcam.growth.between_visits import FollowedFruitlet
 from fieldcam.growth.deconvolution import (
     distributions,
     drawn_rates,
     likelihoods,
     rate_grid,
 )
-from fieldcam.growth.following import FollowedFruitlet
 from fieldcam.growth.noise import SizingNoise
 from fieldcam.growth.reference import PERSISTS_ABOVE, weighted_means_of_fastest
 from fieldcam.growth.warnings.doubts import may_be_reference

@@ -5,6 +5,7 @@ from datetime import date
 from itertools import groupby
 
 from fieldcam.growth.agreement import ENOUGH, stated_share_pct
+from fieldcam.growth.between_visits import OUTLIER_Z
 from fieldcam.growth.evaluation.evaluating import (
     CALIPERS_S,
     Evaluation,
@@ -19,7 +20,6 @@ from fieldcam.growth.evaluation.sizing import (
     only_by_calipers,
     only_by_camera,
 )
-from fieldcam.growth.following import OUTLIER_Z
 from fieldcam.growth.places import Association
 from fieldcam.report.page import Html, element, figure, listing, page, section, table
 from fieldcam.report.size_plots import Sets, bland_altman, line_fits, size_boxes, size_cdfs

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from fieldcam.growth.between_visits import visits_between
 from fieldcam.growth.by_sizes.forecast import SizeForecast
 from fieldcam.growth.crop import CropForecast, CropVerdict
-from fieldcam.growth.following import visits_between
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
 from fieldcam.growth.grown import Measured, ends_of, hangs
 from fieldcam.growth.influence import ClusterInfluence

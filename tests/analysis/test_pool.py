@@ -16,8 +16,8 @@ from made.readings import CAMERA
 from recorded_pairs import write_calibration
 from scripted_analysis import read_scripted
 
-from fieldcam.analysis import cluster as clusters
-from fieldcam.analysis import pool as pools
+from fieldcam.analysis.batch import dask_workers
+from fieldcam.analysis.batch import pool as pools
 from fieldcam.analysis.batch.dask_workers import cluster
 from fieldcam.analysis.batch.parcels import HUNG, Kit, Parcel, read_here, read_there
 from fieldcam.analysis.batch.pool import Pool, local_pool
@@ -139,7 +139,7 @@ def test_a_worker_of_another_version_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_cluster_that_is_not_there_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(clusters, "ANSWER_S", 0.3)
+    monkeypatch.setattr(dask_workers, "ANSWER_S", 0.3)
     with (
         pytest.raises(RemoteUnreachable, match="No Dask scheduler answers at"),
         cluster(Setup(None), "tcp://127.0.0.1:9"),
@@ -170,7 +170,7 @@ def test_a_pair_is_read_the_same_everywhere(tmp_path: Path) -> None:
 def test_a_pair_that_hangs_ends_its_worker_and_not_the_cluster() -> None:
     """Who started the worker starts it anew, and the pair is tried elsewhere."""
     hang = (
-        "from time import sleep; from fieldcam.analysis import parcels;"
+        "from time import sleep; from fieldcam.analysis.batch import parcels;"
         "parcels.PAIR_S = 0.05; parcels._workplace = lambda kit: sleep(60);"
         "parcels.read_there(None, None, None)"
     )

@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 import pytest
 from recorded_pairs import QUESTION, AtOnce, FakeAnalyst, write_image, write_pairs
 
-from fieldcam.cli import main, self_test
+from fieldcam.cli import main
 from fieldcam.cli.progress import progress, time_left
 from fieldcam.errors import ExitCode, StorageFull
 from fieldcam.exchange.images import write_png
@@ -19,6 +19,7 @@ from fieldcam.store.connection import connect_read_only, rows
 from fieldcam.store.space import Space
 from fieldcam.values import Status
 from fieldcam.values.status import Setup
+from fieldcam.vision import self_test
 
 Capture = pytest.CaptureFixture[str]
 THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")

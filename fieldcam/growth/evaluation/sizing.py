@@ -7,7 +7,7 @@ from datetime import date
 import numpy as np
 
 from fieldcam.growth.agreement import Agreement, agreement, stated, stated_share_pct
-from fieldcam.growth.following import outliers
+from fieldcam.growth.between_visits import outliers
 from fieldcam.values import Floats, FruitletRecord, Presence
 
 
