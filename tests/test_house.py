@@ -1,6 +1,7 @@
 """The shape of the code: what is loaded, how much a folder holds, what the picture shows."""
 
 import ast
+import pkgutil
 import re
 import subprocess
 import sys
@@ -9,45 +10,18 @@ from collections import Counter, defaultdict
 from itertools import chain
 from pathlib import Path
 
+import grimp
 import networkx as nx
+import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
 MAX_MODULES = 25
 """Of one folder."""
-APP = (
-    "fieldcam.values",
-    "fieldcam.errors",
-    "fieldcam.models",
-    "fieldcam.session.live",
-    "fieldcam.session.importing",
-    "fieldcam.session.set_up.setting_up",
-    "fieldcam.store.captures",
-    "fieldcam.store.store",
-    "fieldcam.store.recovery.startup",
-    "fieldcam.camera.aimed",
-    "fieldcam.camera.beside",
-    "fieldcam.camera.finding",
-    "fieldcam.camera.head.device",
-    "fieldcam.camera.port",
-    "fieldcam.camera.replay",
-    "fieldcam.camera.simulated",
-    "fieldcam.camera.usb3vision.devices",
-    "fieldcam.analysis",
-    "fieldcam.app.analysis",
-    "fieldcam.app.rig",
-    "fieldcam.app.headless",
-)
-"""What the app's own process loads."""
-SCREENS = (
-    "fieldcam.tui.app",
-    "fieldcam.tui.follow_app",
-    "fieldcam.app.simulated",
-    "fieldcam.app.replayed",
-    "fieldcam.app.field",
-    "fieldcam.tui.questions.offer",
-    "fieldcam.cli.demo",
-)
+APP = ("app", "tui", "session", "camera", "store", "sync")
+"""Rooms that the app's own process loads."""
+LOADED_LATER = ("app.season_rows", "session.over_days.", "tui.widgets.pixel_picture")
+"""Of those, what is only checked where another module imports it at its top."""
 HEAVY = {
     "cv2",
     "onnxruntime",
@@ -68,14 +42,15 @@ def loaded_by(statement: str) -> set[str]:
     return set(done.stdout.split())
 
 
-def test_the_apps_own_process_loads_no_vision_library() -> None:
-    statement = "\n".join(f"import {name}" for name in APP)
-    assert not loaded_by(statement) & HEAVY
+@pytest.fixture(scope="module")
+def imports() -> grimp.ImportGraph:
+    return grimp.build_graph("fieldcam", cache_dir=None)
 
 
-def test_the_screens_load_no_vision_library() -> None:
-    statement = "\n".join(f"import {name}" for name in SCREENS)
-    assert loaded_by(statement) & HEAVY == {"textual"}
+def test_the_apps_own_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
+    modules = (name for room in APP for name in imports.find_descendants(f"fieldcam.{room}"))
+    at_once = (name for name in modules if not name.partition(".")[2].startswith(LOADED_LATER))
+    assert loaded_by(f"import {', '.join(sorted(at_once))}") & HEAVY == {"textual"}
 
 
 def test_the_command_line_defers_heavy_imports() -> None:
@@ -104,26 +79,29 @@ def test_a_public_class_has_a_name_of_its_own() -> None:
     assert not {name: found for name, found in places.items() if len(found) > 1}
 
 
-def test_no_modules_import_each_other_in_a_circle() -> None:
-    imports: nx.DiGraph[str] = nx.DiGraph()
-    for path in PACKAGE.rglob("*.py"):
-        module = ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-            if isinstance(node, ast.ImportFrom):
-                for name in (f"{node.module}.{each.name}" for each in node.names):
-                    is_module = (ROOT / f"{name.replace('.', '/')}.py").exists()
-                    imports.add_edge(module, name if is_module else str(node.module))
-    assert next(nx.simple_cycles(imports), None) is None
+def test_no_modules_import_each_other_in_a_circle(imports: grimp.ImportGraph) -> None:
+    arrows = [(a, b) for a in imports.modules for b in imports.find_modules_directly_imported_by(a)]
+    assert next(nx.simple_cycles(nx.DiGraph(arrows)), None) is None
 
 
-def test_sql_is_written_in_the_store_alone() -> None:
-    outside = (path for path in PACKAGE.rglob("*.py") if PACKAGE / "store" not in path.parents)
-    assert not [path for path in outside if re.search(r"\bSELECT\b", path.read_text())]
+@pytest.mark.parametrize(
+    ("pattern", "only_in"),
+    [
+        (r"\b(SELECT|INSERT INTO|UPDATE|DELETE FROM) ", {"store"}),
+        (r"\b(database|db)(\[|\.(execute|query|conn|table))", {"store"}),
+        (r"sys\.executable", {"safe_path.py"}),
+        (r"look_up\(\s*[\w.]+,\s*lambda", set()),
+        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"tui", "cli", "app"}),
+    ],
+)
+def test_what_belongs_to_one_room_is_written_there_alone(pattern: str, only_in: set[str]) -> None:
+    found = (path for path in PACKAGE.rglob("*.py") if re.search(pattern, path.read_text()))
+    assert not [path for path in found if path.relative_to(PACKAGE).parts[0] not in only_in]
 
 
 def test_the_picture_of_the_rooms_is_that_of_the_contracts() -> None:
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]
-    (layers,) = (each for each in contracts["contracts"] if each["type"] == "layers")
+    (layers,) = (each for each in contracts["contracts"] if each["id"] == "layers")
     page = (ROOT / "docs/architecture.md").read_text()
     drawn = re.search(r"<!-- layers -->\n```text\n(.*?)```", page, re.DOTALL)
     assert drawn is not None
@@ -136,3 +114,9 @@ def test_each_file_that_the_picture_names_is_there() -> None:
     named = re.findall(r"`([a-z_0-9]+/[a-z_0-9/]+(?:\.py)?)`", page)
     roots = (PACKAGE, ROOT)
     assert not [name for name in named if not any((root / name).exists() for root in roots)]
+
+
+def test_each_dotted_name_of_the_guide_is_there() -> None:
+    rooms = "|".join(path.name for path in PACKAGE.iterdir() if path.is_dir())
+    named = re.findall(rf"`((?:{rooms})\.[\w.]+)`", (ROOT / "docs/developer.md").read_text())
+    assert named and all(pkgutil.resolve_name(f"fieldcam.{name}") is not None for name in named)

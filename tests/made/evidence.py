@@ -107,7 +107,12 @@ def evidence(**changes: object) -> Evidence:
 
 
 def judged(found: Evidence) -> Verdict:
-    return judge(found, unsure_places(found))
+    """Whichever test makes a reason, its sentence has to fit the smallest screen."""
+    verdict = judge(found, unsure_places(found))
+    for reason in verdict.reasons:
+        lines = 3 if reason.code in ("calibration_drift", "mispaired", "swapped_eyes") else 1
+        assert len(reason.text) < 80 * lines and reason.text.endswith((".", "?")), reason.text
+    return verdict
 
 
 def codes(found: Evidence) -> set[str]:

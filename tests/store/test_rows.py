@@ -90,3 +90,11 @@ def test_views_of_another_version_are_replaced(tmp_path: Path) -> None:
     migrate(database, tmp_path / "fieldcam.db")
     assert database.conn.total_changes == changed
     database.close()
+
+
+def test_each_table_of_the_journal_is_a_known_kind(tmp_path: Path) -> None:
+    """Sync, mirror and verify go by the kinds, and would leave any other table out."""
+    with small_store(tmp_path) as store:
+        keys = [key for table in store.database.tables for key in table.foreign_keys]
+    journal = {key.table for key in keys if (key.column, key.other_table) == ("id", "entry")}
+    assert journal == {kind.table for kind in KINDS}

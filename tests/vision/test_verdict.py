@@ -241,11 +241,3 @@ def test_fruitlets_beside_the_tag_without_depth_ask_for_a_retake(
     blind = (make_fruitlet((800 + 40 * i, 600), (Flag.NO_DEPTH,), False) for i in range(lost))
     found = evidence(fruitlets=(*measured, *blind), expectation=Expectation(17))
     assert codes(found) == wanted
-
-
-def test_every_reason_says_what_to_do_in_one_short_sentence() -> None:
-    texts = [r.text for _, changes, _, _ in CASES for r in judged(evidence(**changes)).reasons]
-    assert texts
-    for text in texts:
-        assert len(text) < 80
-        assert text.endswith((".", "?"))

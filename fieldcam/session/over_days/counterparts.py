@@ -2,8 +2,10 @@
 
 from collections.abc import Mapping
 
-from fieldcam.report.scoring import SAME_FRUITLET_IOU
 from fieldcam.values import ClusterReading
+
+MIN_IOU = 0.3
+"""What the operator said of a fruitlet goes along to a mask that shares so much with it."""
 
 
 def same_fruitlets(before: ClusterReading, after: ClusterReading) -> dict[int, int]:
@@ -11,7 +13,7 @@ def same_fruitlets(before: ClusterReading, after: ClusterReading) -> dict[int, i
     found = {}
     for fruitlet in before.fruitlets:
         best = max(after.fruitlets, key=lambda f: f.mask.iou(fruitlet.mask), default=None)
-        if best is not None and best.mask.iou(fruitlet.mask) >= SAME_FRUITLET_IOU:
+        if best is not None and best.mask.iou(fruitlet.mask) >= MIN_IOU:
             found[fruitlet.id] = best.id
     return found
 

@@ -115,7 +115,7 @@ def _pixel_format(store: Store, left: Path) -> str | None:
 
 
 def _capture(store: Store, left: str, right: str, facts: dict[str, Any]) -> Capture:
-    """Belongs to the visit of its day, where there is one."""
+    """Belongs to the visit of its day, where there is one: as the same clock said, uncorrected."""
     day = datetime.fromisoformat(facts["taken_at"]).date()
     visits = rows(
         store.database,
