@@ -70,7 +70,8 @@ def _torn(evidence: Evidence) -> Iterator[Finding]:
 
 def _light(quality: Quality) -> Iterator[Finding]:
     if _too_dark(quality):
-        yield retake(ReasonCode.TOO_DARK, "The picture is too dark: check the flash.")
+        what = "picture" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
+        yield retake(ReasonCode.TOO_DARK, f"The {what} is too dark: go nearer, or check the flash.")
     elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
         yield retake(ReasonCode.TOO_DARK, "The right eye is too dark: check its lens and flash.")
     if quality.clipped_share > _most_clipped(quality):
