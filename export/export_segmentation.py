@@ -21,8 +21,10 @@ import onnx
 import torch
 from torch import Tensor, nn
 
+from export.checkpoints.lineage import inherited
 from export.drawn_crops import draw_window
 from export.manifest import update_manifest
+from export.own_weights import run_command
 from export.segmentation.mask_rcnn import FruitletMaskRCNN
 from export.segmentation.state import load_weights
 from fieldcam.vision.onnx_session import OnnxModel
@@ -144,18 +146,21 @@ def main(argv: list[str] | None = None) -> int:
     parser.add_argument("--out", type=Path, required=True, help="folder of the manifest")
     parser.add_argument("--name", default="segmentation.onnx")
     parser.add_argument("--about", type=Path, help="JSON that goes to the manifest entry")
-    options = parser.parse_args(argv)
+    return run_command(lambda: _export(parser.parse_args(argv)))
+
+
+def _export(options: argparse.Namespace) -> None:
     model, about = load_weights(options.checkpoint)
     graph = FruitletGraph(model)
     options.out.mkdir(parents=True, exist_ok=True)
     path = options.out / options.name
     write_onnx(graph, path)
     worst = check_parity(graph, path, parity_images())
+    about |= inherited("segmentation", about)
     if options.about:
         about |= json.loads(options.about.read_text("utf-8"))
     update_manifest(path, "segmentation", manifest_entry(graph, about))
     sys.stderr.write(f"{path}: differs from PyTorch by at most {worst}\n")
-    return 0
 
 
 if __name__ == "__main__":

@@ -15,7 +15,9 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
+from export.checkpoints.lineage import inherited
 from export.manifest import update_manifest
+from export.own_weights import run_command
 from export.raft import RaftConfig, RaftStereo
 from export.stereo.data import SEARCH_PX, SHRINK
 from export.stereo.state import load_network
@@ -123,14 +125,17 @@ def manifest_entry(
     }
 
 
-def main(arguments: list[str] | None = None) -> None:
+def main(arguments: list[str] | None = None) -> int:
     """Writes the file and its manifest entry, and prints the entry."""
-    options = _parser().parse_args(arguments)
+    return run_command(lambda: _export(_parser().parse_args(arguments)))
+
+
+def _export(options: argparse.Namespace) -> None:
     network, about = load_network(options.checkpoint)
     options.out.mkdir(parents=True, exist_ok=True)
     path, least = options.out / options.name, options.least_confidence
     parity = export_onnx(network, options.iterations, path, least)
-    about["least_confidence"] = least
+    about |= inherited("stereo", about) | {"least_confidence": least}
     if options.about:
         about |= json.loads(options.about.read_text("utf-8"))
     entry = manifest_entry(network.config, options.iterations, parity, about)
@@ -151,4 +156,4 @@ def _parser() -> argparse.ArgumentParser:
 
 
 if __name__ == "__main__":
-    main()
+    raise SystemExit(main())

@@ -16,4 +16,10 @@ def update_manifest(network: Path, role: str, facts: Mapping[str, Any]) -> None:
     manifest = json.loads(path.read_text("utf-8")) if path.exists() else {"schema": MANIFEST_SCHEMA}
     named = {"file": network.name, "sha256": sha256(network.read_bytes()).hexdigest()}
     manifest[role] = {**facts, **named}
-    write_durably(path, json.dumps(manifest, indent=2).encode() + b"\n")
+    write_durably(path, json_bytes(manifest))
+
+
+def json_bytes(facts: Mapping[str, Any]) -> bytes:
+    """With null for a figure that is no number, since JSON has neither NaN nor Infinity."""
+    finite = json.loads(json.dumps(facts), parse_constant=lambda _: None)
+    return json.dumps(finite, indent=2).encode() + b"\n"

@@ -13,6 +13,7 @@ from tempfile import gettempdir
 from typing import Any, TypeVar
 from warnings import catch_warnings, simplefilter
 
+from export.manifest import json_bytes
 from fieldcam.cli.arguments import positive_count
 from fieldcam.cli.console import table
 from fieldcam.disk.durable import storage_error, write_durably
@@ -54,8 +55,7 @@ def hand_over(built: Path, out: Path, facts: Mapping[str, Any]) -> Path:
     """
     target = out if out.suffix == ".onnx" else out / built.name
     write_durably(target, built.read_bytes())
-    described = json.dumps(facts, indent=2).encode() + b"\n"
-    write_durably(description_of(target), described)
+    write_durably(description_of(target), json_bytes(facts))
     return target
 
 

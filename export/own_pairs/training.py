@@ -9,6 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from export.checkpoints.lineage import inherited
 from export.export_stereo import export_onnx, manifest_entry
 from export.own_pairs.reading import OwnPair, own_pairs
 from export.own_pairs.scores import score_pairs
@@ -18,7 +19,6 @@ from export.raft import RaftStereo
 from export.stereo.run import Batch, Judged, StereoRecipe, StereoRun
 from export.stereo.state import load_network
 from fieldcam.errors import BadInput
-from fieldcam.models import find_models
 from fieldcam.words import number_of
 
 PATIENCE = 3
@@ -26,9 +26,6 @@ NO_BETTER = (
     "It has not become better than what it began with, so no network was written for the app."
     " Try more pairs, more --minutes, or a lower --rate."
 )
-CARRIED = ("least_confidence", "attribution")
-"""Of the shipped network's entry in the manifest: from where on its estimates count, and whose
-pictures taught it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,8 +95,7 @@ def lab_pairs(options: argparse.Namespace) -> LabPairs:
 
 def _finished(recipe: StereoRecipe, network: RaftStereo, about: dict[str, Any]) -> str:
     """Writes the network and its description; what to do with it."""
-    known = find_models().stereo.facts
-    carried = {name: known[name] for name in CARRIED if name in known}
+    carried = inherited("stereo", about)
     with TemporaryDirectory() as folder:
         built = Path(folder) / "stereo.onnx"
         least = float(carried.get("least_confidence", 0.0))

@@ -7,9 +7,8 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
 
-from export.checkpoints.weights_file import load_tensors
+from export.checkpoints.lineage import inherited
 from export.export_segmentation import (
     FruitletGraph,
     check_parity,
@@ -26,16 +25,12 @@ from export.segmentation.run import Recipe, Run, train_until_stopped
 from export.segmentation.state import load_weights
 from export.segmentation.window import CropSettings
 from fieldcam.errors import BadInput
-from fieldcam.models import find_models
 from fieldcam.words import number_of
 
 SHIPPED = WEIGHTS / "segmentation.safetensors"
 COOLING_STEPS = 200
 SAME_IOU = 0.005
 ALL_THE_SAME = "To use it all the same"
-CARRIED = ("scale", "edge_bias_px", "uncertainty", "max_width_sd", "attribution")
-"""Of the shipped network's entry in the manifest: how sure its outlines are, and whose pictures
-taught it."""
 
 
 def train_on_labels(options: argparse.Namespace) -> None:
@@ -112,16 +107,6 @@ def own_recipe(options: argparse.Namespace) -> Recipe:
     )
 
 
-def carried(start: Path | None) -> dict[str, Any]:
-    """What stays true of the shipped network when it learns on, in one run or in several."""
-    shipped = load_tensors(SHIPPED)[2]
-    about = load_tensors(start)[2] if start else None
-    while about and about != shipped:
-        about = about.get("recipe", {}).get("started_from")
-    known = find_models().segmentation.facts if about else {}
-    return {name: known[name] for name in CARRIED if name in known}
-
-
 def _written(run: Run, quality: CocoScores) -> Path:
     """The network for the app, with its description beside it."""
     recipe = run.recipe
@@ -131,7 +116,7 @@ def _written(run: Run, quality: CocoScores) -> Path:
         built = Path(folder) / "segmentation.onnx"
         write_onnx(graph, built)
         worst = check_parity(graph, built, parity_images())
-        about |= {"held_back": asdict(quality), **carried(recipe.start)}
+        about |= {"held_back": asdict(quality), **inherited("segmentation", about)}
         target = hand_over(built, recipe.out, manifest_entry(graph, about))
     sys.stderr.write(f"{target}: differs from PyTorch by at most {json.dumps(worst)}\n")
     return target

@@ -11,6 +11,7 @@ import torch
 from pycocotools import mask as coco_mask
 
 from export import train_stereo
+from export.checkpoints.lineage import inherited
 from export.own_weights import keep_to_fold
 from export.segmentation import own_training
 from export.segmentation import window as windows
@@ -347,7 +348,9 @@ def test_what_descends_from_the_shipped_network_keeps_its_calibration(tmp_path: 
     path, shipped = tmp_path / "lab.safetensors", load_weights(own_training.SHIPPED)[1]
     for start in (shipped, None):
         save_weights(FruitletMaskRCNN(SHAPE), {"recipe": {"started_from": start}}, path)
-        assert ("uncertainty" in own_training.carried(path)) == (start is shipped)
+        assert ("uncertainty" in inherited("segmentation", load_weights(path)[1])) == (
+            start is shipped
+        )
 
 
 def test_leaves_are_not_learnt_in_place_of_an_empty_class(tmp_path: Path) -> None:
