@@ -18,6 +18,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from export.own_weights import FRESH, add_held_back, run_command
+from export.scenes.shards import check_shards
 from export.segmentation.data import DEFAULT_SHARES, Kind, Sources
 from export.segmentation.mask_rcnn import Stage
 from export.segmentation.own_training import SHIPPED, train_on_labels
@@ -44,6 +45,8 @@ def _train(options: argparse.Namespace) -> None:
 
 def recipe_of(options: argparse.Namespace) -> Recipe:
     """The recipe of a command line without labels of one's own."""
+    for root in filter(None, (*options.rendered, options.drawn)):
+        check_shards(root)
     train, val = (
         Sources(
             rendered=tuple(root / part for root in options.rendered),
@@ -53,6 +56,11 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
     )
     shares = dict(zip(Kind, options.shares, strict=True))
     photographs = read_tiles(options.real) if options.real is not None else ()
+    if options.real is not None and not photographs:
+        raise BadInput(
+            f"No labelled photograph can be read in {options.real}.",
+            "They lie in folders `images`, with `labels` beside them.",
+        )
     held_back = tuple(tile for tile in photographs if tile.held_back)
     own = tuple(tile for tile in photographs if not tile.held_back)
     return Recipe(
@@ -65,7 +73,7 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
         threads=options.threads,
         held_minutes=tuple(options.held_minutes),
         cooling_steps=options.cooling_steps,
-        start=options.start,
+        start=None if str(options.start) == FRESH else options.start,
         stages=tuple(stage for stage in Stage if stage in options.stages),
         crop=CropSettings(size_px=options.crop),
         bfloat16=options.bfloat16,

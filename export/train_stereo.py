@@ -18,6 +18,8 @@ from pathlib import Path
 from export.own_pairs.training import train_on_pairs
 from export.own_weights import FRESH, WEIGHTS, add_held_back, run_command
 from export.raft import SHIPPED, RaftStereo
+from export.scenes.shards import check_shards
+from export.segmentation.real_tiles import decoded, label_files
 from export.stereo.rendered_pairs import RenderedPairs
 from export.stereo.run import StereoRecipe, StereoRun
 from export.stereo.state import load_network
@@ -53,15 +55,23 @@ def _train(options: argparse.Namespace) -> None:
     if options.pairs is not None:
         train_on_pairs(options, recipe, network)
         return
+    check_shards(options.data)
     pairs = RenderedPairs(
         options.data,
         options.seed,
         options.iterations,
         options.drawn_share,
-        options.photographs,
+        _photographs(options.photographs) if options.photographs else (),
         options.workers,
     )
     StereoRun(recipe, pairs, network).train_until_stopped()
+
+
+def _photographs(folder: Path) -> tuple[Path, ...]:
+    found = tuple(path for path in label_files(folder) if decoded(path) is not None)
+    if not found:
+        raise BadInput(f"No photograph can be read in {folder}.", "They lie in folders `images`.")
+    return found
 
 
 def _parser() -> Parser:

@@ -33,10 +33,17 @@ def save_checkpoint(content: Mapping[str, Any], path: Path) -> None:
     """The whole state of a run; a full disk is told, and the run goes on."""
     packed = BytesIO()
     torch.save(dict(content), packed)
-    try:
+    with going_on_without("The checkpoint"):
         write_durably(path, packed.getvalue())
+
+
+@contextmanager
+def going_on_without(what: str) -> Iterator[None]:
+    """Where it cannot be written that is told: there may be room again the next time."""
+    try:
+        yield
     except StorageError as problem:
-        sys.stderr.write(f"The checkpoint could not be written: {problem}\n")
+        sys.stderr.write(f"{what} could not be written: {problem}\n")
 
 
 @contextmanager

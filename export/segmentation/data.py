@@ -7,6 +7,7 @@ A shard is one `.npz` window. Rendered ones (`export.render_windows`) hold
 
 import signal
 import zipfile
+import zlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -20,6 +21,7 @@ from torch import Tensor
 from torch.utils.data import DataLoader, IterableDataset, get_worker_info
 
 from export.scenes.pasted import paste, read_front, square_of
+from export.scenes.shards import list_shards
 from export.segmentation.own_labels import OwnPicture
 from export.segmentation.photometric import jitter
 from export.segmentation.roi_ignore import IGNORED
@@ -36,6 +38,8 @@ Item = TypeVar("Item")
 
 RELIST_EVERY = 64
 """Samples after which the folders are listed again: they may still be filling."""
+MAX_FAILURES = 100
+"""Draws on end that give nothing, after which the pictures are taken to be gone."""
 
 
 class Kind(StrEnum):
@@ -60,11 +64,6 @@ class Sources:
     own: tuple[OwnPicture, ...] = ()
     """Labelled photographs."""
     shares: dict[Kind, float] = field(default_factory=lambda: dict(DEFAULT_SHARES))
-
-
-def list_shards(folder: Path | None) -> list[Path]:
-    """Finished shards of a folder, by name."""
-    return sorted(folder.glob("*.npz")) if folder is not None and folder.is_dir() else []
 
 
 def augment(window: Window, settings: CropSettings, rng: np.random.Generator) -> Sample:
@@ -104,7 +103,8 @@ class _Shelf:
         self._rendered = [found for found in map(list_shards, self._sources.rendered) if found]
         self._drawn = list_shards(self._sources.drawn)
 
-    def _kinds(self) -> list[Kind]:
+    def kinds(self) -> list[Kind]:
+        """Those that can be drawn."""
         has = {
             Kind.REAL: bool(self._sources.own),
             Kind.RENDERED: bool(self._rendered),
@@ -118,9 +118,9 @@ class _Shelf:
 
     def draw(self, rng: np.random.Generator) -> Window | None:
         """A random window; nothing where its file cannot be read now."""
-        kinds = self._kinds()
+        kinds = self.kinds()
         if not kinds:
-            raise FileNotFoundError("no pictures to train on; run export.drawn_crops first")
+            return None
         shares = np.array([self._sources.shares[kind] for kind in kinds])
         kind = kinds[int(rng.choice(len(kinds), p=shares / shares.sum()))]
         if kind is Kind.REAL:
@@ -139,8 +139,13 @@ class _Shelf:
         return paste(window, front, square_of(back, len(front), rng), rng)
 
 
+def has_pictures(sources: Sources) -> bool:
+    """Of any kind that has a share."""
+    return bool(_Shelf(sources).kinds())
+
+
 class CropStream(IterableDataset[tuple[Tensor, dict[str, Tensor]]]):
-    """Endless crops; the n-th one depends on the seed, n and the files present."""
+    """Crops as long as pictures can be read; the n-th depends on the seed, n and the files."""
 
     def __init__(self, sources: Sources, settings: CropSettings, seed: int, start: int) -> None:
         super().__init__()
@@ -157,18 +162,19 @@ class CropStream(IterableDataset[tuple[Tensor, dict[str, Tensor]]]):
             for each in (signal.SIGTERM, signal.SIGINT):
                 signal.signal(each, signal.SIG_IGN)
         shelf = _Shelf(self.sources)
-        number = self.start
-        while True:
+        number = given = self.start
+        while number < given + MAX_FAILURES:
             if (number - self.start) % RELIST_EVERY == 0:
                 shelf.relist()
             rng = np.random.default_rng((self.seed, number))
             number += 1
             try:
                 window = shelf.draw(rng)
-            except (zipfile.BadZipFile, EOFError):
-                # A shard that is still being written; the next number takes another.
+            except (zipfile.BadZipFile, zlib.error, EOFError, OSError):
+                # Damaged or taken away since it was listed; the next number takes another.
                 continue
             if window is not None:
+                given = number
                 yield as_tensors(augment(window, self.settings, rng))
 
 

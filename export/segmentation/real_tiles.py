@@ -15,12 +15,15 @@ import numpy as np
 
 from export.segmentation.window import Box, Window, boxes_array
 from fieldcam.values import ImageU8
+from fieldcam.words import number_of
 
 PICTURES = {".jpg", ".jpeg", ".png"}
 HELD_BACK_OF = 12
 """One photograph of so many is kept for validation."""
 SLIVER_SHARE = 0.01
 """A box with a shorter side is what a tile's border left of a fruit: unknown."""
+MAX_SHARE = 1.5
+"""A longer side is no overhang, but in pixels."""
 
 
 class LabelError(ValueError):
@@ -88,6 +91,8 @@ def read_labels(text: str, fruit: Sequence[str] = ()) -> tuple[Box, ...]:
         )  # fmt: skip
         if not (width >= 0 and height >= 0 and box[0] <= box[2] and box[1] <= box[3]):
             raise LabelError(f"the box of line {number} lies outside the picture")
+        if max(width, height) > MAX_SHARE:
+            raise LabelError(f"the box of line {number} is not in shares of the picture")
         if box[0] < box[2] and box[1] < box[3] and (not fruit or kind in fruit):
             boxes.append(box)
     return tuple(boxes)
@@ -107,10 +112,14 @@ def label_files(folder: Path) -> dict[Path, Path]:
 def read_tiles(folder: Path, fruit: Sequence[str] = ()) -> tuple[Tile, ...]:
     """Its pictures with their labels, of these classes alone where any are named.
 
-    Those whose labels are missing or cannot be are named on stderr.
+    Those that cannot be decoded, or whose labels are missing or cannot be, are named on stderr.
     """
     tiles = (_read_tile(path, labels, fruit) for path, labels in label_files(folder).items())
-    return tuple(tile for tile in tiles if tile is not None)
+    found = tuple(tile for tile in tiles if tile and decoded(tile.path) is not None)
+    if bare := [tile.path.name for tile in found if not tile.boxes and not tile.unknown]:
+        count = number_of(len(bare), "picture")
+        sys.stderr.write(f"Without a box, and learnt as without fruit: {count}, first {bare[0]}.\n")
+    return found
 
 
 def _read_tile(path: Path, labels: Path, fruit: Sequence[str]) -> Tile | None:

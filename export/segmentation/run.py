@@ -18,7 +18,13 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from export.checkpoints.long_run import append_line, left_by_a_run, save_checkpoint, told_to_stop
+from export.checkpoints.long_run import (
+    append_line,
+    going_on_without,
+    left_by_a_run,
+    save_checkpoint,
+    told_to_stop,
+)
 from export.learning import Muon, fix_norms, update_average
 from export.segmentation.data import (
     Batch,
@@ -26,6 +32,7 @@ from export.segmentation.data import (
     Kind,
     Sources,
     batches,
+    has_pictures,
 )
 from export.segmentation.mask_rcnn import FruitletMaskRCNN, NetworkShape, Stage
 from export.segmentation.own_labels import has_masks
@@ -38,6 +45,7 @@ from export.segmentation.state import (
 from export.segmentation.validation import deciding, validated
 from export.segmentation.window import CropSettings
 from fieldcam.cli.progress import time_left
+from fieldcam.errors import BadInput
 
 WARMUP_STEPS = 100
 LAST_RATE_SHARE = 0.01
@@ -76,6 +84,12 @@ class Recipe:
     """Later ones alone where the weights to begin with are as far."""
     keep_features: bool = False
     """Train heads only: what few pictures cannot teach is not forgotten, and masks stay."""
+
+    def sources_of(self, stage: Stage) -> Sources:
+        """Photographs that have boxes alone teach no masks."""
+        if stage is Stage.MASKS and not any(map(has_masks, self.sources.own)):
+            return replace(self.sources, shares={**self.sources.shares, Kind.REAL: 0.0})
+        return self.sources
 
     def about(self) -> dict[str, Any]:
         """Plain values for the log and the manifest; no paths."""
@@ -282,20 +296,16 @@ class Run:
     def stream(self) -> Iterator[Batch]:
         """Batches from the sample where the run stands."""
         recipe = self.recipe
-        sources = recipe.sources
-        if self.progress.stage is Stage.MASKS and not any(map(has_masks, sources.own)):
-            # Photographs have boxes alone.
-            sources = replace(sources, shares={**sources.shares, Kind.REAL: 0.0})
+        sources = recipe.sources_of(self.progress.stage)
         crops = CropStream(sources, recipe.crop, recipe.seed, self.progress.samples)
         return batches(crops, recipe.batch)
 
     def end_of_stage(self) -> None:
-        """After the rate has fallen: on to the masks, or the end."""
-        if not self._cooled():
-            return
-        self.measure()
+        """After the rate has fallen: on to the next stage, if there is one."""
         later = self.recipe.stages[self.recipe.stages.index(self.progress.stage) + 1 :]
-        if later:
+        if later and self._cooled():
+            with going_on_without("The weights"):
+                self.measure()
             self.start_stage(later[0])
 
     def stop(self) -> None:
@@ -308,13 +318,20 @@ class Run:
         while not self.finished and not self.stopped:
             self._train_stage(self.progress.stage)
         self.save()
+        if self.finished:
+            self.measure()  # also where an earlier try ended here, for want of room
 
     def _train_stage(self, stage: Stage) -> None:
         stream = self.stream()
         last = time.monotonic()
         saved_s = measured_s = self.progress.elapsed_s
         while self.progress.stage is stage and not self.finished and not self.stopped:
-            losses = self.step(next(stream))
+            if (batch := next(stream, None)) is None:
+                self.save()
+                raise BadInput(
+                    "No picture can be read any more.", "With them back, the run goes on."
+                )
+            losses = self.step(batch)
             now = time.monotonic()
             self.progress.elapsed_s += now - last
             if self.progress.step % 20 == 0:
@@ -322,7 +339,8 @@ class Run:
                 self.tell(f"loss {sum(losses.values()):.2f}")
             elapsed_s = self.progress.elapsed_s
             if elapsed_s - measured_s >= self.recipe.measure_every_s:
-                self.judge(self.measure())
+                with going_on_without("The weights"):
+                    self.judge(self.measure())
                 measured_s = elapsed_s
             if self._late():
                 self._cool()
@@ -335,6 +353,12 @@ class Run:
 
 def train_until_stopped(recipe: Recipe) -> Run:
     """Trains, or goes on training, to the end or to a signal that asks for one."""
+    for stage in recipe.stages:
+        if not has_pictures(recipe.sources_of(stage)):
+            raise BadInput(
+                f"Stage {stage.value} ({stage.name.lower()}) has no picture to learn from.",
+                "Name rendered or drawn windows, or leave it out with --stages.",
+            )
     run = Run(recipe)
     if run.finished:
         sys.stderr.write(f"The run in {recipe.out} has ended; another --out learns anew.\n")

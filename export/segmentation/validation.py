@@ -5,8 +5,9 @@ from functools import partial
 from statistics import mean
 from typing import TypeVar
 
+from export.scenes.shards import list_shards
 from export.segmentation.coco_scores import CocoScores, score_windows
-from export.segmentation.data import Sources, list_shards
+from export.segmentation.data import Sources
 from export.segmentation.mask_rcnn import FruitletMaskRCNN, Stage
 from export.segmentation.window import Window, read_window
 

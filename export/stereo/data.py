@@ -1,6 +1,6 @@
 """Training batches of stereo pairs, from rendered windows and from drawn layers."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -10,6 +10,7 @@ import torch
 from torch import Tensor
 from torch.utils.data import Dataset
 
+from export.scenes.shards import list_shards
 from export.stereo.augment import disturb
 from export.stereo.sample import StereoSample, mirrored_swap, shrink
 from export.stereo.scenes import LayeredScenes
@@ -49,11 +50,6 @@ class StereoBatch:
     """Where `matched` is known."""
     fruit: Tensor
     """Where a fruitlet is seen."""
-
-
-def list_shards(folder: Path) -> list[Path]:
-    """The rendered windows that are there now."""
-    return sorted(folder.glob("*.npz"))
 
 
 def read_shard(path: Path) -> StereoSample:
@@ -137,10 +133,10 @@ class StereoBatches(Dataset[StereoBatch]):
     """Batch number n of a training run, always the same for a seed and a folder's content."""
 
     def __init__(
-        self, folder: Path, seed: int, drawn_share: float, photographs: Path | None = None
+        self, folder: Path, seed: int, drawn_share: float, photographs: Sequence[Path] = ()
     ) -> None:
         self._folder = folder
-        self._photographs = sorted(photographs.glob("*/images/*.jpg")) if photographs else []
+        self._photographs = list(photographs)
         self._seed = seed
         self._drawn_share = drawn_share
         self._shards: list[Path] = []

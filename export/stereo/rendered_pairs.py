@@ -9,6 +9,7 @@ import torch
 from torch.utils.data import DataLoader, Subset
 
 from export.raft import RaftStereo
+from export.scenes.shards import list_shards
 from export.stereo.data import StereoBatch, StereoBatches, drawn_batches, validation_batches
 from export.stereo.run import Judged
 
@@ -24,7 +25,7 @@ class RenderedPairs:
     seed: int
     iterations: int
     drawn_share: float
-    photographs: Path | None
+    photographs: tuple[Path, ...]
     workers: int
 
     def batches(self, first: int) -> Iterator[StereoBatch]:
@@ -44,7 +45,7 @@ class RenderedPairs:
         """Errors on rendered windows kept apart, and on drawn pairs."""
         kinds: dict[str, Iterable[StereoBatch]] = {"drawn": drawn_batches(DRAWN)}
         folder = self.data / "val"
-        if any(folder.glob("*.npz")):
+        if list_shards(folder):
             kinds["rendered"] = validation_batches(folder, RENDERED)
         found = {kind: measure(model, each, self.iterations) for kind, each in kinds.items()}
         report = {
@@ -53,7 +54,12 @@ class RenderedPairs:
         return Judged(report, sum(each["epe_px"] for each in found.values()))
 
     def about(self) -> dict[str, Any]:
-        return {"drawn_share": self.drawn_share, "photographs": self.photographs is not None}
+        windows = len(list_shards(self.data / "train"))
+        return {
+            "drawn_share": self.drawn_share,
+            "photographs": len(self.photographs),
+            "windows": windows,
+        }
 
 
 @torch.no_grad()

@@ -9,7 +9,7 @@ from typing import Any, Protocol
 
 import torch
 
-from export.checkpoints.long_run import append_line, told_to_stop
+from export.checkpoints.long_run import append_line, going_on_without, told_to_stop
 from export.learning import fix_norms, update_average
 from export.own_pairs.reprojection import ReprojectionLoss, reprojection_loss
 from export.own_pairs.windows import UnlabelledBatch
@@ -122,15 +122,16 @@ class StereoRun:
             now = monotonic()
             progress.seconds += now - before
             before = now
-            if progress.seconds - measured > self.recipe.measure_every_s:
+            if progress.seconds - measured > self.recipe.measure_every_s and not self.finished:
                 measured = progress.seconds
-                self._measure()
+                with going_on_without("The weights"):
+                    self._measure()
             if progress.seconds - saved > SAVE_EVERY_S:
                 saved = progress.seconds
                 self.state.save(self.checkpoint)
         self.state.save(self.checkpoint)
-        if not self.stopped and measured < progress.seconds:
-            self._measure()
+        if not self.stopped:
+            self._measure()  # also where an earlier try ended here, for want of room
 
     def _step(self, batch: Batch) -> None:
         """The rate follows the time that is spent."""
@@ -153,12 +154,13 @@ class StereoRun:
         judged = self._pairs.judge(self.state.average)
         append_line(self._log, {"batches": progress.batches, **judged.quality})
         self._tell(f"validation {judged.decides:.3f}")
-        progress.since_best += 1
         if judged.decides < progress.best:
-            progress.best, progress.since_best = judged.decides, 0
             recipe = self.recipe.about() | self._pairs.about() | {"batches": progress.batches}
             about = {"recipe": recipe, "quality": judged.quality}
             save_network(self.state.average, about, self.weights)
+            progress.best, progress.since_best = judged.decides, 0
+        else:
+            progress.since_best += 1
 
     def _tell(self, what: str) -> None:
         """How far the run is, on stderr."""

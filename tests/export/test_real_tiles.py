@@ -50,6 +50,8 @@ def test_boxes_are_cut_at_the_border_and_in_pixels(tmp_path: Path) -> None:
         ("0 0.5 0.5 -0.2 0.2", "outside the picture"),
         ("0 nan 0.5 0.2 0.2", "outside the picture"),
         (b"\xff\xfe\x00", "a_1.txt"),
+        ("0 20 20 50 50", "not in shares"),
+        ("0 0.5 0.5 inf inf", "not in shares"),
         (None, "a_1.txt"),
     ],
 )
@@ -76,8 +78,16 @@ def test_a_picture_that_is_half_there_is_named_and_passed_over(
 ) -> None:
     path = _tile(tmp_path, "a_1")
     path.write_bytes(path.read_bytes()[:40])
-    assert real_tiles.read_tiles(tmp_path)[0].read() is None
+    assert real_tiles.read_tiles(tmp_path) == ()
     assert "a_1.png cannot be decoded" in capsys.readouterr().err
+
+
+def test_empty_labels_are_said_to_mean_no_fruit(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    _tile(tmp_path, "a_1", "")
+    assert len(real_tiles.read_tiles(tmp_path)) == 1
+    assert "without fruit: 1 picture, first a_1.png" in capsys.readouterr().err
 
 
 def test_tiles_of_one_photograph_stay_together(tmp_path: Path) -> None:

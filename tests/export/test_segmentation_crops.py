@@ -7,6 +7,7 @@ import pytest
 
 from export import drawn_crops as drawn
 from export.scenes import drawn_objects as objects
+from export.scenes.shards import list_shards
 from export.segmentation import data as data
 from export.segmentation import photometric
 from export.segmentation import window as windows
@@ -115,7 +116,7 @@ def test_drawn_windows_survive_their_shard(tmp_path: Path) -> None:
     assert np.array_equal(again.image, window.image)
     assert np.array_equal(again.labels, window.labels)
     assert np.array_equal(again.whole, window.whole)
-    assert [p.name for p in data.list_shards(tmp_path)] == ["5.npz"]
+    assert [p.name for p in list_shards(tmp_path)] == ["5.npz"]
 
 
 def test_drawn_visible_pixels_lie_inside_their_outline() -> None:

@@ -10,6 +10,7 @@ import torch
 
 from export import drawn_crops as drawn
 from export import export_segmentation as conversion
+from export import train_segmentation
 from export.segmentation import data as data
 from export.segmentation import mask_rcnn as network
 from export.segmentation import roi_ignore as ignore
@@ -17,6 +18,7 @@ from export.segmentation import run as train
 from export.segmentation import state as state
 from export.segmentation.mask_branch import MaskShape
 from export.segmentation.window import CropSettings
+from fieldcam.errors import BadInput, StorageError
 
 pytestmark = pytest.mark.export
 
@@ -67,6 +69,36 @@ def _batch() -> data.Batch:
     boxes = torch.tensor([[10.0, 20.0, 45.0, 50.0], [50.0, 40.0, 90.0, 80.0]])
     target = {"boxes": boxes, "labels": torch.ones(2, dtype=torch.int64), "masks": masks}
     return torch.randint(0, 255, (2, 3, 96, 96), dtype=torch.uint8), [target, target]
+
+
+def test_a_run_outlasts_weights_that_cannot_be_written(shards: Path, tmp_path: Path) -> None:
+    recipe = replace(
+        _recipe(shards, tmp_path), held_minutes=(0, 0, 0), cooling_steps=2, measure_every_s=0,
+        stages=(network.Stage.BOXES,),
+    )  # fmt: skip
+    blocked = tmp_path / "model.safetensors"
+    blocked.mkdir()
+    with pytest.raises(StorageError):
+        train.train_until_stopped(recipe)
+    blocked.rmdir()
+    assert train.Run(recipe).finished
+    train.train_until_stopped(recipe)
+    assert state.load_weights(blocked)[1]["progress"]["step"] == 3
+
+
+@pytest.mark.parametrize("option", ["--real", "--drawn", "--rendered"])
+def test_a_mistyped_folder_is_named(
+    tmp_path: Path, option: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert train_segmentation.main([option, "nowhere", "--out", str(tmp_path)]) != 0
+    assert "nowhere" in capsys.readouterr().err
+
+
+def test_without_pictures_nothing_begins_and_crops_end(tmp_path: Path) -> None:
+    recipe = _recipe(tmp_path, tmp_path)
+    with pytest.raises(BadInput, match="Stage 1"):
+        train.train_until_stopped(recipe)
+    assert not list(data.CropStream(recipe.sources, recipe.crop, 1, 0))
 
 
 def test_boxes_are_learnt_without_masks(shards: Path, tmp_path: Path) -> None:

@@ -126,7 +126,9 @@ def test_a_stopped_run_continues_as_if_it_had_not_stopped(tmp_path: Path) -> Non
     assert [path.name for path in tmp_path.iterdir()] == ["stereo.pt"]
 
 
-def test_command_trains_resumes_and_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def common(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Options of a run of a tiny network."""
     monkeypatch.setattr(command, "SHIPPED", TINY)
     monkeypatch.setattr(data, "SHAPES", ((1, 64),))
     monkeypatch.setattr(data, "LayeredScenes", partial(data.LayeredScenes, textures=1))
@@ -135,7 +137,37 @@ def test_command_trains_resumes_and_logs(tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.setattr(training, "monotonic", count(0.0, 10.0).__next__)
     (tmp_path / "train").mkdir()
     common = ["--data", str(tmp_path), "--out", str(tmp_path), "--start", "fresh"]
-    common += ["--workers", "0", "--threads", "1"]
+    return [*common, "--workers", "0", "--threads", "1"]
+
+
+def test_weights_that_could_not_be_written_are_at_the_next_try(
+    tmp_path: Path, common: list[str]
+) -> None:
+    blocked = tmp_path / "stereo.safetensors"
+    blocked.mkdir()
+    assert command.main([*common, "--minutes", "0.2"]) != 0
+    blocked.rmdir()
+    assert command.main([*common, "--minutes", "0.2"]) == 0
+    assert states.load_network(blocked)[1]["recipe"]["batches"] == 2
+
+
+@pytest.mark.parametrize("option", ["--data", "--photographs"])
+def test_a_mistyped_folder_is_named(
+    common: list[str], option: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert command.main([*common, option, "nowhere"]) != 0
+    assert "nowhere" in capsys.readouterr().err
+
+
+def test_a_window_that_is_cut_off_is_named_once(
+    tmp_path: Path, common: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "train/1.npz").write_bytes(b"PK\x03\x04")
+    assert command.main([*common, "--minutes", "0.2", "--drawn-share", "0"]) == 0
+    assert capsys.readouterr().err.count("1.npz is not whole") == 1
+
+
+def test_command_trains_resumes_and_logs(tmp_path: Path, common: list[str]) -> None:
     assert command.main([*common, "--minutes", "0.5"]) == 0
     assert command.main([*common, "--minutes", "1"]) == 0
     lines = [json.loads(line) for line in (tmp_path / "stereo.jsonl").read_text().splitlines()]

@@ -7,6 +7,8 @@ import cv2
 import numpy as np
 import pytest
 
+from export.scenes.shards import list_shards
+
 pytest.importorskip("torch")
 sample = pytest.importorskip("export.stereo.sample")
 data = pytest.importorskip("export.stereo.data")
@@ -163,6 +165,6 @@ def test_batches_repeat_for_a_seed_and_see_new_windows(
     first = data.StereoBatches(folder, 3, 0.0)[0]
     again = data.StereoBatches(folder, 3, 0.0)[0]
     assert first.left.equal(again.left)
-    assert data.list_shards(folder) == []
+    assert list_shards(folder) == []
     plane.rename(folder / "7.npz")
-    assert data.list_shards(folder) == [folder / "7.npz"]
+    assert list_shards(folder) == [folder / "7.npz"]

@@ -1,0 +1,28 @@
+"""Folders of windows to learn from, one `.npz` each, which may still be filling."""
+
+import sys
+from pathlib import Path
+from zipfile import is_zipfile
+
+from fieldcam.errors import BadInput
+
+_whole: set[Path] = set()
+"""Not opened again: a run lists its folders every few steps."""
+
+
+def list_shards(folder: Path | None) -> list[Path]:
+    """Those that are whole now, by name."""
+    found = sorted(folder.glob("*.npz")) if folder else []
+    _whole.update([path for path in found if path not in _whole and is_zipfile(path)])
+    return [path for path in found if path in _whole]
+
+
+def check_shards(root: Path) -> None:
+    """Names on stderr what is cut off in `train/` and `val/`; raises BadInput without `train/`."""
+    if not (root / "train").is_dir():
+        raise BadInput(
+            f"There is no folder {root / 'train'}.", "docs/training.md says how windows are made."
+        )
+    for folder in (root / "train", root / "val"):
+        for path in sorted(set(folder.glob("*.npz")).difference(list_shards(folder))):
+            sys.stderr.write(f"{path} is not whole, and is left out.\n")
