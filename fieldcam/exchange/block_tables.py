@@ -27,11 +27,12 @@ READING_COLUMNS = (
     "fruitlet", "fruit", "in_target", "marks", "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
     "flags", "visible_fraction", "score", "range_mm", "red_over_green", "red_over_green_spread",
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
-    "capture", "reading", "left_file", "right_file",
+    "capture", "reading", "left_file", "right_file", "without_tag",
 )  # fmt: skip
 """A row for each fruitlet of each picture."""
 WORD_COLUMNS = (
     "block", "tree", "cluster", "date", "at", "who", "why", "kind", "said", "capture",
+    "other_capture",
 )  # fmt: skip
 """A row for each word that stands: a decision, mark, correction, name, match or note."""
 CAPTURE_COLUMNS = (
@@ -100,15 +101,16 @@ class BlockRows:
         for _ in range(mark.count):
             yield self._place(tag_id, day) | {"in_target": True, "marks": mark.mark}
 
-    def of_word(self, tag_id: int | None, day: date | None, word: StandingWord) -> TableRow:
-        """`day` is that of the picture or visit; None where it is about neither."""
-        return self._place(tag_id, day) | {
+    def of_word(self, tag_id: int | None, word: StandingWord) -> TableRow:
+        """Of a cluster, or with None of a visit."""
+        return self._place(tag_id, word.day) | {
             "at": word.at.isoformat(),
             "who": word.who,
             "why": word.why,
             "kind": word.kind,
             "said": word.text,
             "capture": word.capture,
+            "other_capture": word.other_capture,
         }
 
     def of_capture(self, row: Mapping[str, Any]) -> TableRow:
@@ -117,7 +119,6 @@ class BlockRows:
         return {
             **row,
             **self._place(tag_id, row["date"]),
-            "without_tag": None if tag_id is None else is_untagged(tag_id),
             "decision": row["action"],
             "simulated": bool(row["simulated"]),
         }
@@ -130,6 +131,7 @@ class BlockRows:
             "season": self.block.season or None,
             "tree": None if tag_id is None else self.tree_of.get(tag_id),
             "cluster": tag_id,
+            "without_tag": None if tag_id is None else is_untagged(tag_id),
             "date": day,
         }
 

@@ -134,6 +134,10 @@ class StandingWord:
     text: str
     kind: str = ""
     """Of its row, such as decision or note."""
+    day: date | None = None
+    """Of the picture, visit or measurement that it is about."""
+    other_capture: EntryId | None = None
+    """The second picture of a match."""
 
 
 @dataclass(frozen=True, slots=True)

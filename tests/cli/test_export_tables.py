@@ -51,7 +51,8 @@ def test_pictures_of_clusters_without_a_tag_are_marked(capsys: Capture, tmp_path
     field = untagged_field(tmp_path / "free")
     taken = tmp_path / "taken.csv"
     run(capsys, "export", "csv", tmp_path / "all.csv", "--data", field, "--captures", taken)
-    assert {row["without_tag"] for row in table(taken) if row["block"] == "Free"} == {"True"}
+    for path in (taken, tmp_path / "all.csv"):
+        assert {row["without_tag"] for row in table(path) if row["block"] == "Free"} == {"True"}
 
 
 @pytest.mark.parametrize(("kind", "name"), [("geojson", "a.geojson"), ("wide", "a.csv")])

@@ -299,6 +299,8 @@ def test_words_on_fruit_are_among_what_was_said(walk: MadeWalk) -> None:
         "fruitlet C is not in another picture",
     ]
     assert [word.capture for word in words] == [None, a, b]
+    assert [word.other_capture for word in words] == [None, None, a]
+    assert [f"{word.day:%d}" for word in words] == ["21", "21", "23"]
 
 
 def test_a_file_of_the_form_before_is_brought_up_to_date(tmp_path: Path) -> None:

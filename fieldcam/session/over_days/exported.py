@@ -89,13 +89,11 @@ def word_rows(
 ) -> Iterator[TableRow]:
     """A row for each word on a block's clusters, pictures and visits that stands."""
     told = _rows_of(database, block)
-    days = {record.id: record.day for record in records}
     for tag_id in told.tags(records):
         for word in said(database, block.id, tag_id):
-            day = None if word.capture is None else days.get(word.capture)
-            yield told.of_word(tag_id, day, word)
-    for day, note in other_notes(database, block.id):
-        yield told.of_word(None, day, note)
+            yield told.of_word(tag_id, word)
+    for note in other_notes(database, block.id):
+        yield told.of_word(None, note)
 
 
 def picture_rows(database: Database, block: BlockSummary) -> Iterator[TableRow]:

@@ -172,11 +172,11 @@ def said(database: Database, block: EntryId, tag_id: int) -> tuple[StandingWord,
         )
         for row in rows(database, sql, json.dumps(captures), block, tag_id):
             text = from_columns(kind, row).told(letter)
-            found.append((row["turn"], _word(row, text, kind.table)))
+            found.append((row["turn"], _word(database, row, text, kind.table)))
     return tuple(word for _, word in sorted(found, key=lambda pair: pair[0]))
 
 
-def other_notes(database: Database, block: EntryId) -> tuple[tuple[date, StandingWord], ...]:
+def other_notes(database: Database, block: EntryId) -> tuple[StandingWord, ...]:
     """Notes on a block's visits, and on pictures whose cluster is not known, by their day."""
     sql = (
         "SELECT note.text, visit.day, capture.id AS about, standing.at_utc,"
@@ -188,7 +188,7 @@ def other_notes(database: Database, block: EntryId) -> tuple[tuple[date, Standin
         " WHERE visit.block = ? AND capture.tag_id IS NULL ORDER BY visit.day, note.turn"
     )
     return tuple(
-        (date.fromisoformat(row["day"]), _word(row, f"note: {row['text']}", Note.table))
+        _word(database, row, f"note: {row['text']}", Note.table)
         for row in rows(database, sql, block)
     )
 
@@ -208,7 +208,7 @@ def capture_rows(database: Database, block: EntryId) -> list[dict[str, Any]]:
     return rows(database, sql, block)
 
 
-def _word(row: dict[str, Any], text: str, kind: str) -> StandingWord:
+def _word(database: Database, row: dict[str, Any], text: str, kind: str) -> StandingWord:
     at = datetime.fromisoformat(row["at_utc"])
     return StandingWord(
         at=at.astimezone(timezone(timedelta(minutes=row["utc_offset_min"]))),
@@ -217,4 +217,16 @@ def _word(row: dict[str, Any], text: str, kind: str) -> StandingWord:
         capture=row["about"],
         text=text,
         kind=kind,
+        day=_day(database, row),
+        other_capture=row.get("other_reading") and captured_in(database, row["other_reading"]),
     )
+
+
+def _day(database: Database, word: dict[str, Any]) -> date | None:
+    """Its own, else that of its visit or picture."""
+    sql = (
+        "SELECT coalesce(?, (SELECT day FROM visit_now"
+        " WHERE id = coalesce(?, (SELECT visit FROM capture_now WHERE id = ?)))) AS day"
+    )
+    day = rows(database, sql, word.get("day"), word.get("visit"), word["about"])[0]["day"]
+    return None if day is None else date.fromisoformat(day)
