@@ -3,14 +3,18 @@
 from collections.abc import Iterator
 
 from fieldcam.cli.console import table
-from fieldcam.growth.evaluation.evaluating import Evaluation, ReadingsScore, aapd
+from fieldcam.growth.evaluation.evaluating import CALIPERS_S, Evaluation, ReadingsScore, aapd
 from fieldcam.growth.evaluation.following_scores import FateScore
 from fieldcam.growth.evaluation.sizing import SizingScore, only_by_calipers, only_by_camera
 from fieldcam.words import number_of, or_dash, span
 
+BY_CALIPERS = f"the {CALIPERS_S:.0f} s that the paper gives for calipers"
+
 
 def evaluation_lines(found: Evaluation) -> Iterator[str]:
     yield f"Block {found.block}: camera against calipers."
+    if found.simulated:
+        yield "The captures are simulated: these figures say nothing of real fruit."
     for readings in found.readings:
         yield from (
             "",
@@ -22,7 +26,7 @@ def evaluation_lines(found: Evaluation) -> Iterator[str]:
         yield from _missing_lines(readings)
     for what, seconds in found.seconds.items():
         faster = seconds.times_faster
-        beside = "" if faster is None else f"; calipers take {faster:.1f} times as long"
+        beside = "" if faster is None else f"; {BY_CALIPERS} are {faster:.1f} times as long"
         yield (
             f"Time for a cluster {what}: median {seconds.median_s:.1f} s,"
             f" mean {seconds.mean_s:.1f} s{beside}."
