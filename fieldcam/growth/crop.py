@@ -1,20 +1,23 @@
 """From the set of fruitlets to fruit on a tree, and whether that is what was wanted."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from statistics import mean
+from statistics import mean, median_low
 from typing import Self
 
 from fieldcam.growth.by_sizes.forecast import SizeForecast
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.resampling import Interval, interval90
+from fieldcam.growth.warnings.warning import Warning
 from fieldcam.values import Setting
 from fieldcam.words import span
 
 FRUITLETS_PER_BLOOM_CLUSTER = 5
 """What growers reckon with when they speak of a tree's potential (Malusim, Cornell)."""
+ODD_TIMES = 3.0
+"""A tree that differs from the median one by so many times may be a slip of point or unit."""
 
 
 class CropVerdict(StrEnum):
@@ -45,6 +48,8 @@ class CropPlan:
     trunk_cm2: float | None = None
     """Cross-section of the mean trunk."""
     price_per_fruit: float | None = None
+    doubts: tuple[Warning, ...] = ()
+    """About single trees that went into the means."""
 
     @classmethod
     def of(
@@ -54,10 +59,7 @@ class CropPlan:
 
         A target for each tree goes before one for each cm2 of its trunk.
         """
-        bloom, girths_mm = (
-            [tree[name] for tree in trees if name in tree]
-            for name in (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM)
-        )
+        bloom, girths_mm = _measured(trees)
         if not any(bloom):
             return None
         area = mean(map(trunk_cm2, girths_mm)) if girths_mm else None
@@ -65,7 +67,27 @@ class CropPlan:
         density = wanted.get(Setting.TARGET_FRUIT_PER_CM2)
         if target is None and density is not None and area is not None:
             target = density * area
-        return cls(mean(bloom), target, area, wanted.get(Setting.PRICE_PER_FRUIT))
+        return cls(
+            mean(bloom), target, area, wanted.get(Setting.PRICE_PER_FRUIT), tuple(odd_trees(trees))
+        )
+
+
+def odd_trees(trees: Sequence[Mapping[Setting, float]]) -> Iterator[Warning]:
+    """They count all the same: a tree may be replanted. Few flowers are usual in an off year."""
+    bloom, girths_mm = _measured(trees)
+    for girth_mm in sorted(set(girths_mm)):
+        if not 1 / ODD_TIMES < girth_mm / (usual := median_low(girths_mm)) < ODD_TIMES:
+            told = f"A trunk is {girth_mm / 10:.1f} cm around, others {usual / 10:.1f}"
+            yield Warning("odd_trunk", f"{told}: is that right?")
+    if any(bloom) and max(bloom) > ODD_TIMES * (usual := median_low(filter(None, bloom))):
+        told = f"A tree has {max(bloom):g} flower clusters, others {usual:g}"
+        yield Warning("odd_bloom", f"{told}: is that right?")
+
+
+def _measured(trees: Sequence[Mapping[Setting, float]]) -> Iterator[list[float]]:
+    """Flower clusters, then girths in mm, of the trees of which they are known."""
+    for name in (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM):
+        yield [tree[name] for tree in trees if name in tree]
 
 
 def trunk_cm2(girth_mm: float) -> float:
@@ -100,8 +122,8 @@ class CropForecast:
             return ""
         told = _AGAINST_TARGET[self.verdict].format(round(self.plan.target_fruit or 0.0, 1))
         if self.spray_pending and self.verdict is CropVerdict.TOO_MANY:
-            return f"{told} only if that holds once the last spray has worked"
-        return told
+            told += " only if that holds once the last spray has worked"
+        return f"{told}; but check the odd tree first" if self.plan.doubts else told
 
     @property
     def per_cm2(self) -> str:
@@ -125,8 +147,8 @@ class CropForecast:
         told = f"{_over(self.fruit - target)} the target ({low} to {high})"
         if (price := self.plan.price_per_fruit) is None:
             return told
-        what = "surplus" if self.fruit >= target else "loss"
-        return f"{told}, a {what} of {abs(self.fruit - target) * price:.2f} at {price:g} each"
+        money = abs(round(self.fruit - target)) * price
+        return f"{told}, worth {money:.2f} a tree at {price:g} each"
 
 
 def verdict_of(fruit: Interval, target: float) -> CropVerdict:

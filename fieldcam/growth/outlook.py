@@ -6,11 +6,12 @@ begin here.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from datetime import date
+from datetime import date, timedelta
+from statistics import median
 
 from fieldcam.growth.by_sizes.outlook import SizeOutlook, outlook_of_tagged
 from fieldcam.growth.crop import CropForecast, CropPlan, crop_forecast
-from fieldcam.growth.forecast import Forecast, forecast, trend
+from fieldcam.growth.forecast import Forecast, FruitletState, forecast, trend
 from fieldcam.growth.influence import ClusterInfluence, influences
 from fieldcam.growth.turning import target_limits, what_ifs
 from fieldcam.growth.visits import chosen_interval
@@ -18,6 +19,11 @@ from fieldcam.growth.warnings.block import spray_warnings, warnings_about
 from fieldcam.growth.warnings.dates import last_spray
 from fieldcam.growth.warnings.warning import Warning
 from fieldcam.values import BlockRecord, SprayRecord
+
+SPRAY_MM = 15.0
+"""Thinners other than ethephon do little to fruitlets above 15 to 20 mm."""
+MAX_DAYS_AHEAD = 21
+"""A rate of some days says nothing of the weather beyond."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -44,6 +50,20 @@ class Outlook:
         """Cases in which the forecast, or what to do, would be another one; no full stops."""
         told = (each.sentence for each in what_ifs(self.found, self.crop))
         return tuple(filter(None, (*told, target_limits(self.crop))))
+
+    @property
+    def time_to_thin(self) -> str:
+        """Until when a spray still works, by the median of those that stay; no full stop."""
+        stay = (each for each in self.found.fruitlets if each.state is FruitletState.PERSIST)
+        grown = [each.growth for each in stay if each.growth is not None]
+        if not grown:
+            return ""
+        size_mm = median(each.end_mm for each in grown)
+        told = f"Those that stay measure {size_mm:.1f} mm; sprays weaken from {SPRAY_MM:g} mm"
+        days = (SPRAY_MM - size_mm) / median(each.rate_mm_per_day for each in grown)
+        if not 0 < days < MAX_DAYS_AHEAD:
+            return told
+        return f"{told}, about {self.found.end.first + timedelta(round(days)):%d %b}"
 
     @property
     def last_spray(self) -> SprayRecord | None:
@@ -82,7 +102,7 @@ def outlook(
         steps,
         by_size_order,
         None if plan is None else replace(crop_forecast(found, plan), spray_pending=pending),
-        warnings_about(found, sprays, by_size_order, today),
+        (*(plan.doubts if plan else ()), *warnings_about(found, sprays, by_size_order, today)),
         influences(found),
         tuple(sprays),
         outlook_of_tagged(block, found.end),

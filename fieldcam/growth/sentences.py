@@ -32,6 +32,8 @@ def basis_lines(growth: Outlook) -> Iterator[str]:
         f"The {reference.n} fastest grew {reference.rate_mm_per_day:.2f} mm a day;"
         f" what grows above {reference.cutoff_mm_per_day:.2f} stays"
     )
+    if growth.time_to_thin:
+        yield growth.time_to_thin
     cruder = f"Cruder ways, to compare: {growth.by_size_order.set_pct:.0f} % by size order"
     yield cruder if growth.by_sizes is None else f"{cruder}, {_by_sizes(growth.by_sizes)}"
 
@@ -57,6 +59,7 @@ def untagged_lines(growth: SizeOutlook) -> Iterator[str]:
             f"Those that stay grew {found.fast_mm_per_day:.2f} mm a day,"
             f" the others {found.slow_mm_per_day:.2f}"
         )
+        yield f"By MSU's published rule {found.set_by_half_pct:.0f} % of those that hang now stay"
 
 
 def _by_sizes(growth: SizeOutlook) -> str:

@@ -60,7 +60,7 @@ def growth_page(
     """
     found = growth.found
     title = f"Fruit set of {found.block.name}"
-    changes = listing(f"{each}." for each in growth.would_change)
+    changes = listing(f"{each}." for each in (*growth.would_change, growth.time_to_thin) if each)
     parts = [
         element("h1", title),
         element("p", _occasion(growth), "quiet"),

@@ -498,9 +498,9 @@ def test_what_is_off_the_target_is_told_in_fruit_and_in_money() -> None:
     plan = CropPlan(50, target_fruit=100, trunk_cm2=trunk, price_per_fruit=0.2)
     crop = replace(crop_forecast(found, plan), fruit=130.0, interval90_fruit=(90.0, 150.0))
     assert crop.off_target == (
-        "30 over the target (10 under to 50 over), a surplus of 6.00 at 0.2 each"
+        "30 over the target (10 under to 50 over), worth 6.00 a tree at 0.2 each"
     )
-    assert replace(crop, fruit=90.0).off_target.endswith("a loss of 2.00 at 0.2 each")
+    assert replace(crop, fruit=90.0).off_target.endswith("worth 2.00 a tree at 0.2 each")
     assert crop.per_cm2 == "10.3 fruit per cm² of trunk (7.2 to 11.9)"
     plain = replace(crop, plan=CropPlan(50))
     assert (plain.off_target, plain.per_cm2) == ("", "")

@@ -6,10 +6,12 @@ import pytest
 from made_records import FALLEN, NOT_SEEN, fast_ones, made_block, made_fruitlet, on
 
 from fieldcam.errors import BadInput
+from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import forecast
+from fieldcam.growth.outlook import outlook
 from fieldcam.growth.visits import chosen_interval
 from fieldcam.growth.warnings.block import warnings_about
-from fieldcam.values import BlockRecord, FruitletRecord, SizeSource, SprayRecord
+from fieldcam.values import BlockRecord, FruitletRecord, Setting, SizeSource, SprayRecord
 
 
 def many_clusters(first_mm: float = 8.0, rate: float = 0.8, days: int = 4) -> list[FruitletRecord]:
@@ -31,6 +33,32 @@ def many_clusters(first_mm: float = 8.0, rate: float = 0.8, days: int = 4) -> li
 
 def codes(block: BlockRecord, start: int, end: int) -> set[str]:
     return {warning.code for warning in warnings_about(forecast(block, on(start), on(end)))}
+
+
+@pytest.mark.parametrize(
+    ("bloom", "girth_mm", "odd"),
+    [(0, 200, []), (70, 1280, ["odd_trunk"]), (70, 30, ["odd_trunk"]), (700, 126, ["odd_bloom"])],
+)
+def test_a_slip_on_one_tree_is_not_hidden_in_the_mean(
+    bloom: float, girth_mm: float, odd: list[str]
+) -> None:
+    trees = [
+        {Setting.BLOOM_CLUSTERS_PER_TREE: flowers, Setting.TRUNK_GIRTH_MM: girth}
+        for flowers, girth in ((60, 120), (80, 140), (bloom, girth_mm))
+    ]
+    block = made_block(many_clusters())
+    found = outlook(block, block, plan=CropPlan.of(trees, {Setting.TARGET_FRUIT_PER_CM2: 4}))
+    assert [each.code for each in found.warnings] == odd
+    assert found.crop and ("odd tree" in found.crop.against_target) == bool(odd)
+
+
+@pytest.mark.parametrize(
+    ("rate", "end"),
+    [(0.5, f"12.0 mm; sprays weaken from 15 mm, about {on(14):%d %b}"), (1.0, "15 mm")],
+)
+def test_until_when_a_spray_works(rate: float, end: str) -> None:
+    block = made_block(many_clusters(rate=rate))
+    assert outlook(block, block).time_to_thin.endswith(end)
 
 
 def test_nothing_is_said_about_a_good_block() -> None:

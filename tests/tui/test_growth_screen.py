@@ -132,7 +132,7 @@ def test_size_order_far_away_is_warned_of(grown: Grown) -> None:
             await driven.press("pagedown")
             pages.append(driven.text)
         assert "PgUp: back up" in pages[-1] and "PgDn" not in pages[-1]
-        assert "look at the doubtful matches." in " ".join(pages[-1].split())
+        assert "wrongly." in " ".join(pages[-1].split())
         await driven.press(*["pageup"] * len(pages))
         assert "Visit by visit" in driven.text
 

@@ -385,9 +385,16 @@ def test_set_up_is_reached_from_everywhere_but_a_question(north: SetUp) -> None:
         await driven.press("e", "o")
         assert "Enter goes there." in driven.text
         await driven.press("escape", "n", "e")
-        assert "A note on this picture" in driven.text
+        assert "A note on this visit" in driven.text
 
     drive(SMALL, script, setup=north)
+
+
+def test_a_trunk_unlike_the_others_is_asked_about_at_once(north: SetUp) -> None:
+    north.set_trees(5)
+    assert north.set_number(Setting.TRUNK_GIRTH_MM, 126) == "Written down."
+    said = north.set_number(Setting.TRUNK_GIRTH_MM, 1280, north.state().trees[0].id)
+    assert "A trunk is 128.0 cm around, others 12.6" in said
 
 
 def test_another_block_is_another_walk(north: SetUp) -> None:

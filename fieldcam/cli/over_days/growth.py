@@ -78,23 +78,23 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _add_crop(parser: Parser) -> None:
-    """What Set-up says of a stored block."""
-    parser.add_argument(
+    crop = parser.add_argument_group("with --calipers (of a stored block Set-up says these)")
+    crop.add_argument(
         "--bloom-clusters", type=positive_number, metavar="N", help="mean flower clusters of a tree"
     )
-    parser.add_argument(
+    crop.add_argument(
         "--target", type=positive_number, metavar="N", help="fruit that a tree should carry"
     )
-    parser.add_argument(
+    crop.add_argument(
         "--trunk", metavar="GIRTH", help="of the mean tree, as '12.6 cm', or its diameter, 'd 4 cm'"
     )
-    parser.add_argument(
+    crop.add_argument(
         "--per-cm2", type=positive_number, metavar="N", help="fruit that a cm2 of it should carry"
     )
-    parser.add_argument(
+    crop.add_argument(
         "--price", type=positive_number, metavar="N", help="what an apple brings at harvest"
     )
-    parser.add_argument(
+    crop.add_argument(
         "--sprayed",
         type=day,
         action="append",

@@ -46,7 +46,7 @@ def size_outlook(
     before, after = _chosen(block, walks, between)
     found = size_forecast(before, after)
     doubts = doubtful_dates([before.day, after.day], today)
-    warnings = (*doubts, *warnings_by_sizes(found))
+    warnings = (*(plan.doubts if plan else ()), *doubts, *warnings_by_sizes(found))
     return SizeOutlook(block, found, warnings, None if plan is None else crop_by_sizes(found, plan))
 
 

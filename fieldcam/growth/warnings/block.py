@@ -188,8 +188,8 @@ def _odd_fruitlets(found: Forecast) -> Iterator[Warning]:
         yield Warning(
             "doubtful_matches",
             f"The match of {number_of(len(doubtful), 'fruitlet')} is less than {SURE * 100:.0f} %"
-            f" sure: {named(list(map(_name, doubtful)))}. The reference is made without them; look"
-            " at them on Two days.",
+            f" sure: {named(list(map(_name, doubtful)))}. The reference is made without them; where"
+            " they would change the verdict, settle them on Two days.",
         )
 
 
@@ -234,5 +234,5 @@ def _apart(found: Forecast, other: Forecast) -> Iterator[Warning]:
             "size_order_differs",
             f"By size order {other.set_pct:.0f} % would stay, {apart:.0f} points away. That way"
             " errs where fruitlets fell or were hidden; the forecast errs where they were followed"
-            " wrongly: look at the doubtful matches.",
+            " wrongly.",
         )

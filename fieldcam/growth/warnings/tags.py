@@ -35,10 +35,12 @@ def tag_warnings(found: Forecast) -> Iterator[Warning]:
         )
     emptied = _emptied(found)
     if emptied:
+        by_hand = found.block.source is SizeSource.CALIPERS
+        asked = "were they measured" if by_hand else "was the right cluster photographed"
         yield Warning(
             "emptied_clusters",
             f"All fruitlets of {number_of(len(emptied), 'cluster')} count as fallen since"
-            f" {found.start}: were they measured on {found.end}? See tag {named(emptied)}.",
+            f" {found.start}: {asked} on {found.end}? See tag {named(emptied)}.",
         )
     if strange := _strange_pictures(found):
         yield Warning(

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 
 from fieldcam.errors import StorageFull
+from fieldcam.growth.crop import odd_trees
 from fieldcam.session.doubt import NotNow
 from fieldcam.session.set_up.planning import keep_route
 from fieldcam.session.set_up.today import clock_doubt, day_of, season_doubt, told
@@ -180,7 +181,11 @@ class SetUp:
     def set_number(self, name: Setting, value: float | None, tree: EntryId | None = None) -> str:
         """A number for the block, or for one of its trees; None: it is not known."""
         self._store.append(BlockSetting(self._block(), name, value or 0.0, tree))
-        return "Written down." if value else "It counts as not known."
+        if not value:
+            return "It counts as not known."
+        database, block = self._store.database, self._block()
+        odd = odd_trees([settings(database, block, each) for each in trees(database, block)])
+        return " ".join(("Written down.", *(each.text for each in odd)))
 
     def walk_without_tags(self, wanted: bool) -> str:
         """Any clusters from now on, or tagged ones; refused where the block has tags."""

@@ -220,7 +220,8 @@ class WalkScreen(AtCluster):
         self._write()
 
     def action_note(self) -> None:
-        asked = AskWords("A note on this picture:", ready_words(ReadyList.NOTES))
+        subject = "picture" if self.state and self.state.shown else "visit"
+        asked = AskWords(f"A note on this {subject}:", ready_words(ReadyList.NOTES))
         self.app.push_screen(asked.kept_by(self.app), self._noted)
 
     def action_correct_tag(self) -> None:
