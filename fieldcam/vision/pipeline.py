@@ -112,7 +112,9 @@ class Pipeline:
         task = Task(pair, calibration, expectation or Expectation(), settings or Settings())
         clock = _Clock()
         with clock.stage("total"):
-            return self._analyse(task, clock)
+            first = self._analyse(task, clock)
+            again = task.after(first)
+            return first if again is None else self._analyse(again, clock)
 
     def _analyse(self, task: Task, clock: _Clock) -> ClusterReading:
         pair, calibration, settings = task.pair, task.calibration, task.settings
@@ -227,4 +229,4 @@ class _Clock:
         try:
             yield
         finally:
-            self.timing_ms[name] = (perf_counter() - start) * 1000
+            self.timing_ms[name] = self.timing_ms.get(name, 0.0) + (perf_counter() - start) * 1000

@@ -5,7 +5,7 @@ import math
 from fieldcam.values import BEST_RANGE_MM, Calibration, Region, TagPose
 
 REGION_MM = 180.0
-"""Side of the square around the tag: its cluster hangs within 90 mm of it."""
+"""Side of the square around the tag: its cluster mostly hangs within 90 mm of it."""
 MULTIPLE_PX = 32
 MIN_SIDE_PX = 256
 SEARCH_SHARE = 1 / 11

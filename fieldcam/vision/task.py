@@ -1,15 +1,18 @@
 """One pair and how it is to be read: where in it fruitlets are looked for, and how deep."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Self
 
 import numpy as np
 
 from fieldcam.values import (
     BEST_RANGE_MM,
     Calibration,
+    ClusterReading,
     DisparityWindow,
     Expectation,
+    Flag,
     Instance,
     Method,
     Region,
@@ -26,6 +29,9 @@ from fieldcam.vision.stereo.matching import (
     match_whole,
 )
 
+MOVED_SHARE = 1 / 3
+"""Of the way from the tag to the square's edge: 30 mm, so that its other side stays in view."""
+
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Task:
@@ -35,6 +41,8 @@ class Task:
     calibration: Calibration
     expectation: Expectation
     settings: Settings
+    center_px: tuple[float, float] | None = None
+    """Of the square that is searched, where that is not the tag's."""
 
     @property
     def everywhere(self) -> bool:
@@ -48,9 +56,19 @@ class Task:
             return Region.whole(*size_px)
         if self.expectation.untagged:
             return in_the_middle(self.calibration, *size_px)
-        return (
-            Region.whole(*size_px) if tag is None else around_tag(tag, self.calibration, *size_px)
-        )
+        if tag is None:
+            return Region.whole(*size_px)
+        middle = replace(tag, center_px=self.center_px or tag.center_px)
+        return around_tag(middle, self.calibration, *size_px)
+
+    def after(self, first: ClusterReading) -> Self | None:
+        """The task of a second reading, where the square cut fruitlets of the tagged cluster."""
+        cut = [each.center_px for each in first.target if Flag.CUT_BY_BORDER in each.flags]
+        if not cut or first.tag is None or self.everywhere:
+            return None
+        tag_px = np.array(first.tag.center_px)
+        x, y = tag_px + MOVED_SHARE * (np.mean(cut, axis=0) - tag_px)
+        return replace(self, center_px=(float(x), float(y)))
 
     def matched(
         self, matcher: StereoMatcher, tag: TagPose | None, instances: Sequence[Instance]

@@ -84,7 +84,7 @@ class DrawnInstances:
         inside = []
         for instance in self.drawn.instances:
             box = instance.visible.region
-            if region.x0 <= box.x0 and box.x1 <= region.x1 and region.y0 <= box.y0:
+            if region.x0 <= box.x0 < region.x1 and region.y0 <= box.y0:
                 inside.append(instance)
         return Segmented(tuple(inside), ((12.0, 34.5),))
 
@@ -258,6 +258,12 @@ def test_a_fruitlet_outside_the_searched_window_has_no_range_and_no_cluster() ->
     assert last.centroid_mm is None
     assert last.diameter_mm is None
     assert Flag.NO_DEPTH in last.flags
+
+
+def test_the_search_follows_a_cluster_over_the_edge_of_its_square() -> None:
+    fruits = [Fruit((x, y, 440.0), 9.0) for x, y in ((75.0, 0.0), (91.0, 14.0), (105.0, -5.0))]
+    sizes = [each.diameter_mm for each in analyse(fruits).target]
+    assert sizes == pytest.approx([9.0] * 3, abs=0.2)
 
 
 def test_fewer_fruitlets_than_before_is_for_the_operator_to_confirm() -> None:
