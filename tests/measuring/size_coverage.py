@@ -91,7 +91,8 @@ def row(case: Case, trials: Sequence[Trial]) -> str:
     found = [each.found for each in trials if not each.found.undecided]
     low, high = np.array([each.interval90_pct for each in found]).T
     errors = np.array([each.set_pct for each in found]) - true
-    by_half = np.array([each.set_by_half_pct for each in found]) - true
+    left = np.array([each.set_pct / (100 * (1 - each.slow_share)) for each in found])
+    by_half = left * np.array([each.set_by_half_pct for each in found]) - true
     return (
         f"| {case.clusters} | {case.days[0]} to {case.days[1]}"
         f" | {100 * ((low <= true) & (true <= high)).mean():.1f}% | {(high - low).mean():.1f}"
