@@ -17,6 +17,7 @@ from fieldcam.values import (
     Method,
     Region,
     Settings,
+    Status,
     StereoPair,
     TagPose,
 )
@@ -62,7 +63,12 @@ class Task:
         return around_tag(middle, self.calibration, *size_px)
 
     def after(self, first: ClusterReading) -> Self | None:
-        """The task of a second reading, where the square cut fruitlets of the tagged cluster."""
+        """The task of a second reading, where the square cut fruitlets of the tagged cluster.
+
+        None after RETAKE: with the tag's own cluster out of sight, a neighbour's would be sized.
+        """
+        if first.verdict.status is Status.RETAKE:
+            return None
         cut = [each.center_px for each in first.target if Flag.CUT_BY_BORDER in each.flags]
         if not cut or first.tag is None or self.everywhere:
             return None

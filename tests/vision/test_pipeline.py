@@ -29,6 +29,7 @@ from fieldcam.values import (
     Status,
     StereoPair,
     TagPose,
+    Verdict,
 )
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.regions import around_tag, search_px
@@ -260,10 +261,15 @@ def test_a_fruitlet_outside_the_searched_window_has_no_range_and_no_cluster() ->
     assert Flag.NO_DEPTH in last.flags
 
 
-def test_the_search_follows_a_cluster_over_the_edge_of_its_square() -> None:
+@pytest.mark.parametrize(
+    ("status", "sizes_mm"), [(Status.CONFIRM, [9.0] * 3), (Status.RETAKE, [9.0, None])]
+)
+def test_a_sound_picture_is_searched_beyond_the_square_that_cuts_its_cluster(
+    monkeypatch: pytest.MonkeyPatch, status: Status, sizes_mm: list[float | None]
+) -> None:
+    monkeypatch.setattr("fieldcam.vision.pipeline.judge", lambda *_: Verdict(status))
     fruits = [Fruit((x, y, 440.0), 9.0) for x, y in ((75.0, 0.0), (91.0, 14.0), (105.0, -5.0))]
-    sizes = [each.diameter_mm for each in analyse(fruits).target]
-    assert sizes == pytest.approx([9.0] * 3, abs=0.2)
+    assert [each.diameter_mm for each in analyse(fruits).target] == pytest.approx(sizes_mm, abs=0.2)
 
 
 def test_fewer_fruitlets_than_before_is_for_the_operator_to_confirm() -> None:
