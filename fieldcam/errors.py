@@ -131,7 +131,7 @@ class UsbMemoryShort(DeviceError):
 
 
 class UsbLibraryMissing(DeviceError):
-    """libusb, which pyusb needs, is not installed."""
+    """Neither the system's libusb nor the bundled copy could be started."""
 
 
 class CaptureTimeout(DeviceError):

@@ -192,7 +192,7 @@ def camera_checks() -> Iterator[Check]:
         yield Check("camera", Health.WARNING, str(error))
         return
     if not cameras:
-        text = "none is attached; libusb is installed (`fieldcam camera probe` tells more)"
+        text = "none is attached; libusb works (`fieldcam camera probe` tells more)"
         yield Check("camera", Health.WARNING, text)
     yield from map(_camera, cameras)
 

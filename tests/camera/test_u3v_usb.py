@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import ctypes
 import errno
+import subprocess
+import sys
 from array import array
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -442,7 +444,7 @@ def test_without_libusb_one_sentence_says_so(monkeypatch: pytest.MonkeyPatch) ->
         raise usb.core.NoBackendError("No backend available")
 
     monkeypatch.setattr(usb.core, "find", find)
-    with pytest.raises(UsbLibraryMissing, match="libusb is not installed"):
+    with pytest.raises(UsbLibraryMissing, match="libusb"):
         attached_cameras()
 
 
@@ -495,3 +497,21 @@ def test_a_kernel_driver_that_holds_a_camera_is_named(tmp_path: Path) -> None:
     assert holder_of(2, 7, tmp_path) == "the kernel driver u3v"
     assert holder_of(2, 8, tmp_path) is None
     assert holder_of(3, 7, tmp_path) is None
+
+
+def test_bundled_libusb_is_loaded_when_the_system_has_none() -> None:
+    # pyusb caches the loaded library, so this needs a new process.
+    script = """
+import ctypes.util
+from pathlib import Path
+
+ctypes.util.find_library = lambda name: None
+from fieldcam.camera.usb3vision.pyusb_transport import load_libusb
+
+load_libusb()
+print(Path("/proc/self/maps").read_text())
+"""
+    done = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, check=True
+    )
+    assert "libusb_package/libusb-1.0.so" in done.stdout

@@ -352,6 +352,7 @@ def test_enough_pictures_are_solved_at_once(
     assert len(list((tmp_path / "taken").glob("*.png"))) == 2 * VIEWS
 
 
+@pytest.mark.usefixtures("usb_bus")
 def test_without_a_camera_it_is_a_device_error(tmp_path: Path, capsys: Capture) -> None:
     argv = ["calibrate", str(tmp_path / "taken"), "--out", str(tmp_path / "out"), "--camera"]
     assert main(argv) == ExitCode.DEVICE

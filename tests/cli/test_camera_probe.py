@@ -229,7 +229,7 @@ def test_without_libusb_one_sentence_says_so(
 
     monkeypatch.setattr(usb.core, "find", find)
     code, out, err = run(capsys)
-    assert (code, out) == (ExitCode.DEVICE, "") and "libusb is not installed" in err
+    assert (code, out) == (ExitCode.DEVICE, "") and "libusb" in err
 
 
 def test_the_version_of_libusb_has_three_parts() -> None:

@@ -76,7 +76,7 @@ def port_name(bus: int, ports: tuple[int, ...]) -> str:
 def attached_cameras(backend: IBackend | None = None) -> tuple[AttachedCamera, ...]:
     """All USB3 Vision cameras, by bus and socket; none of them is claimed.
 
-    Raises UsbLibraryMissing where libusb is not installed.
+    Raises UsbLibraryMissing if libusb cannot be started.
     """
     cameras = []
     for device, interfaces in attached(backend):

@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import chain
 
+import libusb_package
 import usb.core
 import usb.util
 from usb.backend import IBackend, libusb1
@@ -76,9 +77,18 @@ def _devices(backend: IBackend | None) -> Iterator[usb.core.Device]:
         yield device
 
 
+def load_libusb() -> "libusb1._LibUSB | None":
+    """Return pyusb's libusb backend, or None if no libusb can be started on this machine.
+
+    The system's library is preferred because it gets the distribution's updates. The copy in
+    `libusb-package` lets the camera work on a machine that has none.
+    """
+    return libusb1.get_backend() or libusb1.get_backend(find_library=libusb_package.find_library)
+
+
 def _own_libusb() -> IBackend | None:
-    """None where libusb is not installed, or pyusb found another library instead."""
-    shared = libusb1.get_backend()
+    """Return a backend with a new libusb context, or None if libusb cannot be started."""
+    shared = load_libusb()
     return None if shared is None else type(shared)(shared.lib)
 
 

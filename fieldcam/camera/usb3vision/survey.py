@@ -1,7 +1,6 @@
 """Every USB device that could be a stereo head, of whatever protocol, by its descriptors."""
 
 import ctypes
-import ctypes.util
 import struct
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,7 +12,7 @@ from usb.backend import IBackend
 
 from fieldcam.camera.usb3vision.descriptor_text import BOS, interface_classes
 from fieldcam.camera.usb3vision.devices import port_name
-from fieldcam.camera.usb3vision.pyusb_transport import link_speed, read_strings
+from fieldcam.camera.usb3vision.pyusb_transport import link_speed, load_libusb, read_strings
 from fieldcam.camera.usb3vision.transport import LinkSpeed
 from fieldcam.camera.usb3vision.usb_faults import usb_faults
 from fieldcam.errors import CameraUnplugged, DeviceError
@@ -82,7 +81,7 @@ class Survey:
 def survey_bus(backend: IBackend | None = None) -> Survey:
     """Looks at all USB devices; only those that could be a head are opened, none is claimed.
 
-    Raises UsbLibraryMissing where libusb is not installed.
+    Raises UsbLibraryMissing if libusb cannot be started.
     """
     found: list[UsbDevice] = []
     left_out = 0
@@ -170,14 +169,11 @@ class _LibusbVersion(ctypes.Structure):
 
 
 def libusb_version() -> str:
-    """Such as 1.0.26; empty where it cannot be told."""
-    name = ctypes.util.find_library("usb-1.0")
-    if name is None:
+    """Return the version of the libusb in use, such as "1.0.26", or "" if there is none."""
+    backend = load_libusb()
+    if backend is None:
         return ""
-    try:
-        ask = ctypes.CDLL(name).libusb_get_version
-    except (OSError, AttributeError):
-        return ""
+    ask = backend.lib.libusb_get_version
     ask.restype = ctypes.POINTER(_LibusbVersion)
     version = ask().contents
     return f"{version.major}.{version.minor}.{version.micro}"

@@ -77,8 +77,9 @@ def usb_faults() -> Iterator[None]:
         yield
     except usb.core.NoBackendError as error:
         raise UsbLibraryMissing(
-            "libusb is not installed, so no USB camera can be used.",
-            "Install it (on Debian and Ubuntu: sudo apt install libusb-1.0-0).",
+            "libusb could not be started, so no USB camera can be used.",
+            "Check that this machine or container has access to USB devices, or install the"
+            " system's libusb (on Debian and Ubuntu: sudo apt install libusb-1.0-0).",
         ) from error
     except usb.core.USBError as error:
         raise device_error(error) from error
