@@ -21,6 +21,8 @@ from drawn_tags import tag_cells
 from fake_pipeline import FakePipeline
 from hypothesis import HealthCheck, settings
 from made.readings import CAMERA
+from prerequisites import skip_unless_required
+from processes import stop_inheriting_signal_handling
 from watched_analysis import HERE, PATIENT, Watch, Watched
 
 from fieldcam.values.status import Limits, Setup
@@ -50,7 +52,9 @@ ROOM_BYTES = 8_000_000_000
 
 
 def pytest_configure() -> None:
-    """Every file is written durably: that takes a disk 8 ms, and memory none."""
+    """Isolate the run from inherited signal handling, and keep temporary files in memory."""
+    stop_inheriting_signal_handling()
+    # Every file is written with fsync, which takes 8 ms on a disk and no time in memory.
     if IN_MEMORY.is_dir() and shutil.disk_usage(IN_MEMORY).free > ROOM_BYTES:
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", str(IN_MEMORY))
 
@@ -58,12 +62,9 @@ def pytest_configure() -> None:
 @pytest.fixture(scope="session")
 def real() -> Path:
     """The folder of photographs, pairs and calibrations that nobody here made."""
-    if REAL.is_dir():
-        return REAL
-    reason = f"the real cases are not at {REAL}"
-    if os.environ.get("CI") == "true":
-        pytest.fail(reason)
-    pytest.skip(reason)
+    if not REAL.is_dir():
+        skip_unless_required(f"the real cases are not at {REAL}")
+    return REAL
 
 
 @pytest.fixture

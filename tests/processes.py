@@ -1,8 +1,31 @@
-"""What the kernel says about a running process."""
+"""Process inspection through /proc, and signal handling for test processes."""
 
 import os
+import signal
 from contextlib import suppress
 from pathlib import Path
+
+_TERMINATION_SIGNALS = (signal.SIGHUP, signal.SIGQUIT, signal.SIGTERM)
+
+
+def stop_inheriting_signal_handling() -> None:
+    """Make subprocesses start with default signal handling, however the tests were started.
+
+    `nohup` ignores SIGHUP, and a shell ignores SIGINT and SIGQUIT in background jobs. An ignored
+    signal stays ignored across exec, but a handled one is reset to its default. A handler that does
+    nothing therefore protects this process as before and is not passed on.
+    """
+    signal.pthread_sigmask(signal.SIG_SETMASK, [])
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    for number in _TERMINATION_SIGNALS:
+        if signal.getsignal(number) is signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
+
+
+def restore_default_signal_handling() -> None:
+    """Reset the termination signals in a forked child, which inherits Python's handlers."""
+    for number in _TERMINATION_SIGNALS:
+        signal.signal(number, signal.SIG_DFL)
 
 
 def children(parent: int) -> list[int]:

@@ -14,6 +14,8 @@ from contextlib import suppress
 from time import monotonic
 from typing import Self
 
+from processes import restore_default_signal_handling
+
 PATIENCE_S = 30.0
 ESCAPE = re.compile(
     r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[PX^_][^\x1b]*\x1b\\|.)"
@@ -149,6 +151,7 @@ def _in_front_of(slave: int, master: int, run: Callable[[], object]) -> None:
     status = 1
     try:
         os.setsid()
+        restore_default_signal_handling()
         fcntl.ioctl(slave, termios.TIOCSCTTY, 0)
         for stream in (0, 1, 2):
             os.dup2(slave, stream)

@@ -31,15 +31,9 @@ def crash() -> None:
     kill_itself(signal.SIGSEGV)
 
 
-def stop() -> None:
-    """Shells let what runs in the background ignore this signal."""
-    signal.signal(signal.SIGQUIT, signal.SIG_DFL)
-    kill_itself(signal.SIGQUIT)
-
-
 ENDS: dict[str, tuple[Callable[[], object], int, str]] = {
     "killed": (lambda: kill_itself(signal.SIGKILL), 137, "by the system (Killed)"),
-    "stopped": (stop, 131, "by the system (Quit)"),
+    "stopped": (lambda: kill_itself(signal.SIGQUIT), 131, "by the system (Quit)"),
     "crashed": (crash, 70, "crashed (Segmentation fault)"),
     "ended": (lambda: None, 0, "ended well"),
     "failed": (lambda: sys.exit(4), 4, ""),

@@ -9,6 +9,7 @@ from urllib.request import Request, urlopen
 
 import pytest
 from loopback_ssh import served_inbox, why_not
+from prerequisites import skip_unless_required
 from synced_folders import Laptop, Office, content, images
 
 from fieldcam.errors import BadInput, RemoteError, RemoteUnreachable
@@ -16,11 +17,6 @@ from fieldcam.sync.names import object_path
 from fieldcam.sync.targets import existing_name, full_name, open_inbox, open_target
 
 Served = Callable[[Path], Iterator[str]]
-
-
-def missing(reason: str) -> None:
-    """What the machines of continuous integration must have."""
-    (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(reason)
 
 
 @contextmanager
@@ -31,7 +27,7 @@ def folder(tmp_path: Path) -> Iterator[str]:
 @contextmanager
 def ssh(tmp_path: Path) -> Iterator[str]:
     if reason := why_not():
-        missing(reason)
+        skip_unless_required(reason)
     (tmp_path / "inbox").mkdir()
     path = os.environ["PATH"]
     with served_inbox(tmp_path / "ssh", tmp_path / "inbox") as programs:
@@ -47,7 +43,7 @@ def object_store(tmp_path: Path) -> Iterator[str]:
     try:
         from moto.server import ThreadedMotoServer
     except ImportError:
-        missing("moto is not installed")
+        skip_unless_required("moto is not installed")
     server = ThreadedMotoServer("127.0.0.1", port=0, verbose=False)
     server.start()
     host, port = server.get_host_and_port()
