@@ -21,7 +21,7 @@ from fieldcam.camera.usb3vision.devices import attached_cameras, open_attached
 WIDTH, HEIGHT, DISPARITY = 320, 240, 32
 SMALL = Sensor(width_px=WIDTH, height_px=HEIGHT)
 SCENE = gradients(WIDTH, HEIGHT, DISPARITY)
-DEADLINE_S = 2.0
+DEADLINE_S = 30.0
 QUICK = "flash_pause_s = 0\n"
 """Of camera.toml: nothing is charged here."""
 

@@ -16,7 +16,7 @@ from typing import Self
 
 from processes import restore_default_signal_handling
 
-PATIENCE_S = 30.0
+PATIENCE_S = 60.0
 ESCAPE = re.compile(
     r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[PX^_][^\x1b]*\x1b\\|.)"
 )

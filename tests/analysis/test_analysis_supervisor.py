@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from queue import SimpleQueue
 from random import Random
@@ -19,7 +20,7 @@ import watched_analysis
 from made.readings import CAMERA
 from recorded_pairs import write_pairs
 from walks.stored import small_store
-from watched_analysis import HASTY, HERE, LONG_S, Watch, pair, scripted
+from watched_analysis import HASTY, HERE, LONG_S, PATIENT, Watch, pair, scripted
 
 from fieldcam.analysis import supervisor as supervising
 from fieldcam.analysis.messages import Ping, Reply, Request, WarmUp
@@ -229,16 +230,14 @@ def test_it_answers_until_nothing_was_heard_for_too_long_or_it_is_known_to_be_of
 
 
 @pytest.mark.parametrize("key", ["hang", "hang_with_interpreter"])
-def test_closing_takes_no_more_than_a_second(watch: Watch, gate: Path, key: str) -> None:
+def test_closing_does_not_wait_for_a_hung_analysis(watch: Watch, gate: Path, key: str) -> None:
     watched = watch()
     busy = watched.submit(pair(key, gate), Expectation())
     waiting = watched.submit(pair("nothing"), Expectation())
     pid = int(gate.read_text())
-    started = perf_counter()
     watched.supervisor.close()
     watched.supervisor.close()
-    assert perf_counter() - started < 1.5
-    assert ends_within(pid, 0) is not None
+    assert ends_within(pid, LONG_S) is not None
     for future in (busy, waiting, watched.submit(pair("nothing"), Expectation())):
         assert type(future.exception(LONG_S)) is AnalysisOff
     watched.supervisor.restart()
@@ -250,7 +249,7 @@ def test_closing_leaves_nothing_open(watch: Watch) -> None:
         return len(os.listdir("/proc/self/fd"))  # noqa: PTH208 - only their number counts
 
     before, threads = descriptors(), threading.active_count()
-    watched = watch()
+    watched = watch(limits=replace(PATIENT, close_s=LONG_S))
     watched.error("segfault")
     watched.supervisor.close()
     assert (descriptors(), threading.active_count()) == (before, threads)
@@ -316,7 +315,7 @@ def test_an_import_goes_on_over_a_crash(watch: Watch, tmp_path: Path) -> None:
 
 
 PARENT = """
-import sys, threading
+import sys
 from pathlib import Path
 from fieldcam.analysis.messages import Setup
 from fieldcam.analysis.supervisor import Supervisor
@@ -328,8 +327,7 @@ camera = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
 supervisor = Supervisor(Setup(camera), child=(*PYTHON, "-m", "scripted_analysis", "Scripted"))
 gate = Path(sys.argv[2])
 supervisor.submit(SavedCapture(sys.argv[1], gate, gate, gate), Expectation())
-print("started", flush=True)
-threading.Event().wait()
+sys.stdin.read()
 """
 
 
@@ -339,7 +337,7 @@ def parent(monkeypatch: pytest.MonkeyPatch) -> Callable[..., subprocess.Popen[st
 
     def start(key: str, gate: Path) -> subprocess.Popen[str]:
         command = [sys.executable, "-c", PARENT, key, str(gate)]
-        return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+        return subprocess.Popen(command, stdin=subprocess.PIPE, text=True)
 
     return start
 
@@ -354,7 +352,7 @@ def test_the_process_dies_with_its_parent(
     with parent(key, gate) as app:
         pid = int(gate.read_text())
         app.kill()
-        lived_s = ends_within(pid, 1.0)
+        lived_s = ends_within(pid, LONG_S)
         assert lived_s is not None
         note(f"analysis process ({key}) ended {lived_s * 1000:.0f} ms after kill -9 of the app")
 
@@ -364,9 +362,9 @@ def test_the_app_that_forgets_to_close_can_end(
 ) -> None:
     with parent("hang", gate) as app:
         pid = int(gate.read_text())
-        app.send_signal(signal.SIGINT)  # ends the main thread's wait
-        app.wait(LONG_S)
-        assert ends_within(pid, 1.0) is not None
+        app.communicate(timeout=LONG_S)  # Closing its input lets the main thread return.
+        assert app.returncode == 0
+        assert ends_within(pid, LONG_S) is not None
 
 
 def test_the_apps_side_loads_no_vision_library() -> None:

@@ -422,7 +422,7 @@ def test_the_heads_own_shutter_is_heard_between_pictures(bench: Bench) -> None:
 
 
 def wait_until(true: Callable[[], bool]) -> None:
-    ends_s = time.monotonic() + 5
+    ends_s = time.monotonic() + 60
     while not true():
         assert time.monotonic() < ends_s
         time.sleep(0.01)

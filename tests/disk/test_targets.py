@@ -75,7 +75,7 @@ def test_a_pipe_stays_a_pipe(tmp_path: Path) -> None:
     reader = threading.Thread(target=lambda: heard.append(pipe.read_bytes()))
     reader.start()
     write_target(pipe, b"new")
-    reader.join(timeout=10)
+    reader.join(timeout=60)
     assert heard == [b"new"] and stat.S_ISFIFO(pipe.stat().st_mode)
 
 

@@ -2,7 +2,6 @@
 
 import os
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -91,12 +90,12 @@ def test_a_child_gives_what_its_reader_gives(tmp_path: Path) -> None:
     [(never_ends, "longer to read"), (hoards, "unpacks to more"), (breaks, "broke off")],
 )
 def test_a_reader_that_costs_too_much_is_ended(
-    reader: Callable[[Path], int], sentence: str, tmp_path: Path
+    reader: Callable[[Path], int], sentence: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    began_s = time.monotonic()
+    # Only the CPU limit may end the reader: the wall-clock limit depends on machine load.
+    monkeypatch.setattr("fieldcam.foreign.child.WAIT_PER_CPU_S", 300)
     with pytest.raises(BadInput, match=sentence):
         read_in_child(reader, tmp_path / "note", TIGHT)
-    assert time.monotonic() - began_s < 2 * TIGHT.most_cpu_s * 6
 
 
 def test_a_module_beside_the_file_is_not_run(

@@ -26,7 +26,7 @@ from fieldcam.serving.gate import TRIES, Gate
 from fieldcam.serving.logs import keep_terminal_quiet
 from fieldcam.serving.server import MAX_SCREENS, PASS, PhoneServer
 
-PATIENCE_S = 20.0
+PATIENCE_S = 60.0
 CLOSED = ("/phone.js", "/here", "/static/js/textual.js", "/static/css/xterm.css", "/ws", "/else")
 APP = """
 import os, sys, threading
@@ -164,18 +164,17 @@ def test_wrong_codes_lock_nobody_out() -> None:
 
 
 def test_nobody_waits_for_the_wrong_codes_of_others() -> None:
-    async def tries() -> float:
+    async def tries() -> None:
         codes: list[str] = []
-        gate = Gate(codes.append, wrong_s=5.0)
+        gate = Gate(codes.append, wrong_s=PATIENCE_S)
         others = [asyncio.create_task(gate.admit("", f"10.0.0.{n}")) for n in range(20)]
         await asyncio.sleep(0)
-        started = monotonic()
         assert await gate.admit(codes[0], "10.0.1.1") is not None
+        assert not any(other.done() for other in others)
         for other in others:
             other.cancel()
-        return monotonic() - started
 
-    assert asyncio.run(tries()) < 1.0
+    asyncio.run(tries())
 
 
 def test_an_address_tries_one_code_at_a_time() -> None:

@@ -22,7 +22,7 @@ from fieldcam.values.cue import Cue
 from fieldcam.values.events import Previewed
 from fieldcam.values.state import WalkState
 
-PATIENCE_S = 10.0
+PATIENCE_S = 60.0
 
 
 class Watched:

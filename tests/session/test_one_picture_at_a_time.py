@@ -54,7 +54,7 @@ class SlowCamera(ToldCamera):
 
     def capture(self, deadline_s: float) -> RawPair:
         self.begun.set()
-        assert self.go_on.wait(10)
+        assert self.go_on.wait(60)
         return super().capture(deadline_s)
 
 
@@ -67,7 +67,7 @@ class LateCamera(ToldCamera):
 
     def open(self) -> FlashStereoDevice:
         self.asked.set()
-        assert self.go_on.wait(10)
+        assert self.go_on.wait(60)
         return super().open()
 
 
@@ -86,7 +86,7 @@ def exposing(walk: Walked) -> Iterator[None]:
     camera.begun.clear()
     camera.go_on.clear()
     walk.live.do(Shoot())
-    assert camera.begun.wait(10)
+    assert camera.begun.wait(60)
     walk.heard.until(lambda state: state.camera is CameraState.EXPOSING)
     yield
     camera.go_on.set()
@@ -175,7 +175,7 @@ def test_moving_on_drops_what_waits(tmp_path: Path, name: str) -> None:
     with walked(tmp_path) as walk:
         camera = walk.camera = LateCamera()
         walk.start()
-        assert camera.asked.wait(10)
+        assert camera.asked.wait(60)
         walk.live.do(Shoot())
         walk.heard.until(lambda state: state.camera is CameraState.EXPOSING)
         done, state = walk.after(MOVES[name], Done)

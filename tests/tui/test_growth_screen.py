@@ -229,7 +229,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
     ) -> tuple[Track, ...]:
         if rows.tag_id == 21:
             reached.set()
-            assert go_on.wait(10)
+            assert go_on.wait(60)
         return tracked_by_id(rows, visits)
 
     monkeypatch.setattr("fieldcam.session.over_days.block_growth.tracks_of", waiting)

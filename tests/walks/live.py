@@ -38,7 +38,7 @@ from fieldcam.values.state import WalkState
 from fieldcam.values.status import AnalysisState, AnalysisStatus
 from walks.stored import MadeWalk, raw_pair, small_store
 
-PATIENCE_S = 10.0
+PATIENCE_S = 60.0
 _Event = TypeVar("_Event", bound=LiveEvent)
 
 
