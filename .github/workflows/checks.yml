@@ -9,17 +9,17 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11", "3.12", "3.13"]
-    env:
-      # The photographs that lie beside the project in its own checks are not here.
-      CI: "false"
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
           python-version: ${{ matrix.python }}
-      - run: sudo apt-get update && sudo apt-get install -y strace umockdev libumockdev0 aravis-tools-cli gir1.2-aravis-0.8 python3-gi
+      # The README's two commands come first, to show that they need no system package.
+      - run: make demo
       - run: make test
-      - run: make demo DEMO_ARGS="--headless --clusters 1 --days 0,2 --seed 5"
+      - run: sudo apt-get update && sudo apt-get install -y strace umockdev libumockdev0 aravis-tools-cli gir1.2-aravis-0.8 python3-gi
+      - name: Run the tests that were skipped without those packages
+        run: make test PYTEST_ARGS="tests/camera tests/cli tests/store"
 
   runtime:
     # The wheel with the dependencies of `pip install fieldcam` alone.
