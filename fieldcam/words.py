@@ -1,5 +1,7 @@
 """Words that sentences of every part share."""
 
+import unicodedata
+
 
 def number_of(count: int, noun: str) -> str:
     """Such as "1 tag" and "2 tags"; for nouns that only take an s."""
@@ -9,6 +11,21 @@ def number_of(count: int, noun: str) -> str:
 def is_name(text: str) -> bool:
     """Whether people can type it as a name: one line that a terminal shows as it is."""
     return bool(text) and text == text.strip() and text.isprintable()
+
+
+def normalize_name(text: str) -> str:
+    """Return the form of a name in which names that look the same compare equal.
+
+    Removes invisible format characters (zero-width spaces, byte order marks, soft hyphens,
+    direction marks), collapses each run of whitespace to one space, trims both ends and
+    composes accents (Unicode NFC). Case is kept.
+
+    Args:
+        text: The name of a block, tree or operator, as typed, pasted or stored.
+    """
+    # Composing comes last, because a format character can separate a letter from its accent.
+    visible = "".join(char for char in text if unicodedata.category(char) != "Cf")
+    return unicodedata.normalize("NFC", " ".join(visible.split()))
 
 
 def or_dash(value: float | None, form: str, unit: str = "") -> str:
