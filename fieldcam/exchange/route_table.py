@@ -12,6 +12,7 @@ from fieldcam.errors import BadInput
 from fieldcam.exchange.tables.files import read_sheets
 from fieldcam.exchange.tables.headings import Table, TableRow, find_table, table_of
 from fieldcam.exchange.tables.merged import Repeated, filled_down
+from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.sheets import Sheet, whole_number
 from fieldcam.exchange.tables.trees import ROW, TREE, StandingTree, tree_names, tree_of
 from fieldcam.values import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
@@ -23,6 +24,9 @@ _WHAT_IS_NEEDED = "It needs the columns tree and tag, in walking order."
 def read_route(path: Path) -> PlannedRoute:
     """Raises BadInput with the line, or the sheet and row, that is wrong."""
     table = _table(path)
+    problems = Problems(path.name)
+    problems.add(*table.bad_rows)
+    problems.raise_if_any()
     rows, merged = _rows(table)
     if not rows:
         raise BadInput(f"{path.name} holds no tags.", _WHAT_IS_NEEDED)

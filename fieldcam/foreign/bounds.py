@@ -90,6 +90,8 @@ MAX_SHEETS = 400
 """A day of the year each, and a few more."""
 MAX_TITLE_ROWS = 20
 """That may stand above a table's heading."""
+MAX_NAME_CHARS = 100
+"""Length of a tree, row or fruitlet name in a table."""
 MAX_FRUITS = 30_000
 """Of a caliper table: 4,000 clusters take seconds, and room grows with their number."""
 MAX_WORKBOOK_ELEMENTS = 500_000

@@ -65,7 +65,7 @@ def fruit_name(written: str) -> str:
     return str(int(number[1])) if number else written.strip()
 
 
-_NUMBERED = re.compile(r"(?:fl[._ ]?)?(\d+)(?:\.0)?", re.ASCII | re.IGNORECASE)
+_NUMBERED = re.compile(r"(?:fl[._ ]?)?(\d{1,9})(?:\.0)?", re.ASCII | re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)

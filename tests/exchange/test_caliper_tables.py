@@ -1,5 +1,6 @@
 """Caliper tables: every shape in use is read, and what is wrong is named with its place."""
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
@@ -185,11 +186,11 @@ BAD_SHEETS: dict[str, tuple[dict[str, list[tuple[object, ...]]], str]] = {
     ),
     "no number": (
         {"2026-05-10": [HEADING, (17, 8.0, "big")]},
-        "gala.xlsx, sheet 2026-05-10, cell C2: 'big' is no diameter",
+        "gala.xlsx, sheet 2026-05-10, cell C2: 'big' is not a diameter",
     ),
     "a tag twice": (
         {"2026-05-10": [HEADING, (17, 8.0), (17, 8.0)]},
-        "gala.xlsx, sheet 2026-05-10, row 3: tag 17 is in row 2 already.",
+        "gala.xlsx, sheet 2026-05-10, cell B3: fruit 1 of cluster 17 on 2026-05-10 is in sheet",
     ),
     "a formula that was never computed": (
         {"2026-05-10": [HEADING, (17, "=8+1")]},
@@ -205,7 +206,7 @@ def test_what_is_wrong_in_a_workbook_is_named_with_its_cell(
     path = workbook(tmp_path / "gala.xlsx", sheets)
     with pytest.raises(BadInput) as refused:
         read_calipers(path)
-    assert refused.value.message.startswith(message)
+    assert message.removeprefix("gala.xlsx, ") in refused.value.message
 
 
 def test_the_content_says_what_a_file_is(tmp_path: Path) -> None:
@@ -245,16 +246,16 @@ BAD = {
     "date,fruit,diameter_mm\n": "gala.csv: the column cluster is missing.",
     "date,cluster,fruit,diameter_mm\n": "gala.csv holds no sizes.",
     WIDE.replace("8.5", "8,5"): "gala.csv, line 2: there are 6 cells below 5 headings; are commas",
-    WIDE.replace("8.5", "big"): "gala.csv, line 2, column diam.2026-05-10: 'big' is no diameter",
-    WIDE.replace("8.5", "-8.5"): "gala.csv, line 2, column diam.2026-05-10: -8.5 mm is no",
-    WIDE.replace("8.5", "0"): "gala.csv, line 2, column diam.2026-05-10: 0 mm is no diameter.",
-    WIDE.replace("8.5", "850"): "gala.csv, line 2, column diam.2026-05-10: 850 mm is no size",
-    WIDE.replace("8.5", "1e1"): "gala.csv, line 2, column diam.2026-05-10: '1e1' is no diameter",
+    WIDE.replace("8.5", "big"): "gala.csv, line 2, column diam.2026-05-10: 'big' is not a diameter",
+    WIDE.replace("8.5", "-8.5"): "gala.csv, line 2, column diam.2026-05-10: '-8.5' is not",
+    WIDE.replace("8.5", "0"): "gala.csv, line 2, column diam.2026-05-10: '0' is not a",
+    WIDE.replace("8.5", "850"): "gala.csv, line 2, column diam.2026-05-10: 850 mm is not a",
+    WIDE.replace("8.5", "1e1"): "gala.csv, line 2, column diam.2026-05-10: '1e1' is not a diameter",
     WIDE.replace("2026-05-14", "2026-05-10 "): "gala.csv, line 1: there are two columns",
     WIDE.replace("2026-05-14", "2026.05.10"): "gala.csv, line 2, column diam.2026.05.10: fruit 1 of"
     " cluster 17 on 2026-05-10 is in line 2, column diam.2026-05-10 already.",
     WIDE.replace("2026-05-14", "2026-02-30"): "gala.csv, line 1, column diam.2026-02-30:"
-    " '2026-02-30' is no date.",
+    " '2026-02-30' is not a date.",
     WIDE.replace("2026-05-14", "05/06/2026"): "gala.csv, line 1, column diam.05/06/2026:"
     " '05/06/2026' is 2026-06-05 (the day first) or 2026-05-06 (the month first), and nothing",
     WIDE.replace("diam.2026-05-10", "visit_1").replace(
@@ -274,7 +275,7 @@ BAD = {
         "1,17,2", "1,,1"
     ): "gala.csv, line 3, column diam.2026-05-10: fruit 1 of cluster 17 on 2026-05-10 is in line 2",
     "tree,cluster,fruit,2026-05-10\n,,2,7.0\n": "gala.csv, line 2: the cluster is missing.",
-    WIDE.replace("1,17,2", "1,A,2"): "gala.csv, line 3: 'A' is no cluster number.",
+    WIDE.replace("1,17,2", "1,A,2"): "gala.csv, line 3: 'A' is not a cluster number.",
     WIDE.replace("1,17,2", "1,17,"): "gala.csv, line 3: the fruit has no name.",
     WIDE.replace("diam.2026-05-10", "diam.1"): "gala.csv: column diam.1 has a number, others",
     WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2"): "gala.csv numbers its visits",
@@ -296,10 +297,10 @@ BAD = {
         "2026-05-14,17,1", "14/15/26,17,1"
     ): "gala.csv, line 5, column date: '14/15/26' is",
     "date,cluster,fruit,diameter_mm\n2026-05-10,17,1,0.85\n2026-05-10,17,2,1.2\n": "gala.csv: the"
-    " sizes of 2026-05-10 are 1 in the middle; are they in centimetres?",
-    WIDE.replace("8.5", "2.9").replace("7.0", "2.6").replace("9.1", "3.0"): "gala.csv: the sizes of"
-    " 2026-05-10 are 2.9 in the middle; are they in centimetres?",
-    WIDE.replace("11.0", "1.1").replace("12.0", "1.2"): "gala.csv: the sizes of 2026-05-14 are 1.1",
+    " median size on 2026-05-10 is 1.",
+    WIDE.replace("8.5", "2.9").replace("7.0", "2.6").replace("9.1", "3.0"): "gala.csv: the median"
+    " size on 2026-05-10 is 2.9.",
+    WIDE.replace("11.0", "1.1").replace("12.0", "1.2"): "median size on 2026-05-14 is 1.1",
 }
 
 
@@ -316,7 +317,7 @@ def test_millimetres_may_be_named(tmp_path: Path, heading: str) -> None:
 def test_what_is_wrong_is_named_with_its_place(tmp_path: Path, text: str) -> None:
     with pytest.raises(BadInput) as refused:
         read(tmp_path, text)
-    assert refused.value.message.startswith(BAD[text])
+    assert BAD[text].removeprefix("gala.csv, ") in refused.value.message
 
 
 @pytest.mark.parametrize(
@@ -563,13 +564,13 @@ def test_sizes_by_camera_and_by_calipers_do_not_mix(tmp_path: Path) -> None:
 
 
 @given(content=st.binary(max_size=200))
-def test_fuzz_any_table_is_read_or_refused_in_one_sentence(
+def test_fuzz_any_table_is_read_or_refused(
     content: bytes, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     try:
         read(tmp_path_factory.getbasetemp(), WIDE.encode() + content)
     except BadInput as refused:
-        assert "\n" not in str(refused)
+        assert refused.message
 
 
 @pytest.fixture(scope="module")
@@ -608,7 +609,7 @@ def test_fuzz_a_damaged_workbook_is_read_or_refused(
     try:
         read_calipers(path)
     except BadInput as refused:
-        assert "\n" not in str(refused)
+        assert refused.message
 
 
 def test_a_tree_with_the_name_of_a_formula_leaves_as_text_and_comes_back(tmp_path: Path) -> None:
@@ -645,3 +646,50 @@ def test_doubts_about_a_camera_s_matches_leave_and_come_back(tmp_path: Path) -> 
     assert again.sightings[day].confidence == 0.53
     with pytest.raises(BadInput, match="'sure' is no certainty from 0 to 1"):
         read(tmp_path, table.replace(",0.53,", ",sure,"))
+
+
+def test_all_problems_are_reported_in_one_run(tmp_path: Path) -> None:
+    text = (
+        "tree,cluster,fruit,2026-05-10,2026-05-14,2026-05-32\n"
+        "1,17,1,8.5,11.0,\n"
+        "1,17,2,big,1o.2,\n"
+        "1,A,1,7..1,9.0,\n"
+        "1,18,1,111,9.0,\n"
+        "1,18,2,fallen,9.0,\n"
+        "1,17,1,8.5,11.0,\n"
+        "1,19,1,8,5,11,0\n"
+        "1,19,,8.0,9.0,\n"
+    )
+    with pytest.raises(BadInput) as refused:
+        read(tmp_path, text)
+    lines = re.findall(r"^  line (\d+)", refused.value.message, re.MULTILINE)
+    assert sorted(map(int, lines)) == [1, 3, 3, 4, 4, 5, 6, 7, 8, 9]
+
+
+def test_a_systematic_fault_is_not_listed_in_full(tmp_path: Path) -> None:
+    rows = "".join(f"{tag},1,big,9.0\n" for tag in range(500))
+    with pytest.raises(BadInput, match="500 problems") as refused:
+        read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)
+    assert len(refused.value.message.splitlines()) < 110
+
+
+@pytest.mark.parametrize(
+    "template",
+    [
+        WIDE.replace("2,18,1", "{},18,1"),
+        WIDE.replace("2,18,1", "2,{},1"),
+        WIDE.replace("2,18,1", "2,18,{}"),
+        WIDE.replace("9.1", "{}"),
+        "row," + WIDE.replace("\n", "\n{},", 3),
+        LONG.replace("2026-05-14,18", "{},18"),
+        "cluster,fruit,diam.{}\n17,1,8.5\n",
+        "date,tag,fl{}\n2026-05-10,17,8.5\n",
+    ],
+    ids=["tree", "cluster", "fruit", "size", "row", "date", "visit heading", "fruit heading"],
+)
+def test_a_number_with_thousands_of_digits_gets_a_short_error(
+    tmp_path: Path, template: str
+) -> None:
+    with pytest.raises(BadInput) as refused:
+        read(tmp_path, template.replace("{}", "7" * 5000))
+    assert len(str(refused.value)) < 1000

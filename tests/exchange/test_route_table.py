@@ -66,13 +66,13 @@ BAD = {
     b"": "route.csv is empty. It needs the columns tree and tag",
     b"tree,tag\n": "route.csv holds no tags. It needs",
     b"a,b,c\n1,2,3\n": "route.csv has no heading of a route; it begins with 'a b c'.",
-    b"tree,tag\n1,10\n1,ten\n": "route.csv, line 3: 'ten' is no tag number.",
+    b"tree,tag\n1,10\n1,ten\n": "route.csv, line 3: 'ten' is not a tag number.",
     b"tree,tag\n1,10\n\n1\n": "route.csv, line 4: the tag is missing.",
     b"tree,tag\n,10\n": "route.csv, line 2: the tree is missing.",
     b"tree,tag\n1,10\n2,10\n": "route.csv, line 3: tag 10 is in line 2 already.",
     b"tree,tag\n1,587\n": "route.csv, line 2: there is no tag 587: they end at 586.",
-    b"tree,tag\n1,-3\n": "route.csv, line 2: '-3' is no tag number.",
-    b"tree,tag\n1,1.5\n": "route.csv, line 2: '1.5' is no tag number.",
+    b"tree,tag\n1,-3\n": "route.csv, line 2: '-3' is not a tag number.",
+    b"tree,tag\n1,1.5\n": "route.csv, line 2: '1.5' is not a tag number.",
     b"tree,tag\n\xff\xfe,1\n": "route.csv is no text in UTF-8. Save it as CSV (UTF-8).",
 }
 

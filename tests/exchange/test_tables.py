@@ -12,15 +12,24 @@ from hypothesis import strategies as st
 from openpyxl import Workbook
 
 from fieldcam.errors import BadInput
-from fieldcam.exchange.tables.dates import WrittenDate, calendar_of
+from fieldcam.exchange.tables.dates import Calendar, WrittenDate, calendar_of
 from fieldcam.exchange.tables.files import read_sheets
+from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.written import as_named, as_text, csv_text
 
 DAY = date(2026, 5, 10)
 
 
+def parse_dates(*texts: str) -> Calendar:
+    problems = Problems("gala.csv")
+    written = (WrittenDate(text, f"line {n}") for n, text in enumerate(texts, start=2))
+    calendar = calendar_of(written, problems)
+    problems.raise_if_any()
+    return calendar
+
+
 def read(*texts: str) -> list[date]:
-    calendar = calendar_of(WrittenDate(text, f"line {n}") for n, text in enumerate(texts, start=2))
+    calendar = parse_dates(*texts)
     return [calendar.days[text] for text in texts]
 
 
@@ -95,10 +104,10 @@ def test_all_dates_together_say_what_each_means(
         (("10-May",), "line 2: '10-May' has no year."),
         (("5/10",), "line 2: '5/10' has no year."),
         (("10.05.",), "line 2: '10.05.' has no year."),
-        (("2026-02-30",), "line 2: '2026-02-30' is no date."),
-        (("13/13/2026",), "line 2: '13/13/2026' is no date."),
-        (("4615",), "line 2: '4615' is no date."),
-        (("",), "line 2: '' is no date."),
+        (("2026-02-30",), "line 2: '2026-02-30' is not a date."),
+        (("13/13/2026",), "line 2: '13/13/2026' is not a date."),
+        (("4615",), "line 2: '4615' is not a date."),
+        (("",), "line 2: '' is not a date."),
     ],
 )
 def test_dates_that_are_refused(texts: tuple[str, ...], message: str) -> None:
@@ -109,7 +118,7 @@ def test_dates_that_are_refused(texts: tuple[str, ...], message: str) -> None:
 
 def test_what_was_assumed_of_dates_is_said() -> None:
     texts = ("5/10/2026", "5/14/2026", "46160", "2026-05-22T03:40:11Z")
-    notes = calendar_of(WrittenDate(text, "") for text in texts).notes
+    notes = parse_dates(*texts).notes
     assert [note.partition(" ")[0] for note in notes] == [texts[0], texts[2], texts[3]]
 
 
@@ -126,7 +135,7 @@ def test_what_was_assumed_of_dates_is_said() -> None:
 @pytest.mark.parametrize("clock", ["T23:40", "T03:40:11.123", " 03:40:11", " 11:40 PM"])
 def test_a_time_in_utc_is_said(clock: str, zone: str, is_utc: bool) -> None:
     written = WrittenDate(f"2026-05-10{clock}{zone}", "")
-    calendar = calendar_of([written])
+    calendar = parse_dates(written.text)
     assert calendar.days[written.text] == DAY
     assert [f"{written.text} is a time in UTC" in note for note in calendar.notes] == [
         True

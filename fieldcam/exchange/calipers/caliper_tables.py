@@ -23,6 +23,7 @@ from fieldcam.exchange.calipers.sizes import (
 from fieldcam.exchange.calipers.table_shapes import CaliperCell, cells_of, has_dates
 from fieldcam.exchange.tables.dates import calendar_of
 from fieldcam.exchange.tables.files import read_sheets
+from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.sheets import Sheet
 from fieldcam.values import BlockRecord, Presence, SizeSource
 from fieldcam.words import number_of, spelled_out
@@ -46,12 +47,15 @@ def read_calipers(path: Path, dates: Sequence[date] = ()) -> CaliperTable:
     sheet and cell, that cannot be read.
     """
     name = spelled_out(path.name)
-    cells, sheet_notes = _cells(name, read_sheets(path), dates)
-    calendar = calendar_of(cell.day for cell in cells)
+    problems = Problems(name)
+    cells, sheet_notes = _cells(name, read_sheets(path), dates, problems)
+    calendar = calendar_of((cell.day for cell in cells), problems)
     sizes, tree_note = sizes_of(cells, calendar)
-    check_sizes(name, sizes)
-    numbered, renumbering = in_one_numbering(name, sizes)
-    record, assumed = record_of(spelled_out(path.stem), named_by_size(numbered))
+    check_sizes(name, sizes, problems)
+    numbered, renumbering = in_one_numbering(name, sizes, problems)
+    named = named_by_size(numbered, problems)
+    problems.raise_if_any()
+    record, assumed = record_of(spelled_out(path.stem), named)
     record = replace(record, source=source_of(name, numbered))
     notes = (
         *sheet_notes,
@@ -69,7 +73,7 @@ def read_calipers(path: Path, dates: Sequence[date] = ()) -> CaliperTable:
 
 
 def _cells(
-    name: str, sheets: Sequence[Sheet], dates: Sequence[date]
+    name: str, sheets: Sequence[Sheet], dates: Sequence[date], problems: Problems
 ) -> tuple[list[CaliperCell], list[str]]:
     """Of all sheets that hold a caliper table."""
     filled = [sheet for sheet in sheets if sheet.rows]
@@ -83,7 +87,10 @@ def _cells(
     others = [sheet.title or "" for sheet, table in tables if table is None]
     dated = [table for table in found if has_dates(table)] or found
     undated = [table.sheet.title or "" for table in found if table not in dated]
-    read = [cells_of(table, dates) for table in dated]
+    read = []
+    for table in dated:
+        with problems.collect():
+            read.append(cells_of(table, dates, problems))
     return [cell for cells, _ in read for cell in cells], [
         *_left_out("that hold no caliper table", others),
         *_left_out("that are named as no date, and have no column of dates,", undated),

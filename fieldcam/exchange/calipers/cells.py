@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from fieldcam.errors import BadInput
+from fieldcam.exchange.tables.problems import quote
 from fieldcam.values import Presence
 
 FALLEN = frozenset({"fallen", "fell", "dropped", "drop", "abscised", "shed", "gone", "thinned"})
@@ -65,8 +66,8 @@ def _diameter_mm(text: str, place: str) -> float:
     """Millimetres, with a point or a comma."""
     written = _DECIMAL.fullmatch(text)
     if written is None:
-        raise BadInput(f"{place}: {text!r} is no diameter in mm.", WORDS)
+        raise BadInput(f"{place}: {quote(text)} is not a diameter in mm.", WORDS)
     value = float(written[1].replace(",", "."))
     if value <= 0 or not math.isfinite(value):
-        raise BadInput(f"{place}: {text} mm is no diameter.", WORDS)
+        raise BadInput(f"{place}: {quote(text)} is not a possible diameter.", WORDS)
     return value

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from fieldcam.errors import BadInput
 from fieldcam.exchange.tables.dates import is_day
 from fieldcam.exchange.tables.headings import UNITS, Table, find_table
-from fieldcam.exchange.tables.sheets import Sheet
+from fieldcam.exchange.tables.sheets import Sheet, whole_number
 
 CLUSTER = ("cluster", "tag", "tag_id", "cluster_id", "spur", "spur_id")
 FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id")
@@ -14,7 +14,7 @@ DATE = ("date", "day", "visit_date", "measurement_date", "date_measured", "times
 DIAMETER = ("diameter_mm", "diameter", "diam_mm", "diam", "size_mm", "size")
 DIAM, STATE, CERTAINTY, MEASURED_BY, DOUBT = "diam.", "state.", "sure.", "measured_by", "doubt"
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
-_OF_AUTHORS = re.compile(r"fl[._-]?\d+", re.ASCII)
+_OF_AUTHORS = re.compile(r"fl[._-]?\d{1,9}", re.ASCII)
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
 SHAPES = (
     "Known are date,cluster,fruit,diameter_mm; tree,cluster,fruit,diam.2026-05-21 and so on;"
@@ -47,7 +47,7 @@ def visit_columns(table: Table) -> dict[str, str]:
 
 def is_visit_number(visit: str) -> bool:
     """Whether a visit is told by its number; one of five digits counts days."""
-    return visit.isascii() and visit.isdigit() and not is_day(visit)
+    return whole_number(visit) is not None and visit.isdigit() and not is_day(visit)
 
 
 def authors_fruit(table: Table) -> list[str]:

@@ -1,6 +1,6 @@
 """The sizes that a caliper table holds, whatever its shape."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 from statistics import median
@@ -8,6 +8,7 @@ from statistics import median
 from fieldcam.errors import BadInput
 from fieldcam.exchange.calipers.table_shapes import CaliperCell
 from fieldcam.exchange.tables.dates import Calendar
+from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.sheets import too_large
 from fieldcam.exchange.tables.trees import tree_names
 from fieldcam.foreign.bounds import MAX_FRUITS
@@ -47,6 +48,7 @@ def sizes_of(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[Fru
     A word such as NA is an empty cell where no other cell is empty, as a program writes it; beside
     empty ones it says that nothing was measured.
     """
+    cells = [cell for cell in cells if cell.day.text in calendar.days]
     trees, note = tree_names([each.tree for each in cells])
     some_empty = any(not each.text for each in cells)
     unsaid = Presence.NOT_SEEN if some_empty else None
@@ -69,44 +71,46 @@ def sizes_of(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[Fru
     return sizes, note
 
 
-def check_sizes(name: str, sizes: Sequence[FruitOnDay]) -> None:
-    """Raises BadInput for what cannot be sizes of fruitlets in mm, and for repeated ones."""
-    known = [each for each in sizes if each.diameter_mm is not None]
-    if not known:
-        raise BadInput(f"{name} holds no sizes.")
+def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> None:
+    """Record a problem for each size that is impossible, repeated, or follows "fallen"."""
     if len({(each.tree, each.cluster, each.fruit) for each in sizes}) > MAX_FRUITS:
         raise too_large(name, f"more than {MAX_FRUITS:,} fruits")
-    _check_millimetres(name, known)
-    _check_fallen(sizes)
-    low, high = SIZES_MM
-    for each in known:
-        if each.diameter_mm is not None and not low <= each.diameter_mm <= high:
-            raise BadInput(f"{each.place}: {each.written} mm is no size of a fruitlet.")
-    _check_once(sizes)
-
-
-def _check_millimetres(name: str, sizes: Sequence[FruitOnDay]) -> None:
-    by_day: dict[date, list[float]] = {}
+    by_day: dict[date, list[FruitOnDay]] = {}
     for each in sizes:
-        by_day.setdefault(each.day, []).append(each.diameter_mm or 0.0)
-    for day, diameters_mm in sorted(by_day.items()):
-        if (middle := median(diameters_mm)) < MIN_MEDIAN_MM:
-            raise BadInput(
-                f"{name}: the sizes of {day} are {middle:.2g} in the middle; are they in"
-                " centimetres?",
-                "fieldcam needs millimetres.",
+        if each.diameter_mm is not None:
+            by_day.setdefault(each.day, []).append(each)
+    if not by_day and not problems:
+        raise BadInput(f"{name} holds no sizes.")
+    for day, sized in sorted(by_day.items()):
+        problems.add(*_range_errors(name, day, sized))
+    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
+
+
+def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator[BadInput]:
+    median_mm = median(each.diameter_mm or 0.0 for each in sized)
+    if median_mm < MIN_MEDIAN_MM:
+        yield BadInput(
+            f"{name}: the median size on {day} is {median_mm:.2g}. Are the sizes in centimeters?",
+            "fieldcam needs millimeters.",
+        )
+        return
+    low, high = SIZES_MM
+    for each in sized:
+        if not low <= (each.diameter_mm or 0.0) <= high:
+            yield BadInput(
+                f"{each.place}: {each.diameter_mm:g} mm is not a possible fruitlet size.",
+                f"Sizes must be between {low:g} and {high:g} mm; check the decimal point.",
             )
 
 
-def _check_fallen(sizes: Sequence[FruitOnDay]) -> None:
-    """What has fallen, by a word in a cell, has no size any more."""
+def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
     fell: dict[tuple[str, int, str], FruitOnDay] = {}
     for each in sorted(sizes, key=lambda each: each.day):
         key = each.tree, each.cluster, each.fruit
         if each.fruit and each.written and each.presence is Presence.FALLEN:
             fell.setdefault(key, each)
         elif each.diameter_mm is not None and (before := fell.get(key)):
-            raise BadInput(
+            yield BadInput(
                 f"{each.place}: fruit {each.fruit} of cluster {each.cluster} has a size on"
                 f" {each.day}, but is {before.written!r} on {before.day}"
                 f" ({_end_of(before.place, each.place)})."
@@ -124,31 +128,34 @@ def source_of(name: str, sizes: Sequence[FruitOnDay]) -> SizeSource:
     return sources.pop()
 
 
-def _check_once(sizes: Sequence[FruitOnDay]) -> None:
+def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
+    """Yield one error for each fruitlet that has two cells for one visit."""
     places: dict[tuple[str, int, str, date], str] = {}
+    reported = set()
     for each in sizes:
-        key = each.tree, each.cluster, each.fruit, each.day
-        if each.fruit and key in places:
-            raise BadInput(
+        fruit = each.tree, each.cluster, each.fruit
+        key = *fruit, each.day
+        if each.fruit and key in places and fruit not in reported:
+            reported.add(fruit)
+            yield BadInput(
                 f"{each.place}: fruit {each.fruit} of cluster {each.cluster} on {each.day} is"
                 f" in {_end_of(places[key], each.place)} already."
             )
         places[key] = each.place
 
 
-def named_by_size(sizes: Sequence[FruitOnDay]) -> list[FruitOnDay]:
-    """Fruits without names get "1" for the largest of the cluster on the day, "2" and so on.
+def named_by_size(sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
+    """Name unnamed fruitlets by their size rank in the cluster on that day, "1" for the largest.
 
-    Raises BadInput where only some fruits of a cluster have names.
+    An unnamed fruitlet in a cluster whose other fruitlets have names is recorded as a problem.
     """
     groups: dict[tuple[int, date], list[FruitOnDay]] = {}
     named = {each.cluster for each in sizes if each.fruit}
     for each in sizes:
         if not each.fruit and each.cluster in named:
-            raise BadInput(
-                f"{each.place}: this fruit of cluster {each.cluster} has no name, but others have."
-            )
-        if not each.fruit:
+            message = f"this fruit of cluster {each.cluster} has no name, but others have."
+            problems.add(BadInput(f"{each.place}: {message}"))
+        elif not each.fruit:
             groups.setdefault((each.cluster, each.day), []).append(each)
     found = [each for each in sizes if each.fruit]
     for group in groups.values():
@@ -157,10 +164,12 @@ def named_by_size(sizes: Sequence[FruitOnDay]) -> list[FruitOnDay]:
     return found
 
 
-def in_one_numbering(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
-    """Clusters that are numbered anew on each tree get numbers of their own, and a note says so.
+def in_one_numbering(
+    name: str, sizes: Sequence[FruitOnDay], problems: Problems
+) -> tuple[list[FruitOnDay], str]:
+    """Give clusters unique numbers if each tree numbers its own, and return a note that says so.
 
-    Raises BadInput where a single cluster is on two trees.
+    If only a few cluster numbers occur on two trees, each is recorded as a problem instead.
     """
     trees: dict[int, dict[str, str]] = {}
     for each in sizes:
@@ -168,14 +177,17 @@ def in_one_numbering(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[Fruit
     twice = {cluster: places for cluster, places in trees.items() if len(places) > 1}
     if not twice:
         return list(sizes), ""
-    if 2 * len(twice) <= len(trees) or len(trees) < 2:
-        cluster, places = next(iter(twice.items()))
+    if 2 * len(twice) > len(trees) > 1:
+        return _renumbered(name, sizes)
+    for cluster, places in twice.items():
         (one, there), (other, here), *_ = places.items()
-        raise BadInput(
-            f"{here}: cluster {cluster} is on tree {other or 'without a name'}, but on tree"
-            f" {one or 'without a name'} in {_end_of(there, here)}; were tags swapped?"
+        problems.add(
+            BadInput(
+                f"{here}: cluster {cluster} is on tree {other or 'without a name'}, but on tree"
+                f" {one or 'without a name'} in {_end_of(there, here)}; were tags swapped?"
+            )
         )
-    return _renumbered(name, sizes)
+    return list(sizes), ""
 
 
 def _renumbered(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:

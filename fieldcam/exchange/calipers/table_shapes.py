@@ -1,8 +1,9 @@
 """Cells out of the shapes that caliper tables have: long, wide, the peers', the authors'."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import date
+from functools import partial
 
 from fieldcam.errors import BadInput
 from fieldcam.exchange.calipers.cells import SizeCell, certainty_of, size_of, stated
@@ -22,6 +23,7 @@ from fieldcam.exchange.calipers.columns import (
 from fieldcam.exchange.tables.dates import WrittenDate, is_day
 from fieldcam.exchange.tables.headings import Table, TableRow
 from fieldcam.exchange.tables.merged import Repeated, filled_down
+from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.trees import ROW, TREE, StandingTree, tree_of
 from fieldcam.values import SizeSource, fruit_name
 from fieldcam.words import number_of
@@ -44,15 +46,52 @@ class CaliperCell:
     """Of the match, 0 to 1, where the table was made from a camera's sizes."""
 
 
-def cells_of(table: Table, dates: Sequence[date]) -> tuple[list[CaliperCell], list[str]]:
-    """All cells of sizes, and what was assumed; `dates` are those of numbered visits.
+@dataclass(frozen=True, slots=True)
+class _SizeColumn:
+    """A column that holds a size in one row, and the fruitlet and visit that the size is of."""
 
-    Raises BadInput for a heading that lacks a column, and for each bad cell.
+    name: str
+    fruit: str
+    day: WrittenDate
+    state: str | None = None
+    """The column with the fruitlet's state on that visit, in a table that fieldcam exported."""
+    certainty: str | None = None
+    """The column with the certainty of the match, likewise."""
+
+
+def cells_of(
+    table: Table, dates: Sequence[date], problems: Problems
+) -> tuple[list[CaliperCell], list[str]]:
+    """Parse the size cells of a table.
+
+    Args:
+        table: A table with a caliper heading.
+        dates: The dates of the visits, if the table only numbers them.
+        problems: Receives an error for each bad row or cell.
+
+    Returns:
+        The cells that could be parsed, and notes on what was assumed.
+
+    Raises:
+        BadInput: If a required column is missing, or `dates` does not fit the table.
     """
     cluster = _needed(table, CLUSTER)
+    problems.add(*table.bad_rows)
     rows, merged = _rows(table, cluster)
-    titles = f"Passed over above the heading: {'; '.join(table.titles)}." if table.titles else ""
-    return list(_cells(table, rows, cluster, dates)), [titles, merged]
+    titles = f"Skipped above the heading: {'; '.join(table.titles)}." if table.titles else ""
+    columns_of = _layout(table, dates)
+    cells = []
+    for row in rows:
+        # Sizes are parsed even in a row without a valid cluster, to report their problems too.
+        sizes = []
+        with problems.collect():
+            for column in columns_of(row):
+                with problems.collect():
+                    sizes.append((column, *_parse_size(row, column)))
+        with problems.collect():
+            tree, tag = tree_of(table, row), row.whole(cluster, "cluster")
+            cells += [_cell(row, tree, tag, *size) for size in sizes]
+    return cells, [titles, merged]
 
 
 def has_dates(table: Table) -> bool:
@@ -67,68 +106,45 @@ def _rows(table: Table, cluster: str) -> tuple[list[TableRow], str]:
     return filled_down(table, Repeated(whole, [dates] if dates else [], table.column(FRUIT)))
 
 
-def _cells(
-    table: Table, rows: Sequence[TableRow], cluster: str, dates: Sequence[date]
-) -> Iterator[CaliperCell]:
+def _layout(table: Table, dates: Sequence[date]) -> Callable[[TableRow], Iterator[_SizeColumn]]:
+    """Recognize the table's layout, and return a function that lists a row's size columns."""
     visits = visit_columns(table)
     if visits and all(map(is_visit_number, visits)):
-        yield from _wide(table, rows, cluster, _numbered(table, visits, dates))
-        return
+        return partial(_wide, table, _needed(table, FRUIT), _numbered(table, visits, dates))
     if dates:
         raise BadInput(f"{table.name} names its own dates.", "Leave out --dates.")
-    fruit = {name: fruit_name(name) for name in authors_fruit(table)}
     if visits:
-        yield from _wide(table, rows, cluster, _dated(table, visits))
-    elif fruit:
-        yield from _of_authors(table, rows, cluster, fruit)
-    else:
-        yield from _long(table, rows, cluster)
+        return partial(_wide, table, _needed(table, FRUIT), _dated(table, visits))
+    if fruit_columns := authors_fruit(table):
+        return partial(_by_cluster, table, fruit_columns)
+    return partial(_long, table, _needed(table, DIAMETER))
 
 
-def _of_authors(
-    table: Table, rows: Sequence[TableRow], cluster: str, fruit: Mapping[str, str]
-) -> Iterator[CaliperCell]:
-    """Columns tag, fl1 ... flN; the date is the sheet's, or stands in a column."""
-    places: dict[tuple[int, str], str] = {}
-    for row in rows:
-        tag, day = row.whole(cluster, "tag"), _day(table, row)
-        if (tag, day.text) in places:
-            raise BadInput(f"{row.place}: tag {tag} is in {places[tag, day.text]} already.")
-        places[tag, day.text] = row.place.rpartition(", ")[2]
-        for column, name in fruit.items():
-            yield _cell(table, row, column, tag, name, day)
+def _by_cluster(table: Table, columns: Sequence[str], row: TableRow) -> Iterator[_SizeColumn]:
+    """Yield the columns fl1 to flN of the layout with a row for each cluster and visit."""
+    day = _day(table, row)
+    for column in columns:
+        yield _SizeColumn(column, fruit_name(column), day)
 
 
-def _long(table: Table, rows: Sequence[TableRow], cluster: str) -> Iterator[CaliperCell]:
-    diameter, fruit = _needed(table, DIAMETER), table.column(FRUIT)
-    for row in rows:
-        name = fruit_name(row.cells[fruit]) if fruit else ""
-        tag = row.whole(cluster, "cluster")
-        yield _cell(table, row, diameter, tag, name, _day(table, row))
+def _long(table: Table, diameter: str, row: TableRow) -> Iterator[_SizeColumn]:
+    """Yield the size column of the layout with a row for each fruitlet and visit."""
+    fruit = table.column(FRUIT)
+    yield _SizeColumn(diameter, fruit_name(row.name(fruit)) if fruit else "", _day(table, row))
 
 
 def _wide(
-    table: Table, rows: Sequence[TableRow], cluster: str, days: Mapping[str, WrittenDate]
-) -> Iterator[CaliperCell]:
-    fruit = _needed(table, FRUIT)
+    table: Table, fruit: str, days: Mapping[str, WrittenDate], row: TableRow
+) -> Iterator[_SizeColumn]:
+    """Yield the size columns of the layout with a row for each fruitlet."""
     states, certainties = _said(table, STATE), _said(table, CERTAINTY)
-    for row in rows:
-        tag = row.whole(cluster, "cluster")
-        name = fruit_name(row.cells[fruit])
-        if not name:
-            raise BadInput(f"{row.place}: the fruit has no name.")
-        for column, day in days.items():
-            state, sure = states.get(day.text), certainties.get(day.text)
-            if states and not (state and row.cells[state]):
-                continue
-            cell = _cell(table, row, column, tag, name, day)
-            if state:
-                said = stated(cell.size, row.cells[state], row.cell_place(state))
-                cell = replace(cell, size=said)
-            if sure and row.cells[sure]:
-                certainty = certainty_of(row.cells[sure], row.cell_place(sure))
-                cell = replace(cell, certainty=certainty)
-            yield cell
+    name = fruit_name(row.name(fruit))
+    if not name:
+        raise BadInput(f"{row.place}: the fruit has no name.")
+    for column, day in days.items():
+        state = states.get(day.text)
+        if not states or (state and row.cells[state]):
+            yield _SizeColumn(column, name, day, state, certainties.get(day.text))
 
 
 def _said(table: Table, prefix: str) -> dict[str, str]:
@@ -137,14 +153,30 @@ def _said(table: Table, prefix: str) -> dict[str, str]:
     return {name.removeprefix(prefix): name for name in names}
 
 
+def _parse_size(row: TableRow, column: _SizeColumn) -> tuple[SizeCell, float]:
+    """Return the content of a size cell, and the certainty of its match from 0 to 1."""
+    size = size_of(row.cells[column.name], row.cell_place(column.name))
+    if column.state:
+        size = stated(size, row.cells[column.state], row.cell_place(column.state))
+    if column.certainty and row.cells[column.certainty]:
+        return size, certainty_of(row.cells[column.certainty], row.cell_place(column.certainty))
+    return size, 1.0
+
+
 def _cell(
-    table: Table, row: TableRow, column: str, cluster: int, fruit: str, day: WrittenDate
+    row: TableRow,
+    tree: StandingTree,
+    cluster: int,
+    column: _SizeColumn,
+    size: SizeCell,
+    certainty: float,
 ) -> CaliperCell:
-    place, text = row.cell_place(column), row.cells[column]
+    place, text = row.cell_place(column.name), row.cells[column.name]
     by_camera = row.cells.get(MEASURED_BY, "") == SizeSource.CAMERA
     source = SizeSource.CAMERA if by_camera else SizeSource.CALIPERS
-    tree = tree_of(table, row)
-    return CaliperCell(place, tree, cluster, fruit, day, text, size_of(text, place), source)
+    return CaliperCell(
+        place, tree, cluster, column.fruit, column.day, text, size, source, certainty
+    )
 
 
 def _day(table: Table, row: TableRow) -> WrittenDate:

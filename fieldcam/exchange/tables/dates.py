@@ -13,6 +13,7 @@ from datetime import date, timedelta
 from enum import StrEnum
 
 from fieldcam.errors import BadInput
+from fieldcam.exchange.tables.problems import Problems, quote
 
 
 class Order(StrEnum):
@@ -106,37 +107,48 @@ def is_day(text: str) -> bool:
     )
 
 
-def calendar_of(written: Iterable[WrittenDate]) -> Calendar:
-    """What each date means; raises BadInput for what is none, and where two readings remain."""
+def calendar_of(written: Iterable[WrittenDate], problems: Problems) -> Calendar:
+    """Parse all dates of a file together.
+
+    Args:
+        written: The date cells of the file.
+        problems: Receives an error for each invalid date, and for an ambiguous day order.
+
+    Returns:
+        The dates that could be parsed. After an error they are only a best guess, which lets the
+        caller look for further problems.
+    """
     first: dict[str, WrittenDate] = {}
     for each in written:
         first.setdefault(each.text, each)
-    read = {text: _readings(text) for text in first}
-    for text, readings in read.items():
-        if not readings:
-            raise _no_date(first[text])
-    order = _order(first, read)
+    read = {text: readings for text in first if (readings := _readings(text))}
+    problems.add(*(_no_date(each) for text, each in first.items() if text not in read))
+    order = _order(first, read, problems)
+    read = {text: readings for text, readings in read.items() if order in readings}
     days = {text: readings[order] for text, readings in read.items()}
-    _refuse_swapped(first, read, days)
+    with problems.collect():
+        _refuse_swapped({text: first[text] for text in read}, read, days)
     return Calendar(days, tuple(_notes(read, days, order)))
 
 
-def _order(first: Mapping[str, WrittenDate], read: Mapping[str, Readings]) -> Order:
-    """The only one that reads all, or any where all read the same."""
+def _order(
+    first: Mapping[str, WrittenDate], read: Mapping[str, Readings], problems: Problems
+) -> Order:
+    """Return the day order that fits all dates, and record a problem if it is not unique."""
     possible: Sequence[Order] = [
         order for order in Order if all(order in readings for readings in read.values())
     ]
     if not possible:
-        raise _mixed(first, read)
+        problems.add(_mixed(first, read))
+        return max(Order, key=lambda order: sum(order in each for each in read.values()))
     if any(_two_digit_year(text) for text in read):
         possible = _of_one_season(possible, read)
     for text, readings in read.items():
         if len({readings[order] for order in possible}) > 1:
             both = " or ".join(f"{readings[order]} ({order})" for order in possible)
-            raise BadInput(
-                f"{first[text].place}: {text!r} is {both}, and nothing beside it says which.",
-                HOW_TO_WRITE,
-            )
+            message = f"{first[text].place}: {text!r} is {both}, and nothing beside it says which."
+            problems.add(BadInput(message, HOW_TO_WRITE))
+            break
     return possible[0]
 
 
@@ -276,4 +288,4 @@ def _two_digit_year(text: str) -> bool:
 def _no_date(written: WrittenDate) -> BadInput:
     if _lacks_year(written.text):
         return BadInput(f"{written.place}: {written.text!r} has no year.", HOW_TO_WRITE)
-    return BadInput(f"{written.place}: {written.text!r} is no date.", HOW_TO_WRITE)
+    return BadInput(f"{written.place}: {quote(written.text)} is not a date.", HOW_TO_WRITE)

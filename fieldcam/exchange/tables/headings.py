@@ -6,8 +6,9 @@ from dataclasses import dataclass
 
 from fieldcam.errors import BadInput
 from fieldcam.exchange.tables.dates import is_day
+from fieldcam.exchange.tables.problems import quote
 from fieldcam.exchange.tables.sheets import Sheet, SheetRow, whole_number
-from fieldcam.foreign.bounds import MAX_TITLE_ROWS
+from fieldcam.foreign.bounds import MAX_NAME_CHARS, MAX_TITLE_ROWS
 
 UNITS = {
     "cm": "centimetres",
@@ -42,12 +43,22 @@ class TableRow:
         """Where the row's cell in this column stands, for a sentence."""
         return self.sheet.cell_place(self.number, self.columns[column], column)
 
+    def name(self, column: str) -> str:
+        """Return the name in a column, such as a tree's; raise `BadInput` if it is too long."""
+        text = self.cells[column]
+        if len(text) > MAX_NAME_CHARS:
+            raise BadInput(
+                f"{self.cell_place(column)}: {quote(text)} has {len(text):,} characters.",
+                f"Use a name of at most {MAX_NAME_CHARS} characters.",
+            )
+        return text
+
     def whole(self, column: str, what: str) -> int:
         """The number in this column, such as a tag's; raises BadInput for anything else."""
         text = self.cells[column]
         number = whole_number(text)
         if number is None:
-            said = f"{text!r} is no {what} number" if text else f"the {what} is missing"
+            said = f"{quote(text)} is not a {what} number" if text else f"the {what} is missing"
             raise BadInput(f"{self.place}: {said}.")
         return number
 
@@ -66,6 +77,8 @@ class Table:
     rows: tuple[TableRow, ...]
     titles: tuple[str, ...]
     """What stands above the heading."""
+    bad_rows: tuple[BadInput, ...]
+    """An error for each row with more cells than headings; such rows are not in `rows`."""
 
     @property
     def name(self) -> str:
@@ -90,10 +103,7 @@ class Table:
 
 
 def find_table(sheet: Sheet, is_heading: IsHeading) -> Table | None:
-    """The table of a sheet; None where no row near its top is such a heading.
-
-    Raises BadInput for a row that is longer than the heading.
-    """
+    """Return the table of a sheet, or None if no row near its top is such a heading."""
     for place, length, names in _candidates(sheet.rows, is_heading):
         if is_heading([name for name in names if name]):
             return table_of(sheet, place, length, names)
@@ -172,15 +182,14 @@ def table_of(sheet: Sheet, place: int, length: int, names: list[str]) -> Table:
     twice = frozenset(name for name in columns if names.count(name) > 1)
     width = len(names)
     # Lists of many sheets of paper repeat their heading.
-    below = (row for row in sheet.rows[place + length :] if column_names(row.cells) != names)
-    rows = tuple(_row(sheet, columns, width, row) for row in below)
+    below = [row for row in sheet.rows[place + length :] if column_names(row.cells) != names]
+    rows = tuple(_row(sheet, columns, width, row) for row in below if len(row.cells) <= width)
+    bad_rows = tuple(_too_long(sheet, width, row) for row in below if len(row.cells) > width)
     titles = tuple(" ".join(filter(None, row.cells)) for row in sheet.rows[:place])
-    return Table(sheet, heading, columns, twice, rows, titles)
+    return Table(sheet, heading, columns, twice, rows, titles, bad_rows)
 
 
 def _row(sheet: Sheet, columns: dict[str, int], width: int, row: SheetRow) -> TableRow:
-    if len(row.cells) > width:
-        raise _too_long(sheet, width, row)
     padded = [*row.cells, *[""] * (width - len(row.cells))]
     return TableRow(sheet, columns, row.number, {name: padded[i] for name, i in columns.items()})
 

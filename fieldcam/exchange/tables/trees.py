@@ -25,7 +25,7 @@ class StandingTree:
 def tree_of(table: Table, row: TableRow) -> StandingTree:
     """As far as the table says it, in the columns `row` and `tree`."""
     columns = (table.column(names) for names in (ROW, TREE))
-    said = (label_of(row.cells[column]) if column else "" for column in columns)
+    said = (label_of(row.name(column)) if column else "" for column in columns)
     return StandingTree(row.place, *said)
 
 
