@@ -97,6 +97,7 @@ GOOD: dict[str, str | bytes] = {
     "wide with other dates": WIDE.replace("2026-05-10", "5/10/2026").replace(
         "2026-05-14", "5/14/2026"
     ),
+    "wide without years, below a title": "Gala 2026\n" + WIDE.replace("diam.2026-05-", "5/"),
     "wide with a word": WIDE.replace("7.0,\n", "7.0,Dropped\n"),
     "wide with units in the cells": WIDE.replace("8.5", "8.5 mm").replace("7.0", "7.0\u00a0mm"),
     "wide, as Excel's Unicode text": WIDE.replace(",", "\t").encode("utf-16"),
@@ -175,10 +176,6 @@ BAD_SHEETS: dict[str, tuple[dict[str, list[tuple[object, ...]]], str]] = {
     "no dates": (
         {"may": [HEADING, (17, 8.0, 9.0)]},
         "gala.xlsx, sheet may: the column date is missing.",
-    ),
-    "no year": (
-        {"10 May": [HEADING, (17, 8.0, 9.0)]},
-        "gala.xlsx, sheet 10 May: '10 May' has no year.",
     ),
     "no fruit": (
         {"2026-05-10": [("tag", "a")]},
@@ -261,7 +258,6 @@ BAD = {
     WIDE.replace("diam.2026-05-10", "visit_1").replace(
         "2026-05-14", "1"
     ): "gala.csv: columns visit_1 and diam.1 are of one visit.",
-    WIDE.replace("2026-05-10", "10-May"): "gala.csv, line 1, column diam.10-may: '10-may' has no",
     WIDE.replace(",", ";").replace("8.5", "8;5"): "gala.csv, line 2: there are 6 cells below 5"
     " headings; the last is '11.0'.",
     WIDE.replace("7.0,", "fallen,8.0"): "gala.csv, line 3, column diam.2026-05-14: fruit 2 of"

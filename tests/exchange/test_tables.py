@@ -20,10 +20,10 @@ from fieldcam.exchange.tables.written import as_named, as_text, csv_text
 DAY = date(2026, 5, 10)
 
 
-def parse_dates(*texts: str) -> Calendar:
+def parse_dates(*texts: str, titles: tuple[str, ...] = ()) -> Calendar:
     problems = Problems("gala.csv")
     written = (WrittenDate(text, f"line {n}") for n, text in enumerate(texts, start=2))
-    calendar = calendar_of(written, problems)
+    calendar = calendar_of(written, problems, date(2026, 6, 1), titles)
     problems.raise_if_any()
     return calendar
 
@@ -101,9 +101,12 @@ def test_all_dates_together_say_what_each_means(
             ("5/14/2026", "14/5/2026"),
             "line 2: '5/14/2026' has the month first, but '14/5/2026' has the day first (line 3).",
         ),
-        (("10-May",), "line 2: '10-May' has no year."),
-        (("5/10",), "line 2: '5/10' has no year."),
-        (("10.05.",), "line 2: '10.05.' has no year."),
+        (("13/13",), "line 2: '13/13' is not a date."),
+        (
+            ("5/10",),
+            "line 2: '5/10' is October 5 (the day first) or May 10 (the month first), and nothing"
+            " beside it says which.",
+        ),
         (("2026-02-30",), "line 2: '2026-02-30' is not a date."),
         (("13/13/2026",), "line 2: '13/13/2026' is not a date."),
         (("4615",), "line 2: '4615' is not a date."),
@@ -114,6 +117,32 @@ def test_dates_that_are_refused(texts: tuple[str, ...], message: str) -> None:
     with pytest.raises(BadInput) as refused:
         read(*texts)
     assert refused.value.message == message
+
+
+@pytest.mark.parametrize(
+    ("texts", "titles", "days"),
+    [
+        (("5/10", "5/14"), (), ("2026-05-10", "2026-05-14")),
+        (("10-5", "14-5"), (), ("2026-05-10", "2026-05-14")),
+        (
+            ("10-May", "May 14", "18.5.", "22. Mai"),
+            (),
+            ("2026-05-10", "2026-05-14", "2026-05-18", "2026-05-22"),
+        ),
+        (("5/28", "6/3"), (), ("2026-05-28", "2026-06-03")),
+        (("11/14", "11/20"), (), ("2025-11-14", "2025-11-20")),
+        (("1/2", "12/28"), (), ("2026-01-02", "2025-12-28")),
+        (("5/10", "5/14"), ("Gala 2023", "gala_2023.csv"), ("2023-05-10", "2023-05-14")),
+        (("5/10", "5/14"), ("Planted 2015, measured 2026",), ("2026-05-10", "2026-05-14")),
+        (("5/10/2024", "5/14"), ("Gala 2023",), ("2024-05-10", "2024-05-14")),
+    ],
+)
+def test_a_missing_year_is_assumed_and_stated(
+    texts: tuple[str, ...], titles: tuple[str, ...], days: tuple[str, ...]
+) -> None:
+    calendar = parse_dates(*texts, titles=titles)
+    assert tuple(str(calendar.days[text]) for text in texts) == days
+    assert "has no year" in calendar.notes[0]
 
 
 def test_what_was_assumed_of_dates_is_said() -> None:

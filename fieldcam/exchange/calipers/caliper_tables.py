@@ -20,9 +20,10 @@ from fieldcam.exchange.calipers.sizes import (
     sizes_of,
     source_of,
 )
-from fieldcam.exchange.calipers.table_shapes import CaliperCell, cells_of, has_dates
+from fieldcam.exchange.calipers.table_shapes import cells_of, has_dates
 from fieldcam.exchange.tables.dates import calendar_of
 from fieldcam.exchange.tables.files import read_sheets
+from fieldcam.exchange.tables.headings import Table
 from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.sheets import Sheet
 from fieldcam.values import BlockRecord, Presence, SizeSource
@@ -48,8 +49,15 @@ def read_calipers(path: Path, dates: Sequence[date] = ()) -> CaliperTable:
     """
     name = spelled_out(path.name)
     problems = Problems(name)
-    cells, sheet_notes = _cells(name, read_sheets(path), dates, problems)
-    calendar = calendar_of((cell.day for cell in cells), problems)
+    tables, sheet_notes = _tables(name, read_sheets(path))
+    cells = []
+    for table in tables:
+        with problems.collect():
+            parsed, table_notes = cells_of(table, dates, problems)
+            cells += parsed
+            sheet_notes += table_notes
+    titles = [name, *(text for each in tables for text in (each.sheet.title or "", *each.titles))]
+    calendar = calendar_of((cell.day for cell in cells), problems, date.today(), titles)
     sizes, tree_note = sizes_of(cells, calendar)
     check_sizes(name, sizes, problems)
     numbered, renumbering = in_one_numbering(name, sizes, problems)
@@ -67,15 +75,13 @@ def read_calipers(path: Path, dates: Sequence[date] = ()) -> CaliperTable:
     )
     return CaliperTable(
         record,
-        tuple(note for note in notes if note),
+        tuple(dict.fromkeys(filter(None, notes))),
         named=all(each.fruit for each in numbered),
     )
 
 
-def _cells(
-    name: str, sheets: Sequence[Sheet], dates: Sequence[date], problems: Problems
-) -> tuple[list[CaliperCell], list[str]]:
-    """Of all sheets that hold a caliper table."""
+def _tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table], list[str]]:
+    """Return the caliper tables among the sheets, and notes on the sheets that were skipped."""
     filled = [sheet for sheet in sheets if sheet.rows]
     if not filled:
         raise BadInput(f"{name} is empty.")
@@ -87,15 +93,10 @@ def _cells(
     others = [sheet.title or "" for sheet, table in tables if table is None]
     dated = [table for table in found if has_dates(table)] or found
     undated = [table.sheet.title or "" for table in found if table not in dated]
-    read = []
-    for table in dated:
-        with problems.collect():
-            read.append(cells_of(table, dates, problems))
-    return [cell for cells, _ in read for cell in cells], [
+    return dated, [
         *_left_out("that hold no caliper table", others),
         *_left_out("that are named as no date, and have no column of dates,", undated),
         *_left_out("without rows", [t.sheet.title or "" for t in found if not t.rows]),
-        *dict.fromkeys(note for _, notes in read for note in notes),
     ]
 
 

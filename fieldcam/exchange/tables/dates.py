@@ -9,7 +9,7 @@ import unicodedata
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import date, timedelta
+from datetime import MAXYEAR, MINYEAR, date, timedelta
 from enum import StrEnum
 
 from fieldcam.errors import BadInput
@@ -65,8 +65,11 @@ _PLAIN = (
 )
 """These need no guessing."""
 _NO_YEAR = re.compile(
-    rf"\d{{1,2}}[-./ ]+{_NAME}|{_NAME}[-/ ]+\d{{1,2}}|\d{{1,2}}(?:/\d{{1,2}}|\.\d{{1,2}}\.)"
+    rf"\d{{1,2}}[-./ ]+{_NAME}|{_NAME}[-/ ]+\d{{1,2}}|\d{{1,2}}(?:[-/]\d{{1,2}}|\.\d{{1,2}}\.)"
 )
+_PLACEHOLDER_YEAR = 2001
+"""Stands in for a missing year until the day order is known."""
+_YEAR_IN_TITLE = re.compile(r"(?<!\d)20\d{2}(?!\d)")
 _SERIAL = re.compile(r"\d{5}(?:\.\d+)?")
 _FIRST_SERIAL, _LAST_SERIAL = 36526, 73050
 """2000-01-01 and 2099-12-31, in days since the end of 1899."""
@@ -107,12 +110,17 @@ def is_day(text: str) -> bool:
     )
 
 
-def calendar_of(written: Iterable[WrittenDate], problems: Problems) -> Calendar:
+def calendar_of(
+    written: Iterable[WrittenDate], problems: Problems, today: date, titles: Sequence[str] = ()
+) -> Calendar:
     """Parse all dates of a file together.
 
     Args:
         written: The date cells of the file.
         problems: Receives an error for each invalid date, and for an ambiguous day order.
+        today: Dates without a year are put in the latest season that is not after this day,
+            unless another date or a title gives the year.
+        titles: Text that may contain the year, such as title rows and the file name.
 
     Returns:
         The dates that could be parsed. After an error they are only a best guess, which lets the
@@ -126,9 +134,36 @@ def calendar_of(written: Iterable[WrittenDate], problems: Problems) -> Calendar:
     order = _order(first, read, problems)
     read = {text: readings for text, readings in read.items() if order in readings}
     days = {text: readings[order] for text, readings in read.items()}
+    year_note = []
+    if yearless := [text for text in days if _lacks_year(text)]:
+        dated = [day for text, day in days.items() if text not in yearless]
+        completed, basis = _add_years([days[text] for text in yearless], dated, titles, today)
+        days |= dict(zip(yearless, completed, strict=True))
+        year_note = [f"{yearless[0]} has no year and was read as {completed[0]}, {basis}."]
     with problems.collect():
         _refuse_swapped({text: first[text] for text in read}, read, days)
-    return Calendar(days, tuple(_notes(read, days, order)))
+    return Calendar(days, (*year_note, *_notes(read, days, order)))
+
+
+def _add_years(
+    days: Sequence[date], dated: Sequence[date], titles: Sequence[str], today: date
+) -> tuple[list[date], str]:
+    """Put dates that had no year into one season, and say how its year was chosen."""
+
+    def nearest(anchor: date) -> list[date]:
+        # In the southern hemisphere a season may include New Year.
+        years = range(max(anchor.year - 1, MINYEAR), min(anchor.year + 1, MAXYEAR) + 1)
+        options = ([day.replace(year=year) for year in years] for day in days)
+        return [min(each, key=lambda day: abs(day - anchor)) for each in options]
+
+    if dated:
+        return nearest(dated[0]), "to match the dates that have one"
+    start = min(nearest(days[0]))
+    title_years = {int(year) for title in titles for year in _YEAR_IN_TITLE.findall(title)}
+    if len(title_years) == 1:
+        return nearest(start.replace(year=title_years.pop())), "from the year in the title"
+    seasons = (nearest(start.replace(year=today.year - back)) for back in range(3))
+    return next(season for season in seasons if min(season) <= today), "the most recent season"
 
 
 def _order(
@@ -145,7 +180,8 @@ def _order(
         possible = _of_one_season(possible, read)
     for text, readings in read.items():
         if len({readings[order] for order in possible}) > 1:
-            both = " or ".join(f"{readings[order]} ({order})" for order in possible)
+            form = "%B %-d" if _lacks_year(text) else "%Y-%m-%d"
+            both = " or ".join(f"{readings[order]:{form}} ({order})" for order in possible)
             message = f"{first[text].place}: {text!r} is {both}, and nothing beside it says which."
             problems.add(BadInput(message, HOW_TO_WRITE))
             break
@@ -218,6 +254,9 @@ def _notes(read: Mapping[str, Readings], days: Mapping[str, date], order: Order)
 def _readings(text: str) -> Readings:
     """The date in each order that gives one; the same in all where it needs no guessing."""
     written = _plain(text)
+    if _lacks_year(text):
+        separator = "" if written.endswith(".") else next((c for c in "/-" if c in written), " ")
+        written = f"{written}{separator}{_PLACEHOLDER_YEAR}"
     if found := next(filter(None, (form.fullmatch(written) for form in _PLAIN)), None):
         return _in_any_order(found["year"], _month(found["month"]), found["day"])
     if found := _NUMBERS.fullmatch(written):
@@ -286,6 +325,4 @@ def _two_digit_year(text: str) -> bool:
 
 
 def _no_date(written: WrittenDate) -> BadInput:
-    if _lacks_year(written.text):
-        return BadInput(f"{written.place}: {written.text!r} has no year.", HOW_TO_WRITE)
     return BadInput(f"{written.place}: {quote(written.text)} is not a date.", HOW_TO_WRITE)
