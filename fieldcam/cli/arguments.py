@@ -12,7 +12,7 @@ from typing import NoReturn
 from fieldcam.decimals import decimal
 from fieldcam.errors import BadInput
 from fieldcam.models import Precision
-from fieldcam.values import HIGHEST_TAG_ID, Matcher, Method
+from fieldcam.values import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
 from fieldcam.words import is_name
 
 Subparsers = argparse._SubParsersAction  # argparse has no public name for it
@@ -56,6 +56,16 @@ def add_group(
 def add_block(parser: Parser, which: str, required: bool = False) -> None:
     """`which` says what its block is named for."""
     parser.add_argument("--block", type=name, required=required, metavar="NAME", help=which)
+
+
+def add_blank(parser: Parser) -> None:
+    """Add `--blank`, which says what an empty cell of a caliper table means."""
+    parser.add_argument(
+        "--blank",
+        type=BlankMeaning,
+        choices=list(BlankMeaning),
+        help="what an empty cell of the caliper table means (default: infer it from the table)",
+    )
 
 
 def add_json(parser: Parser) -> None:

@@ -8,6 +8,7 @@ and `status`.
 from fieldcam.values.blocks import BlockSummary, DayCorrection, SprayRecord, VisitSummary
 from fieldcam.values.durations import PAUSE_S, ClusterTime, VisitTimes, is_pause
 from fieldcam.values.fruitlets import (
+    BlankMeaning,
     BlockRecord,
     FruitletRecord,
     Presence,

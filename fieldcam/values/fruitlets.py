@@ -24,6 +24,13 @@ class Presence(StrEnum):
     """Its place was hidden, or its cluster was not photographed."""
 
 
+class BlankMeaning(StrEnum):
+    """What it means in a caliper table when a fruitlet's sizes end with blank cells."""
+
+    FALLEN = "fallen"
+    UNMEASURED = "unmeasured"
+
+
 class SizeSource(StrEnum):
     """Who measured."""
 

@@ -20,7 +20,7 @@ from fieldcam.exchange.calipers.wide import wide_table
 from fieldcam.growth.forecast import forecast
 from fieldcam.growth.visits import chosen_interval, visits_of
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import BlockRecord, Presence, Sighting, SizeSource
+from fieldcam.values import BlankMeaning, BlockRecord, Presence, Sighting, SizeSource
 
 FIRST, SECOND = date(2026, 5, 10), date(2026, 5, 14)
 EXPECTED = {(17, "1"): (8.5, 11.0), (17, "2"): (7.0, None), (18, "1"): (9.1, 12.0)}
@@ -33,10 +33,12 @@ LONG = (
 )
 
 
-def read(folder: Path, text: str | bytes, dates: Sequence[date] = ()) -> CaliperTable:
+def read(
+    folder: Path, text: str | bytes, dates: Sequence[date] = (), blank: BlankMeaning | None = None
+) -> CaliperTable:
     path = folder / "gala.csv"
     path.write_bytes(text.encode() if isinstance(text, str) else text)
-    return read_calipers(path, dates)
+    return read_calipers(path, dates, blank=blank)
 
 
 def sizes(record: BlockRecord) -> dict[tuple[int, str], tuple[float | None, ...]]:
@@ -245,7 +247,6 @@ BAD = {
     WIDE.replace("8.5", "8,5"): "gala.csv, line 2: there are 6 cells below 5 headings; are commas",
     WIDE.replace("8.5", "big"): "gala.csv, line 2, column diam.2026-05-10: 'big' is not a diameter",
     WIDE.replace("8.5", "-8.5"): "gala.csv, line 2, column diam.2026-05-10: '-8.5' is not",
-    WIDE.replace("8.5", "0"): "gala.csv, line 2, column diam.2026-05-10: '0' is not a",
     WIDE.replace("8.5", "850"): "gala.csv, line 2, column diam.2026-05-10: 850 mm is not a",
     WIDE.replace("8.5", "1e1"): "gala.csv, line 2, column diam.2026-05-10: '1e1' is not a diameter",
     WIDE.replace("2026-05-14", "2026-05-10 "): "gala.csv, line 1: there are two columns",
@@ -340,11 +341,11 @@ NOTED = {
     "an empty column": (WIDE.replace("-14\n", "-14,diam.2026-05-20\n"), "Without any size, and so"),
     "words for nothing": (
         WIDE.replace("7.0,\n", "7.0,NA\n"),
-        "gala.csv says NA or the like in 1 cell, and leaves none empty: read as empty cells.",
+        "Read as fallen: 1 fruitlet whose sizes end with NA",
     ),
     "what fell": (
         WIDE,
-        "Without a size to the end, and so taken as fallen: 1 fruit (1 on 2026-05-14).",
+        "Read as fallen: 1 fruitlet whose sizes end with empty cells.",
     ),
     "an empty row": (WIDE + "2,18,2,,\n", "Left out: 1 fruit without any size."),
     "no names": (
@@ -392,12 +393,78 @@ def test_blank_fallen_and_not_measured_are_three_things(
     assert (known[17, "2"], known[18, "2"]) == (first, second)
 
 
-def test_a_word_for_fallen_makes_blank_not_measured_and_says_so(tmp_path: Path) -> None:
-    text = WIDE.replace("7.0,\n", "7.0,fallen\n") + "2,18,2,6.0,\n"
-    assert read(tmp_path, text).notes == (
-        "Blank to the end where others are said to have fallen, and so taken as not measured:"
-        " 1 fruit (1 on 2026-05-14).",
-    )
+def table_with_endings(*endings: str) -> str:
+    """Return a table with one cluster for each ending, in which fruitlet 2 ends that way."""
+    rows = (f"{tag},1,8.0,12.0\n{tag},2,7.0,{end}\n" for tag, end in enumerate(endings))
+    return "cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows)
+
+
+def count_fallen(record: BlockRecord) -> int:
+    last = (each.sightings.get(record.visits[-1]) for each in record.fruitlets)
+    return sum(seen is not None and seen.presence is Presence.FALLEN for seen in last)
+
+
+@pytest.mark.parametrize("mark", ["", "x", "X", "-", "off", "0", "0.0", "NA", "missing"])
+def test_the_only_placeholder_of_a_table_means_fallen(tmp_path: Path, mark: str) -> None:
+    text = table_with_endings(mark, mark, "9.0")
+    table = read(tmp_path, text)
+    assert (count_fallen(table.record), table.alternatives) == (2, {})
+    assert count_fallen(read(tmp_path, text, blank=BlankMeaning.UNMEASURED).record) == 0
+
+
+@pytest.mark.parametrize(
+    ("endings", "inferred", "if_unmeasured"),
+    [
+        (("dropped", "", "", ""), 4, 1),
+        (("dropped", "dropped", "dropped", ""), 3, 3),
+        (("dropped", "x", "x", "x"), 4, 1),
+        (("x", "", "", ""), 4, 1),
+        (("off", "0", "x", "-"), 3, 3),
+        (("-", "-", "-", ""), 3, 3),
+        (("", "NA", "NA", "NA"), 4, 0),
+    ],
+)
+def test_mixed_placeholders_are_ambiguous_until_the_flag_decides(
+    tmp_path: Path, endings: tuple[str, ...], inferred: int, if_unmeasured: int
+) -> None:
+    text = table_with_endings(*endings)
+    table = read(tmp_path, text)
+    assert count_fallen(table.record) == inferred
+    readings = [table.record, *table.alternatives.values()]
+    assert {count_fallen(each) for each in readings} == {4, if_unmeasured}
+    for blank, fallen in ((BlankMeaning.FALLEN, 4), (BlankMeaning.UNMEASURED, if_unmeasured)):
+        decided = read(tmp_path, text, blank=blank)
+        assert (count_fallen(decided.record), decided.alternatives) == (fallen, {})
+
+
+def test_a_few_na_cells_do_not_put_the_empty_cells_in_doubt(tmp_path: Path) -> None:
+    table = read(tmp_path, table_with_endings("", "", "", "NA"))
+    assert [count_fallen(each) for each in (table.record, *table.alternatives.values())] == [3, 4]
+
+
+@pytest.mark.parametrize("mark", ["x", "-", "0", "off"])
+def test_a_mark_before_a_later_size_means_not_measured(tmp_path: Path, mark: str) -> None:
+    text = unfinished(0) + f"\n1,1,2,7.0,{mark},8.0\n"
+    fruit = next(f for f in read(tmp_path, text).record.fruitlets if f.fruitlet == "2")
+    assert fruit.sightings[SECOND].presence is Presence.NOT_SEEN
+
+
+def test_a_column_of_zeros_for_a_future_visit_is_not_a_visit(tmp_path: Path) -> None:
+    text = WIDE.replace("-14\n", "-14,diam.2026-05-18;").replace("\n", ",0\n").replace(";", "\n")
+    assert sizes(read(tmp_path, text).record) == EXPECTED
+
+
+@pytest.mark.parametrize(("blank_tags", "inferred"), [(range(15, 22), 0), (range(0, 42, 6), 7)])
+def test_a_run_of_blank_clusters_is_ambiguous(
+    tmp_path: Path, blank_tags: range, inferred: int
+) -> None:
+    rows = (f"{tag},1,8.0,{'' if tag in blank_tags else 12.0}\n" for tag in range(42))
+    table = read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
+    assert count_fallen(table.record) == inferred
+    assert {count_fallen(each) for each in (table.record, *table.alternatives.values())} == {
+        inferred,
+        7,
+    }
 
 
 def test_a_cluster_that_is_said_to_be_passed_over_is_not_emptied(tmp_path: Path) -> None:
@@ -503,7 +570,7 @@ def test_a_visit_over_two_days_empties_no_cluster(tmp_path: Path) -> None:
 
 def test_an_unfinished_visit_is_said(tmp_path: Path) -> None:
     found = read(tmp_path, unfinished(6))
-    assert found.notes[0].startswith("On 2026-05-14 6 of 10 clusters have no size at all")
+    assert found.notes[0].startswith("On 2026-05-14, 6 of 10 clusters have no size at all")
 
 
 def test_a_gap_is_not_a_fall(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, add_json
+from fieldcam.cli.arguments import Parser, Subparsers, add_blank, add_block, add_command, add_json
 from fieldcam.cli.console import emit_either, narrate
 from fieldcam.cli.looking import looked_at
 from fieldcam.cli.networks import checked_models
@@ -32,6 +32,7 @@ def register(commands: Subparsers[Parser]) -> None:
     parser.add_argument(
         "--calipers", type=Path, required=True, metavar="FILE", help="a caliper table or workbook"
     )
+    add_blank(parser)
     parser.add_argument(
         "--sgbm",
         action="store_true",
@@ -52,7 +53,7 @@ def _evaluate(arguments: argparse.Namespace) -> None:
     from fieldcam.values import SizeSource
 
     _check_targets(arguments)
-    table = read_calipers(arguments.calipers)
+    table = read_calipers(arguments.calipers, blank=arguments.blank)
     if not table.named:
         raise BadInput(
             f"{arguments.calipers.name} gives its fruit no names, and camera and calipers are"

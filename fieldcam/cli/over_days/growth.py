@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
+    add_blank,
     add_block,
     add_command,
     add_json,
@@ -53,6 +54,7 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="D1,D2,...",
         help="of the visits, where the table only numbers them",
     )
+    add_blank(parser)
     parser.add_argument(
         "--associate",
         type=Association,
@@ -133,7 +135,7 @@ def _of_table(arguments: argparse.Namespace) -> _Told:
 
     _refuse_picture_options(arguments)
     plan = _plan(arguments)
-    table = read_calipers(arguments.calipers, arguments.dates)
+    table = read_calipers(arguments.calipers, arguments.dates, blank=arguments.blank)
     record = replace(table.record, name=arguments.block or table.record.name)
     between = arguments.start, arguments.end
     sprays = [SprayRecord(day) for day in arguments.sprayed]
@@ -224,6 +226,7 @@ def _refuse_table_options(arguments: argparse.Namespace) -> None:
     """What a stored block knows itself is said once, in Set-up."""
     given = {
         "--dates": arguments.dates,
+        "--blank": arguments.blank,
         "--bloom-clusters": arguments.bloom_clusters,
         "--target": arguments.target,
         "--trunk": arguments.trunk,

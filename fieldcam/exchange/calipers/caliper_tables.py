@@ -4,21 +4,20 @@ What had to be assumed to read a table is told in notes, a sentence each; what h
 than one meaning is refused.
 """
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 
 from fieldcam.errors import BadInput
 from fieldcam.exchange.calipers.columns import SHAPES, caliper_table
-from fieldcam.exchange.calipers.record import record_of
+from fieldcam.exchange.calipers.record import interpret
 from fieldcam.exchange.calipers.sizes import (
     FruitOnDay,
     check_sizes,
     in_one_numbering,
     named_by_size,
     sizes_of,
-    source_of,
 )
 from fieldcam.exchange.calipers.table_shapes import cells_of, has_dates
 from fieldcam.exchange.tables.dates import calendar_of
@@ -26,7 +25,7 @@ from fieldcam.exchange.tables.files import read_sheets
 from fieldcam.exchange.tables.headings import Table
 from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.sheets import Sheet
-from fieldcam.values import BlockRecord, Presence, SizeSource
+from fieldcam.values import BlankMeaning, BlockRecord, SizeSource
 from fieldcam.words import number_of, spelled_out
 
 
@@ -38,14 +37,23 @@ class CaliperTable:
     notes: tuple[str, ...]
     """What was assumed when it was read."""
     named: bool
-    """Fruits have names of their own; else they are called by their size order."""
+    """True if the table names its fruitlets; otherwise they are named by size rank."""
+    alternatives: Mapping[BlankMeaning, BlockRecord]
+    """Other plausible readings of the blank cells; empty if the table is unambiguous."""
 
 
-def read_calipers(path: Path, dates: Sequence[date] = ()) -> CaliperTable:
-    """The sizes of a CSV table, a workbook or a spreadsheet; the block gets the file's name.
+def read_calipers(
+    path: Path, dates: Sequence[date] = (), *, blank: BlankMeaning | None = None
+) -> CaliperTable:
+    """Read caliper sizes from a CSV, Excel or OpenDocument file.
 
-    `dates` are those of visits that the table only numbers. Raises BadInput with the line, or the
-    sheet and cell, that cannot be read.
+    Args:
+        path: The file, whose name becomes the block's name.
+        dates: The dates of the visits, if the table only numbers them.
+        blank: What blank cells mean, or None to infer it from the table.
+
+    Raises:
+        BadInput: If the file cannot be used. The message lists every problem with its cell.
     """
     name = spelled_out(path.name)
     problems = Problems(name)
@@ -63,20 +71,20 @@ def read_calipers(path: Path, dates: Sequence[date] = ()) -> CaliperTable:
     numbered, renumbering = in_one_numbering(name, sizes, problems)
     named = named_by_size(numbered, problems)
     problems.raise_if_any()
-    record, assumed = record_of(spelled_out(path.stem), named)
-    record = replace(record, source=source_of(name, numbered))
+    interpreted = interpret(spelled_out(path.stem), named, blank)
     notes = (
         *sheet_notes,
         *calendar.notes,
         tree_note,
         renumbering,
         *_notes(name, numbered),
-        *assumed,
+        *interpreted.notes,
     )
     return CaliperTable(
-        record,
+        interpreted.record,
         tuple(dict.fromkeys(filter(None, notes))),
         named=all(each.fruit for each in numbered),
+        alternatives=interpreted.alternatives,
     )
 
 
@@ -123,7 +131,6 @@ def _notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
             f"Without any size, and so no visit: {', '.join(map(str, unused))}. The forecast is"
             " made from the other days."
         )
-    yield from _about_nothing(name, [each for each in sizes if each.nothing])
     named = {(each.cluster, each.fruit) for each in sizes}
     measured = {(each.cluster, each.fruit) for each in sizes if each.diameter_mm is not None}
     if never := len(named - measured):
@@ -131,13 +138,3 @@ def _notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     days = list(dict.fromkeys(each.day for each in sizes if each.cluster == sizes[0].cluster))
     if days != sorted(days):
         yield f"The dates of {name} are not in order; they were sorted."
-
-
-def _about_nothing(name: str, cells: Sequence[FruitOnDay]) -> Iterator[str]:
-    if not cells:
-        return
-    counted = f"{name} says {cells[0].written} or the like in {number_of(len(cells), 'cell')}"
-    if cells[0].presence is Presence.NOT_SEEN:
-        yield f"{counted}, beside empty ones: read as not measured."
-    else:
-        yield f"{counted}, and leaves none empty: read as empty cells."

@@ -1,48 +1,82 @@
-"""What single cells of a caliper table say; each complaint names the cell's place."""
+"""Parsing single cells of a caliper table."""
 
 import math
 import re
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from enum import IntEnum
 
 from fieldcam.errors import BadInput
 from fieldcam.exchange.tables.problems import quote
 from fieldcam.values import Presence
 
+
+class Placeholder(IntEnum):
+    """A kind of cell that may stand for a fallen fruitlet, from least to most explicit."""
+
+    MISSING = 0
+    EMPTY = 1
+    DASH = 2
+    MARK = 3
+    FALLEN_WORD = 4
+
+    @property
+    def description(self) -> str:
+        """The kind in words, for messages."""
+        return ("NA or missing", "empty cells", "a dash", "x, 0 or off", "a word for fallen")[self]
+
+
 FALLEN = frozenset({"fallen", "fell", "dropped", "drop", "abscised", "shed", "gone", "thinned"})
 NOT_MEASURED = frozenset(
-    {"not_measured", "nm", "n.m.", "not_seen", "hidden", "missed", "missing", "skipped", "?"}
-    | {"not_found", "not_recorded", "nr", "n.r.", "unknown"}
+    {"not_measured", "nm", "n.m.", "not_seen", "hidden", "missed", "skipped", "?"}
+    | {"not_recorded", "nr", "n.r.", "unknown", "unmeasured"}
 )
-NOTHING = frozenset({"na", "n/a", "nan", "#n/a", "null", "none", "n.a."})
-"""What programs write for an empty cell, and people for what they did not measure."""
+PLACEHOLDERS = {
+    **dict.fromkeys(
+        ("na", "n/a", "nan", "#n/a", "null", "none", "n.a.", "missing", "not_found"),
+        Placeholder.MISSING,
+    ),
+    "": Placeholder.EMPTY,
+    **dict.fromkeys(
+        ("-", "--", "---", ".", "\N{EN DASH}", "\N{EM DASH}", "\N{MINUS SIGN}"), Placeholder.DASH
+    ),
+    **dict.fromkeys(("x", "xx", "\N{MULTIPLICATION SIGN}", "off"), Placeholder.MARK),
+}
 _DECIMAL = re.compile(r"([+-]?(?:\d+(?:[.,]\d*)?|[.,]\d+))(?:\s?mm)?", re.IGNORECASE)
-WORDS = "Leave the cell empty, or write fallen or not measured."
+_SIZE_HINT = 'Enter a diameter in mm, "fallen" or "not measured".'
 
 
 @dataclass(frozen=True, slots=True)
 class SizeCell:
-    """A size, or what stands in its stead."""
+    """The content of a size cell: a diameter, a word or a placeholder."""
 
     diameter_mm: float | None = None
     presence: Presence | None = None
-    """What a word says: FALLEN or NOT_SEEN."""
-    nothing: bool = False
-    """A word of NOTHING, which only the whole table can explain."""
+    """The state that a word or a state column gives."""
+    placeholder: Placeholder | None = None
 
 
 def size_of(text: str, place: str) -> SizeCell:
-    """Millimetres with a point or a comma, a word, or an empty cell."""
+    """Parse a size cell; a diameter may have a decimal point or comma.
+
+    Raises:
+        BadInput: If the text is not a diameter, a known word or a placeholder. The message starts
+            with `place`.
+    """
     word = "_".join(text.lower().split())
-    if not word:
-        return SizeCell()
-    if word in NOTHING:
-        return SizeCell(nothing=True)
+    if word in PLACEHOLDERS:
+        return SizeCell(placeholder=PLACEHOLDERS[word])
     if word in FALLEN:
-        return SizeCell(presence=Presence.FALLEN)
+        return SizeCell(presence=Presence.FALLEN, placeholder=Placeholder.FALLEN_WORD)
     if word in NOT_MEASURED:
         return SizeCell(presence=Presence.NOT_SEEN)
-    return SizeCell(_diameter_mm(text, place))
+    number = _DECIMAL.fullmatch(text)
+    if number is None:
+        raise BadInput(f"{place}: {quote(text)} is not a diameter in mm.", _SIZE_HINT)
+    diameter_mm = float(number[1].replace(",", "."))
+    if diameter_mm < 0 or not math.isfinite(diameter_mm):
+        raise BadInput(f"{place}: {quote(text)} is not a possible diameter.", _SIZE_HINT)
+    return SizeCell(diameter_mm) if diameter_mm else SizeCell(placeholder=Placeholder.MARK)
 
 
 def stated(size: SizeCell, text: str, place: str) -> SizeCell:
@@ -60,14 +94,3 @@ def certainty_of(text: str, place: str) -> float:
         if 0.0 <= (value := float(text)) <= 1.0:
             return value
     raise BadInput(f"{place}: {text!r} is no certainty from 0 to 1.")
-
-
-def _diameter_mm(text: str, place: str) -> float:
-    """Millimetres, with a point or a comma."""
-    written = _DECIMAL.fullmatch(text)
-    if written is None:
-        raise BadInput(f"{place}: {quote(text)} is not a diameter in mm.", WORDS)
-    value = float(written[1].replace(",", "."))
-    if value <= 0 or not math.isfinite(value):
-        raise BadInput(f"{place}: {quote(text)} is not a possible diameter.", WORDS)
-    return value

@@ -1,196 +1,296 @@
-"""From the sizes of a caliper table to what the growth model works on.
+"""Building a block record from the cells of a caliper table.
 
-Blank, a word for fallen and a word for not measured are three things. A fruit whose later cells
-are blank has fallen, unless the table has a word for that. One with a later size was passed over;
-so was a cluster without any size, when it has a later one, or when so many clusters have none
-that the visit was not finished.
+The hard part is a fruitlet whose sizes end before the last visit: it either fell or was not
+measured, and the forecast can differ by a factor of two. The rules are:
+
+- A word such as "dropped" or "not measured" means what it says.
+- A placeholder (an empty cell, `x`, `-`, `NA`) followed by a later size means "not measured".
+- If the table ends its fruitlets in only one way, that way means "fallen".
+- If it uses several ways, the most explicit one means "fallen" and the others are ambiguous. They
+  are read as fallen if they are the majority, and `--blank` decides them.
+- Clusters that are blank in large numbers or in a long run were probably skipped. That is
+  ambiguous too.
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from datetime import date
+from itertools import groupby
 
+from fieldcam.exchange.calipers.cells import Placeholder
 from fieldcam.exchange.calipers.sizes import FruitOnDay
-from fieldcam.growth.visits import visits_of
-from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.growth.visits import BlockVisit, visits_of
+from fieldcam.values import (
+    BlankMeaning,
+    BlockRecord,
+    FruitletRecord,
+    Presence,
+    Sighting,
+    SizeSource,
+)
 from fieldcam.words import number_of
 
-MANY_CLUSTERS, MANY_SHARE = 5, 0.4
-"""As many clusters do not lose all their fruit between two visits."""
+MIN_SKIPPED_CLUSTERS = 5
+"""Fewer blank clusters than this are taken to have lost all their fruit."""
+SKIPPED_FRACTION = 0.4
+"""If this fraction of the clusters turns blank on one visit, the visit was probably unfinished."""
+SKIPPED_RUN_PROBABILITY = 0.01
+"""A run of consecutive blank clusters that is less likely than this was probably skipped."""
+
 Fruit = tuple[int, str]
-"""Cluster and name."""
+"""Cluster number and fruitlet name."""
 Sizes = Mapping[Fruit, Mapping[date, float]]
-"""mm."""
+"""Diameters in mm."""
+States = Mapping[Fruit, Mapping[date, Presence]]
 
 
 @dataclass(frozen=True, slots=True)
-class _Said:
-    """What the table says in words, by fruit and day."""
+class Interpretations:
+    """A table's block record, and the other records that the table could plausibly mean."""
 
-    words: Mapping[Fruit, Mapping[date, Presence]] = field(default_factory=dict)
+    record: BlockRecord
+    notes: tuple[str, ...]
+    """The assumptions behind `record`, one sentence each."""
+    alternatives: Mapping[BlankMeaning, BlockRecord] = field(default_factory=dict)
+    """By the value of `--blank` that selects each; empty if the table is unambiguous."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Cells:
+    """The content of a table by fruitlet and day."""
+
+    name: str
+    sizes: Sizes
+    trees: Mapping[int, str]
+    states: States = field(default_factory=dict)
+    """The states that the table gives in words."""
+    trailing: Mapping[Fruit, Mapping[date, Placeholder]] = field(default_factory=dict)
+    """For each fruitlet whose sizes end early: its cells after the visit of its last size."""
 
     @property
-    def blank_is_fallen(self) -> bool:
-        """Who writes that fruit has fallen leaves no cell blank for it."""
-        return not any(Presence.FALLEN in by_day.values() for by_day in self.words.values())
-
-    def days_of(self, presence: Presence) -> Iterator[tuple[int, date]]:
-        """Clusters and days of which a word says this."""
-        for (cluster, _), by_day in self.words.items():
-            yield from ((cluster, day) for day, said in by_day.items() if said is presence)
+    def endings(self) -> Counter[Placeholder]:
+        """How many fruitlets end with each kind of cell, counting each one's most explicit cell."""
+        return Counter(max(cells.values()) for cells in self.trailing.values())
 
 
-def record_of(name: str, sizes: Sequence[FruitOnDay]) -> tuple[BlockRecord, tuple[str, ...]]:
-    """The block, and what had to be assumed, a sentence each."""
-    by_fruit: dict[Fruit, dict[date, float]] = {}
-    said: dict[Fruit, dict[date, Presence]] = {}
-    for each in sizes:
-        fruit = each.cluster, each.fruit
-        by_day = by_fruit.setdefault(fruit, {})
-        if each.diameter_mm is not None:
-            by_day[each.day] = each.diameter_mm
-        if each.presence is not None:
-            said.setdefault(fruit, {})[each.day] = each.presence
-    trees = {each.cluster: each.tree for each in sizes if each.tree}
-    if any(Presence.SIZED in by_day.values() for by_day in said.values()):
-        return _with_certainties(_as_said(name, by_fruit, said, trees), sizes), ()
-    record, notes = _record(name, by_fruit, _Said(said), trees)
-    return _with_certainties(record, sizes), notes
+def interpret(
+    name: str, sizes: Sequence[FruitOnDay], blank: BlankMeaning | None
+) -> Interpretations:
+    """Build the block record of a table.
 
-
-def _with_certainties(record: BlockRecord, sizes: Sequence[FruitOnDay]) -> BlockRecord:
-    """As far as the table says how sure the camera's matches are."""
-    sure = {(each.cluster, each.fruit, each.day): each.certainty for each in sizes}
-    fruitlets = (
-        replace(
-            each,
-            sightings={
-                day: replace(seen, confidence=sure.get((each.tag_id, each.fruitlet, day), 1.0))
-                for day, seen in each.sightings.items()
-            },
-        )
-        for each in record.fruitlets
+    Args:
+        name: The name of the block.
+        sizes: All size cells of the table; every fruitlet has a name.
+        blank: What blank cells mean, or None to infer it from the table.
+    """
+    cells = _collect(name, sizes)
+    if any(each.presence is Presence.SIZED for each in sizes):
+        return Interpretations(_with_certainties(_from_state_columns(cells), sizes), ())
+    record, notes = _build(cells, blank)
+    plausible = [] if blank is not None else _plausible_meanings(cells.endings)
+    others = {meaning: _build(cells, meaning)[0] for meaning in plausible}
+    return Interpretations(
+        _with_certainties(record, sizes),
+        notes,
+        {key: _with_certainties(each, sizes) for key, each in others.items() if each != record},
     )
-    return replace(record, fruitlets=tuple(fruitlets))
 
 
 def record_of_sizes(name: str, sizes: Sizes, trees: Mapping[int, str]) -> BlockRecord:
-    """The same from sizes alone; fruits without any are left out."""
-    return _record(name, sizes, _Said(), trees)[0]
+    """Return the record that a table with only these sizes and empty cells would be read as."""
+    return _build(_Cells(name, sizes, trees), None)[0]
 
 
-def _record(
-    name: str, sizes: Sizes, said: _Said, trees: Mapping[int, str]
-) -> tuple[BlockRecord, tuple[str, ...]]:
-    days = sorted({day for by_day in sizes.values() for day in by_day})
-    visited, unfinished = _visited(sizes, said, days)
+def _collect(name: str, sizes: Sequence[FruitOnDay]) -> _Cells:
+    diameters: dict[Fruit, dict[date, float]] = {}
+    states: dict[Fruit, dict[date, Presence]] = {}
+    placeholders: dict[tuple[Fruit, date], Placeholder] = {}
+    for each in sizes:
+        fruit = each.cluster, each.fruit
+        by_day = diameters.setdefault(fruit, {})
+        if each.diameter_mm is not None:
+            by_day[each.day] = each.diameter_mm
+        if each.presence is not None:
+            states.setdefault(fruit, {})[each.day] = each.presence
+        if each.placeholder is not None:
+            placeholders[fruit, each.day] = each.placeholder
+    visits = _visits(_measured_clusters(diameters))
+    trailing: dict[Fruit, dict[date, Placeholder]] = {}
+    for fruit, by_day in diameters.items():
+        later = (
+            day for visit in visits if by_day and visit.first > max(by_day) for day in visit.days
+        )
+        for day in later:
+            if states.get(fruit, {}).get(day) is not Presence.NOT_SEEN:
+                # In a table with a row for each size, a missing row is an empty cell.
+                cell = placeholders.get((fruit, day), Placeholder.EMPTY)
+                trailing.setdefault(fruit, {})[day] = cell
+    trees = {each.cluster: each.tree for each in sizes if each.tree}
+    return _Cells(name, diameters, trees, states, trailing)
+
+
+def _plausible_meanings(endings: Counter[Placeholder]) -> list[BlankMeaning]:
+    """Return the values of `--blank` that the author of a table could have meant."""
+    # Empty cells can mean "not measured" only if something else is there to mean "fallen".
+    has_other_symbol = max(endings, default=Placeholder.EMPTY) > Placeholder.EMPTY or (
+        endings[Placeholder.MISSING] > endings[Placeholder.EMPTY]
+    )
+    return list(BlankMeaning) if len(endings) > 1 and has_other_symbol else [BlankMeaning.FALLEN]
+
+
+def _meanings(
+    endings: Counter[Placeholder], blank: BlankMeaning | None
+) -> dict[Placeholder, Presence]:
+    """Decide what each kind of cell means when no size follows it."""
+    explicit = max(endings, default=Placeholder.EMPTY)
+    if blank is not None:
+        others_fell = blank is BlankMeaning.FALLEN
+    elif len(endings) > 1:
+        others_fell = endings.total() > 2 * endings[explicit]
+    else:
+        others_fell = explicit is not Placeholder.FALLEN_WORD
+    others = Presence.FALLEN if others_fell else Presence.NOT_SEEN
+    meanings = dict.fromkeys(Placeholder, others) | {Placeholder.FALLEN_WORD: Presence.FALLEN}
+    # `--blank` always decides empty cells, and whatever the table uses in their place.
+    flag_decides = blank is not None and (len(endings) == 1 or explicit is Placeholder.EMPTY)
+    return meanings if flag_decides else meanings | {explicit: Presence.FALLEN}
+
+
+def _build(cells: _Cells, blank: BlankMeaning | None) -> tuple[BlockRecord, tuple[str, ...]]:
+    meanings = _meanings(cells.endings, blank)
+    empty_means = meanings[Placeholder.EMPTY]
+    states = {
+        fruit: {
+            day: meanings[cell]
+            for day, cell in cells.trailing.get(fruit, {}).items()
+            if meanings[cell] is not empty_means
+        }
+        | dict(cells.states.get(fruit, {}))
+        for fruit in cells.sizes
+    }
+    visited = _measured_clusters(cells.sizes)
+    days = tuple(visited)
+    for cluster, day in _cluster_days(states, Presence.FALLEN):
+        visited[day] = visited.get(day, frozenset()) | {cluster}
+    visited = dict(sorted(visited.items()))
+    skipped: list[str] = []
+    if empty_means is Presence.FALLEN:
+        not_measured = set(_cluster_days(states, Presence.NOT_SEEN))
+        visited, skipped = _add_emptied_clusters(visited, not_measured, detect_skips=blank is None)
     fruitlets = tuple(
-        FruitletRecord(*fruit, _sightings(by_day, fruit, said, visited))
-        for fruit, by_day in sorted(sizes.items(), key=lambda item: _order(item[0]))
+        FruitletRecord(*fruit, _sightings(fruit[0], by_day, states[fruit], visited, empty_means))
+        for fruit, by_day in sorted(cells.sizes.items(), key=lambda item: _sort_key(item[0]))
         if by_day
     )
-    block = BlockRecord(name, SizeSource.CALIPERS, tuple(days), visited, fruitlets, dict(trees))
-    return block, (*unfinished, *_blank_notes(block, said))
+    block = BlockRecord(
+        cells.name, SizeSource.CALIPERS, days, visited, fruitlets, dict(cells.trees)
+    )
+    return block, (*skipped, *_blank_notes(block, cells))
 
 
-def _visited(
-    sizes: Sizes, said: _Said, days: Sequence[date]
-) -> tuple[dict[date, frozenset[int]], tuple[str, ...]]:
-    """Whoever was measured on one of a visit's neighbouring days is not missing on the other."""
-    looked_at: dict[date, set[int]] = {day: set() for day in days}
+def _measured_clusters(sizes: Sizes) -> dict[date, frozenset[int]]:
+    """Return the clusters with at least one size on each day, in date order."""
+    clusters: dict[date, set[int]] = {}
     for (cluster, _), by_day in sizes.items():
         for day in by_day:
-            looked_at[day].add(cluster)
-    for cluster, day in said.days_of(Presence.FALLEN):
-        looked_at.setdefault(day, set()).add(cluster)
-    visited = {day: frozenset(clusters) for day, clusters in sorted(looked_at.items())}
-    if not said.blank_is_fallen:
-        return visited, ()
-    return _with_emptied(visited, set(said.days_of(Presence.NOT_SEEN)))
+            clusters.setdefault(day, set()).add(cluster)
+    return {day: frozenset(found) for day, found in sorted(clusters.items())}
 
 
-def _with_emptied(
-    visited: dict[date, frozenset[int]], passed_over: set[tuple[int, date]]
-) -> tuple[dict[date, frozenset[int]], tuple[str, ...]]:
-    """A cluster that has no size any more was looked at, and all its fruit had fallen."""
-    last = {cluster: day for day, clusters in visited.items() for cluster in clusters}
-    notes, alive, empty = [], set[int](), set[int]()
-    for visit in visits_of(BlockRecord("", SizeSource.CALIPERS, tuple(visited), visited, ())):
-        said = {cluster for cluster, day in passed_over if day in visit.days}
-        missing = {cluster for cluster in alive if last[cluster] < visit.first} - said
-        if len(missing) >= max(MANY_CLUSTERS, MANY_SHARE * len(alive)):
+def _visits(visited: Mapping[date, frozenset[int]]) -> tuple[BlockVisit, ...]:
+    return visits_of(BlockRecord("", SizeSource.CALIPERS, tuple(visited), visited, ()))
+
+
+def _cluster_days(states: States, presence: Presence) -> Iterator[tuple[int, date]]:
+    for (cluster, _), by_day in states.items():
+        yield from ((cluster, day) for day, state in by_day.items() if state is presence)
+
+
+def _add_emptied_clusters(
+    visited: Mapping[date, frozenset[int]], not_measured: Set[tuple[int, date]], detect_skips: bool
+) -> tuple[dict[date, frozenset[int]], list[str]]:
+    """Count a cluster whose sizes have all ended as visited, so that its fruitlets count as fallen.
+
+    Returns:
+        The clusters visited on each day, and a note for each visit with skipped clusters.
+    """
+    result = dict(visited)
+    last_day = {cluster: day for day, clusters in visited.items() for cluster in clusters}
+    notes, bearing, emptied = [], set[int](), set[int]()
+    for visit in _visits(visited):
+        excused = {cluster for cluster, day in not_measured if day in visit.days}
+        blank = {cluster for cluster in bearing if last_day[cluster] < visit.first} - excused
+        if detect_skips and (skipped := _skipped_clusters(blank, bearing)):
             notes.append(
-                f"On {visit} {len(missing)} of {len(alive)} clusters have no size at all: they are"
-                " taken as not measured, and their fruit as not seen, not as fallen."
+                f"On {visit}, {len(skipped)} of {len(bearing)} clusters have no size at all and"
+                " were read as skipped. If they lost all their fruit, pass --blank fallen."
             )
-            missing = set()
-        alive = (alive | visit.clusters) - missing
-        empty |= missing
-        visited[visit.days[-1]] |= empty
-    return visited, tuple(notes)
+            blank -= skipped
+        bearing = (bearing | visit.clusters) - blank
+        emptied |= blank
+        result[visit.days[-1]] |= emptied
+    return result, notes
+
+
+def _skipped_clusters(blank: Set[int], bearing: Set[int]) -> set[int]:
+    """Return the blank clusters that are too many, or too close together, to have all emptied."""
+    if len(blank) >= max(MIN_SKIPPED_CLUSTERS, SKIPPED_FRACTION * len(bearing)):
+        return set(blank)
+    skipped: set[int] = set()
+    for is_blank, clusters in groupby(sorted(bearing), key=lambda cluster: cluster in blank):
+        run = list(clusters)
+        if is_blank and len(run) >= MIN_SKIPPED_CLUSTERS:
+            rate_elsewhere = (len(blank) - len(run)) / (len(bearing) - len(run))
+            if len(bearing) * rate_elsewhere ** len(run) < SKIPPED_RUN_PROBABILITY:
+                skipped.update(run)
+    return skipped
 
 
 def _sightings(
-    by_day: Mapping[date, float],
-    fruit: Fruit,
-    said: _Said,
+    cluster: int,
+    sizes_mm: Mapping[date, float],
+    states: Mapping[date, Presence],
     visited: Mapping[date, frozenset[int]],
+    empty_means: Presence,
 ) -> dict[date, Sighting]:
-    words = said.words.get(fruit, {})
-    fell = min((day for day, word in words.items() if word is Presence.FALLEN), default=None)
-    first, last = min(by_day), max(by_day)
-    found = {}
+    fell = min((day for day, state in states.items() if state is Presence.FALLEN), default=None)
+    first, last = min(sizes_mm), max(sizes_mm)
+    sightings = {}
     for day, clusters in visited.items():
-        if day in by_day:
-            found[day] = Sighting(Presence.SIZED, by_day[day])
+        if day in sizes_mm:
+            sightings[day] = Sighting(Presence.SIZED, sizes_mm[day])
         elif fell is not None and day >= fell:
-            found[day] = Sighting(Presence.FALLEN)
-        elif day in words:
-            found[day] = Sighting(words[day])
-        elif day > first and fruit[0] in clusters:
-            gone = day > last and said.blank_is_fallen
-            found[day] = Sighting(Presence.FALLEN if gone else Presence.NOT_SEEN)
-    return found
+            sightings[day] = Sighting(Presence.FALLEN)
+        elif day in states:
+            sightings[day] = Sighting(states[day])
+        elif day > first and cluster in clusters:
+            sightings[day] = Sighting(empty_means if day > last else Presence.NOT_SEEN)
+    return sightings
 
 
-def _blank_notes(block: BlockRecord, said: _Said) -> Iterator[str]:
-    """How blank cells were taken that no later size explains."""
-    gone = Counter[date]()
+def _blank_notes(block: BlockRecord, cells: _Cells) -> Iterator[str]:
+    """Say how many fruitlets end with each kind of placeholder, and how they were read."""
+    counts = Counter[tuple[Placeholder, bool]]()
     for each in block.fruitlets:
-        words = said.words.get((each.tag_id, each.fruitlet), {})
-        last = max(day for day, seen in each.sightings.items() if seen.presence is Presence.SIZED)
-        later = [day for day in block.visits if day > last]
-        if later and not any(day in words for day in later):
-            gone[later[0]] += each.sightings.get(later[0]) is not None
-    days = ", ".join(f"{number} on {day}" for day, number in sorted(gone.items()) if number)
-    if not days:
-        return
-    counted = f"{number_of(gone.total(), 'fruit')} ({days})"
-    if said.blank_is_fallen:
-        yield (
-            f"Without a size to the end, and so taken as fallen: {counted}. Where one was only"
-            " passed over, write not measured in its cell."
-        )
-    else:
-        yield (
-            "Blank to the end where others are said to have fallen, and so taken as not measured:"
-            f" {counted}."
-        )
+        if trailing := cells.trailing.get((each.tag_id, each.fruitlet)):
+            fell = any(seen.presence is Presence.FALLEN for seen in each.sightings.values())
+            counts[max(trailing.values()), fell] += 1
+    for (kind, fell), count in sorted(counts.items(), reverse=True):
+        if kind is not Placeholder.FALLEN_WORD:
+            yield (
+                f"Read as {'fallen' if fell else 'not measured'}:"
+                f" {number_of(count, 'fruitlet')} whose sizes end with {kind.description}."
+            )
 
 
-def _as_said(
-    name: str,
-    sizes: Sizes,
-    said: Mapping[Fruit, Mapping[date, Presence]],
-    trees: Mapping[int, str],
-) -> BlockRecord:
-    """The table says itself, in columns of states, what became of each fruit."""
-    days = sorted({day for by_day in said.values() for day in by_day})
+def _from_state_columns(cells: _Cells) -> BlockRecord:
+    """Build the record of a table that gives every fruitlet's state in columns of their own."""
+    days = sorted({day for by_day in cells.states.values() for day in by_day})
     visited = {
         day: frozenset(
             cluster
-            for (cluster, _), by_day in said.items()
+            for (cluster, _), by_day in cells.states.items()
             if by_day.get(day, Presence.NOT_SEEN) is not Presence.NOT_SEEN
         )
         for day in days
@@ -200,16 +300,34 @@ def _as_said(
             *fruit,
             {
                 day: Sighting(presence, by_day.get(day))
-                for day, presence in sorted(said.get(fruit, {}).items())
+                for day, presence in sorted(cells.states.get(fruit, {}).items())
             },
         )
-        for fruit, by_day in sorted(sizes.items(), key=lambda item: _order(item[0]))
+        for fruit, by_day in sorted(cells.sizes.items(), key=lambda item: _sort_key(item[0]))
     )
-    return BlockRecord(name, SizeSource.CALIPERS, tuple(days), visited, fruitlets, dict(trees))
+    return BlockRecord(
+        cells.name, SizeSource.CALIPERS, tuple(days), visited, fruitlets, dict(cells.trees)
+    )
 
 
-def _order(key: Fruit) -> tuple[int, bool, int, str]:
-    """Clusters by number, then fruits as a person would sort them."""
+def _with_certainties(record: BlockRecord, sizes: Sequence[FruitOnDay]) -> BlockRecord:
+    """Add the match certainties and the source that an exported camera table gives."""
+    certainty = {(each.cluster, each.fruit, each.day): each.certainty for each in sizes}
+    fruitlets = (
+        replace(
+            each,
+            sightings={
+                day: replace(seen, confidence=certainty.get((each.tag_id, each.fruitlet, day), 1.0))
+                for day, seen in each.sightings.items()
+            },
+        )
+        for each in record.fruitlets
+    )
+    return replace(record, fruitlets=tuple(fruitlets), source=sizes[0].source)
+
+
+def _sort_key(key: Fruit) -> tuple[int, bool, int, str]:
+    """Sort by cluster, then numbered fruitlets in numeric order, then named ones."""
     cluster, fruit = key
     number = int(fruit) if fruit.isascii() and fruit.isdigit() else 0
     return cluster, not number, number, fruit

@@ -6,6 +6,7 @@ from datetime import date
 from statistics import median
 
 from fieldcam.errors import BadInput
+from fieldcam.exchange.calipers.cells import Placeholder
 from fieldcam.exchange.calipers.table_shapes import CaliperCell
 from fieldcam.exchange.tables.dates import Calendar
 from fieldcam.exchange.tables.problems import Problems
@@ -36,22 +37,15 @@ class FruitOnDay:
     presence: Presence | None
     """Where a word, or a column of states, says it."""
     source: SizeSource
-    nothing: bool
-    """A word such as NA stands there."""
+    placeholder: Placeholder | None
     certainty: float
     """Of the match, where a camera measured."""
 
 
 def sizes_of(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[FruitOnDay], str]:
-    """What the cells say, by the dates of the whole file; and a note on the trees' names.
-
-    A word such as NA is an empty cell where no other cell is empty, as a program writes it; beside
-    empty ones it says that nothing was measured.
-    """
+    """Resolve the dates and tree names of the cells, and return a note on the tree names."""
     cells = [cell for cell in cells if cell.day.text in calendar.days]
     trees, note = tree_names([each.tree for each in cells])
-    some_empty = any(not each.text for each in cells)
-    unsaid = Presence.NOT_SEEN if some_empty else None
     sizes = [
         FruitOnDay(
             cell.place,
@@ -61,9 +55,9 @@ def sizes_of(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[Fru
             calendar.days[cell.day.text],
             cell.text,
             cell.size.diameter_mm,
-            cell.size.presence or (unsaid if cell.size.nothing else None),
+            cell.size.presence,
             cell.source,
-            cell.size.nothing,
+            cell.size.placeholder,
             cell.certainty,
         )
         for cell, tree in zip(cells, trees, strict=True)
@@ -83,6 +77,9 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> N
         raise BadInput(f"{name} holds no sizes.")
     for day, sized in sorted(by_day.items()):
         problems.add(*_range_errors(name, day, sized))
+    if len({each.source for each in sizes}) > 1:
+        message = f"{name} mixes sizes by camera and by calipers, whose errors differ."
+        problems.add(BadInput(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
 
 
@@ -107,7 +104,7 @@ def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
     fell: dict[tuple[str, int, str], FruitOnDay] = {}
     for each in sorted(sizes, key=lambda each: each.day):
         key = each.tree, each.cluster, each.fruit
-        if each.fruit and each.written and each.presence is Presence.FALLEN:
+        if each.fruit and each.placeholder is Placeholder.FALLEN_WORD:
             fell.setdefault(key, each)
         elif each.diameter_mm is not None and (before := fell.get(key)):
             yield BadInput(
@@ -115,17 +112,6 @@ def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
                 f" {each.day}, but is {before.written!r} on {before.day}"
                 f" ({_end_of(before.place, each.place)})."
             )
-
-
-def source_of(name: str, sizes: Sequence[FruitOnDay]) -> SizeSource:
-    """Who measured them all; raises BadInput where it was one and the other."""
-    sources = {each.source for each in sizes}
-    if len(sources) > 1:
-        raise BadInput(
-            f"{name} mixes sizes by camera and by calipers, whose errors differ.",
-            "Put them into tables of their own.",
-        )
-    return sources.pop()
 
 
 def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
