@@ -756,3 +756,76 @@ def test_a_number_with_thousands_of_digits_gets_a_short_error(
     with pytest.raises(BadInput) as refused:
         read(tmp_path, template.replace("{}", "7" * 5000))
     assert len(str(refused.value)) < 1000
+
+
+def grouped_table(heading: str, *groups: str) -> str:
+    """Return a table in which group number n has n + 1 fruitlets, all in cluster 1."""
+    rows = (
+        f"{group},1,{fruit},8.0,12.0\n" for n, group in enumerate(groups) for fruit in range(n + 1)
+    )
+    return f"{heading},cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows)
+
+
+@pytest.mark.parametrize("heading", ["Block", "variety", "Cultivar", "Trt", "Treatment ID", "site"])
+def test_groups_are_listed_and_never_pooled(tmp_path: Path, heading: str) -> None:
+    path = tmp_path / "trial.csv"
+    path.write_text(grouped_table(heading, "Gala", "Fuji"))
+    for wanted in (None, "Empire"):
+        with pytest.raises(BadInput, match='"Gala", "Fuji"'):
+            read_calipers(path, block=wanted)
+    assert len(read_calipers(path, block="Gala").record.fruitlets) == 1
+    assert len(read_calipers(path, block=" fuji").record.fruitlets) == 2
+
+
+def test_a_block_with_two_treatments_needs_both_names(tmp_path: Path) -> None:
+    path = tmp_path / "trial.csv"
+    path.write_text(grouped_table("block,treatment", "Gala,NAA", "Gala,control", "Fuji,NAA"))
+    with pytest.raises(BadInput, match=r'"Gala / NAA", "Gala / control"\.'):
+        read_calipers(path, block="Gala")
+    for wanted, fruitlets in (("Gala/NAA", 1), ("Gala / control", 2), ("control", 2), ("Fuji", 3)):
+        assert len(read_calipers(path, block=wanted).record.fruitlets) == fruitlets
+
+
+def test_a_group_written_once_applies_to_the_rows_below(tmp_path: Path) -> None:
+    path = tmp_path / "trial.csv"
+    path.write_text(grouped_table("block", "Gala", "Su\u0308d").replace("Su\u0308d,1,1", ",1,1"))
+    assert len(read_calipers(path, block="S\u00fcd").record.fruitlets) == 2
+
+
+def test_a_table_of_one_block_is_not_renamed_to_another(tmp_path: Path) -> None:
+    path = tmp_path / "trial.csv"
+    path.write_text(grouped_table("block", "Gala"))
+    assert read_calipers(path).record.name == "Gala"
+    with pytest.raises(BadInput, match='no group "Fuji"'):
+        read_calipers(path, block="Fuji")
+
+
+def test_one_sheet_for_each_variety_is_not_pooled(tmp_path: Path) -> None:
+    fuji: list[tuple[object, ...]] = [ONE_SHEET["wide"][0], (9, 90, 1, 7, 9)]
+    path = workbook(tmp_path / "farm.xlsx", {"Gala": ONE_SHEET["wide"], "Fuji": fuji})
+    with pytest.raises(BadInput, match='"Gala", "Fuji"'):
+        read_calipers(path)
+    assert sizes(read_calipers(path, block="Gala").record) == EXPECTED
+
+
+def test_one_sheet_for_each_variety_and_visit_is_not_pooled(tmp_path: Path) -> None:
+    heading, *rows = ONE_SHEET["long"]
+    sheets: dict[str, list[tuple[object, ...]]] = {
+        "Gala May 10": [heading, *rows[:3]],
+        "Fuji May 11": [heading, (date(2026, 5, 11), 90, 1, 7)],
+        "Gala May 14": [heading, *rows[3:]],
+    }
+    path = workbook(tmp_path / "farm.xlsx", sheets)
+    assert sizes(read_calipers(path, block="Gala").record) == EXPECTED
+
+
+@pytest.mark.parametrize(
+    ("layout", "titles", "split"),
+    [("long", ("early", "late"), 3), ("wide", ("Tree 1", "Tree 2"), 2)],
+)
+def test_sheets_for_visits_or_trees_form_one_block(
+    tmp_path: Path, layout: str, titles: tuple[str, str], split: int
+) -> None:
+    heading, *rows = ONE_SHEET[layout]
+    sheets = {titles[0]: [heading, *rows[:split]], titles[1]: [heading, *rows[split:]]}
+    assert sizes(read_calipers(workbook(tmp_path / "gala.xlsx", sheets)).record) == EXPECTED

@@ -53,7 +53,7 @@ def _evaluate(arguments: argparse.Namespace) -> None:
     from fieldcam.values import SizeSource
 
     _check_targets(arguments)
-    table = read_calipers(arguments.calipers, blank=arguments.blank)
+    table = read_calipers(arguments.calipers, block=arguments.block, blank=arguments.blank)
     if not table.named:
         raise BadInput(
             f"{arguments.calipers.name} gives its fruit no names, and camera and calipers are"

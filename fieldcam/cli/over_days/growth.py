@@ -43,7 +43,7 @@ SIMULATED = "The captures are simulated."
 
 def register(commands: Subparsers[Parser]) -> None:
     parser = add_command(commands, "growth", "growth rates and predicted fruit set", _growth)
-    add_block(parser, "a stored block (the newest with two visits), or the table's")
+    add_block(parser, "a stored block (default: the newest with two visits), or a table's group")
     parser.add_argument(
         "--calipers", type=Path, metavar="CSV", help="a caliper table or workbook instead"
     )
@@ -135,8 +135,10 @@ def _of_table(arguments: argparse.Namespace) -> _Told:
 
     _refuse_picture_options(arguments)
     plan = _plan(arguments)
-    table = read_calipers(arguments.calipers, arguments.dates, blank=arguments.blank)
-    record = replace(table.record, name=arguments.block or table.record.name)
+    table = read_calipers(
+        arguments.calipers, arguments.dates, block=arguments.block, blank=arguments.blank
+    )
+    record = table.record
     between = arguments.start, arguments.end
     sprays = [SprayRecord(day) for day in arguments.sprayed]
     growth = outlook(record, in_size_order(record), between, plan, sprays, date.today())

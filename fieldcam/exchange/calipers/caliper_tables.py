@@ -11,6 +11,7 @@ from pathlib import Path
 
 from fieldcam.errors import BadInput
 from fieldcam.exchange.calipers.columns import SHAPES, caliper_table
+from fieldcam.exchange.calipers.groups import select_group
 from fieldcam.exchange.calipers.record import interpret
 from fieldcam.exchange.calipers.sizes import (
     FruitOnDay,
@@ -43,13 +44,19 @@ class CaliperTable:
 
 
 def read_calipers(
-    path: Path, dates: Sequence[date] = (), *, blank: BlankMeaning | None = None
+    path: Path,
+    dates: Sequence[date] = (),
+    *,
+    block: str | None = None,
+    blank: BlankMeaning | None = None,
 ) -> CaliperTable:
     """Read caliper sizes from a CSV, Excel or OpenDocument file.
 
     Args:
-        path: The file, whose name becomes the block's name.
+        path: The file.
         dates: The dates of the visits, if the table only numbers them.
+        block: The block, variety or treatment to read from a file with several. For a file with
+            one, this is the name to give it; the default is the name in the file, or the file's.
         blank: What blank cells mean, or None to infer it from the table.
 
     Raises:
@@ -58,6 +65,7 @@ def read_calipers(
     name = spelled_out(path.name)
     problems = Problems(name)
     tables, sheet_notes = _tables(name, read_sheets(path))
+    tables, group = select_group(name, tables, block)
     cells = []
     for table in tables:
         with problems.collect():
@@ -71,8 +79,9 @@ def read_calipers(
     numbered, renumbering = in_one_numbering(name, sizes, problems)
     named = named_by_size(numbered, problems)
     problems.raise_if_any()
-    interpreted = interpret(spelled_out(path.stem), named, blank)
+    interpreted = interpret(block or group or spelled_out(path.stem), named, blank)
     notes = (
+        f"Read the rows of {group}." if block and group and group != block else "",
         *sheet_notes,
         *calendar.notes,
         tree_note,

@@ -103,7 +103,7 @@ Readings = Mapping[Order, date]
 
 def is_day(text: str) -> bool:
     """Whether it is written like a date, be there such a day or not."""
-    written = _plain(text)
+    written = strip_time(text)
     forms = (_ISO, _COMPACT, _NUMBERS)
     return (
         any(form.fullmatch(written) for form in forms) or bool(_readings(text)) or _lacks_year(text)
@@ -253,7 +253,7 @@ def _notes(read: Mapping[str, Readings], days: Mapping[str, date], order: Order)
 
 def _readings(text: str) -> Readings:
     """The date in each order that gives one; the same in all where it needs no guessing."""
-    written = _plain(text)
+    written = strip_time(text)
     if _lacks_year(text):
         separator = "" if written.endswith(".") else next((c for c in "/-" if c in written), " ")
         written = f"{written}{separator}{_PLACEHOLDER_YEAR}"
@@ -291,8 +291,8 @@ def _day(year: str, month: str, day: str) -> date | None:
     return None
 
 
-def _plain(text: str) -> str:
-    """In lower case, with spaces for underscores, without accents, weekday and time."""
+def strip_time(text: str) -> str:
+    """Return a date's text in lowercase, without its time, weekday, accents or underscores."""
     parted = unicodedata.normalize("NFKD", text.strip().lower().replace("_", " "))
     written = " ".join("".join(c for c in parted if not unicodedata.combining(c)).split())
     return _TIME.sub("", _WEEKDAY.sub("", written)).replace(" de ", " ")
@@ -315,12 +315,12 @@ def _serial(text: str) -> bool:
 
 def _lacks_year(text: str) -> bool:
     """Such as 10-May, as Excel shows what was typed as 5/10."""
-    found = _NO_YEAR.fullmatch(_plain(text))
+    found = _NO_YEAR.fullmatch(strip_time(text))
     return found is not None and all(int(_month(name)) for name in found.groups() if name)
 
 
 def _two_digit_year(text: str) -> bool:
-    found = _NUMBERS.fullmatch(_plain(text))
+    found = _NUMBERS.fullmatch(strip_time(text))
     return found is not None and len(found[4]) == 2
 
 

@@ -75,7 +75,7 @@ def whole_number(text: str) -> int | None:
 def label_of(text: str) -> str:
     """A tree's name; "01" is 1."""
     digits = _digits(text)
-    return str(int(digits)) if digits else text
+    return (digits.lstrip("0") or "0") if digits else text
 
 
 def _digits(text: str) -> str:
