@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from enum import StrEnum
-from statistics import median
+from statistics import mean, median
 
 import numpy as np
 
@@ -18,11 +18,16 @@ from fieldcam.growth.between_visits import FollowedFruitlet, follow, growth_of_s
 from fieldcam.growth.grown import Growth
 from fieldcam.growth.noise import NOISE
 from fieldcam.growth.reference import FASTEST, Reference, mean_of_fastest
-from fieldcam.growth.resampling import Interval, Resampled, interval90, resample
+from fieldcam.growth.resampling import (
+    Interval,
+    Resampled,
+    interval90,
+    resample,
+    widen_to_one_cluster,
+)
 from fieldcam.growth.visits import BlockVisit, intervals, visit_on, visits_of
 from fieldcam.growth.warnings.doubts import MAX_MM_PER_DAY, Doubt
 from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
-from fieldcam.words import span
 
 
 class FruitletState(StrEnum):
@@ -109,10 +114,14 @@ class Forecast:
     resampled: Resampled
 
     @property
-    def set_pct(self) -> float:
-        """Of the initial fruitlets; those not seen leave both counts."""
-        share = self.counts.set_pct
-        return 0.0 if share is None else share
+    def set_pct(self) -> float | None:
+        """The predicted fruit set; None if none of the initial fruitlets could be judged."""
+        return self.counts.set_pct
+
+    @property
+    def mean_start_mm(self) -> float:
+        """The mean diameter on the earlier visit of the fruitlets that have a growth rate."""
+        return mean(each.growth.start_mm for each in self.fruitlets if each.growth is not None)
 
     @property
     def ignored(self) -> int:
@@ -120,35 +129,28 @@ class Forecast:
         return sum(each.state is FruitletState.IGNORED for each in self.fruitlets)
 
     @property
-    def interval90_pct(self) -> Interval:
-        """Of the set of the tagged clusters: what measuring errors leave open."""
+    def measurement_interval90_pct(self) -> Interval | None:
+        """The 90% interval from measurement error alone, for the tagged clusters only.
+
+        This validates the error model. It is too narrow to decide anything about a block.
+        """
+        if self.set_pct is None:
+            return None
         return interval90(self.resampled.set_of_tagged_pct, self.set_pct)
 
     @property
-    def interval90_trees_pct(self) -> Interval | None:
-        """Of the set on all trees: the sampling of clusters added.
+    def interval90_pct(self) -> Interval | None:
+        """The 90% confidence interval of the whole block's fruit set.
 
-        None where one cluster is all that is known: nothing says how others differ.
+        It includes measurement error and the sampling of clusters, and is None if fewer than two
+        clusters could be judged.
         """
-        if self.judged_clusters < 2:
+        measurement = self.measurement_interval90_pct
+        if self.set_pct is None or measurement is None or self.judged_clusters < 2:
             return None
         low, high = interval90(self.resampled.set_of_trees_pct, self.set_pct)
-        of_tagged = self.interval90_pct
-        return min(low, of_tagged[0]), max(high, of_tagged[1])
-
-    @property
-    def on_all_trees(self) -> str:
-        """That interval in words."""
-        interval = self.interval90_trees_pct
-        return "unknown from one cluster" if interval is None else f"{span(interval)} %"
-
-    @property
-    def sentence(self) -> str:
-        """What it comes to, without a full stop."""
-        return (
-            f"{self.set_pct:.0f} % of the first fruitlets will stay ({span(self.interval90_pct)} %;"
-            f" on all trees {self.on_all_trees})"
-        )
+        both = min(low, measurement[0]), max(high, measurement[1])
+        return widen_to_one_cluster(both, self.set_pct, 100.0, self.judged_clusters)
 
     @property
     def by_tag(self) -> Mapping[int, Sequence[FruitletForecast]]:
@@ -161,7 +163,7 @@ class Forecast:
     @property
     def judged_clusters(self) -> int:
         """Clusters of whose initial fruitlets the model can say something."""
-        return len({each.fruitlet.tag_id for each in self.fruitlets if each.state in _JUDGED})
+        return count_judged_clusters(self.fruitlets)
 
 
 def forecast(block: BlockRecord, start: date, end: date) -> Forecast:
@@ -185,7 +187,7 @@ def trend(block: BlockRecord) -> tuple[Forecast, ...]:
         followed = follow(block, start, end)
         if _any_grew(followed):
             found.append(_forecast(block, start, end, followed))
-    return tuple(found)
+    return tuple(each for each in found if each.set_pct is not None)
 
 
 def _any_grew(followed: Sequence[FollowedFruitlet]) -> bool:
@@ -210,6 +212,11 @@ def _forecast(
         fruitlets=fruitlets,
         resampled=resampled,
     )
+
+
+def count_judged_clusters(fruitlets: Sequence[FruitletForecast]) -> int:
+    """Count the clusters with an initial fruitlet that persists, abscises or has fallen."""
+    return len({each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED})
 
 
 def counts_of(fruitlets: Sequence[FruitletForecast]) -> Counts:

@@ -22,21 +22,21 @@ class ClusterInfluence:
     tree: str | None
     counts: Counts
     influence_points: float
-    """By how much the set of the block is higher with this cluster than without it."""
+    """How much higher the block's set is with this cluster than without it."""
+    set_without_pct: float
+    """The block's predicted set without this cluster."""
 
 
 def influences(found: Forecast) -> tuple[ClusterInfluence, ...]:
-    """Every cluster, the most influential first."""
+    """Return every cluster, the most influential first; none if the fruit set is unknown."""
+    if (set_pct := found.set_pct) is None:
+        return ()
     rates = _Rates.of(found)
-    clusters = [
-        ClusterInfluence(
-            tag,
-            found.block.tree_of.get(tag),
-            counts_of(fruitlets),
-            found.set_pct - _set_without(found, rates, tag, fruitlets),
-        )
-        for tag, fruitlets in found.by_tag.items()
-    ]
+    clusters = []
+    for tag, fruitlets in found.by_tag.items():
+        without_pct = _set_without(found, set_pct, rates, tag, fruitlets)
+        tree, counts = found.block.tree_of.get(tag), counts_of(fruitlets)
+        clusters.append(ClusterInfluence(tag, tree, counts, set_pct - without_pct, without_pct))
     return tuple(sorted(clusters, key=lambda each: (-abs(each.influence_points), each.tag_id)))
 
 
@@ -72,13 +72,13 @@ class _Rates:
 
 
 def _set_without(
-    found: Forecast, rates: _Rates, tag_id: int, own: Sequence[FruitletForecast]
+    found: Forecast, set_pct: float, rates: _Rates, tag_id: int, own: Sequence[FruitletForecast]
 ) -> float:
     """Set in percent with the same correction of the reference; unchanged where none is left."""
     fastest = rates.fastest_without(tag_id)
     judged = found.counts.judged - counts_of(own).judged
     if not judged or not fastest.size:
-        return found.set_pct
+        return set_pct
     correction = found.reference.rate_mm_per_day - found.reference.measured_mm_per_day
     cutoff = PERSISTS_ABOVE * max(mean_of_fastest(fastest) + correction, 0.0)
     own_above = sum(rate > cutoff for rate in _judged_rates(own))

@@ -1,109 +1,147 @@
-"""What the growth of a block promises: the forecast, and all that stands beside it.
+"""The complete growth report of a tagged block: forecast, recommendation, warnings and details.
 
-Stored pictures and caliper tables both end here, and text, document, page and screen
-begin here.
+Stored captures and caliper tables both end here. Text, JSON, HTML and the screen all start here.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from datetime import date, timedelta
-from statistics import median
+from datetime import date
 
+from fieldcam.errors import BadInput
 from fieldcam.growth.by_sizes.outlook import SizeOutlook, outlook_of_tagged
-from fieldcam.growth.crop import CropForecast, CropPlan, crop_forecast
-from fieldcam.growth.forecast import Forecast, FruitletState, forecast, trend
+from fieldcam.growth.crop import CropForecast, CropPlan
+from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
+from fieldcam.growth.forecast import Forecast, forecast, trend
 from fieldcam.growth.influence import ClusterInfluence, influences
-from fieldcam.growth.turning import target_limits, what_ifs
+from fieldcam.growth.recommendation import Alternative, Cause, Recommendation, recommend
+from fieldcam.growth.size_order import in_size_order
+from fieldcam.growth.typos import SizeKey, find_typos, without_typos
 from fieldcam.growth.visits import chosen_interval
-from fieldcam.growth.warnings.block import spray_warnings, warnings_about
+from fieldcam.growth.warnings.block import blank_warnings, typo_warnings, warnings_about
 from fieldcam.growth.warnings.dates import last_spray
 from fieldcam.growth.warnings.warning import Warning
-from fieldcam.values import BlockRecord, SprayRecord
-
-SPRAY_MM = 15.0
-"""Thinners other than ethephon do little to fruitlets above 15 to 20 mm."""
-MAX_DAYS_AHEAD = 21
-"""A rate of some days says nothing of the weather beyond."""
+from fieldcam.values import BlankMeaning, BlockRecord, SprayRecord
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Outlook:
-    """All that is known about the growth of a block."""
+    """Everything that is known about the growth of a block."""
 
     found: Forecast
+    recommendation: Recommendation
     trend: tuple[Forecast, ...]
-    """A forecast at each visit that has one."""
+    """A forecast for each visit that has one."""
     by_size_order: Forecast
-    """The same as `found` with fruitlets matched by the order of their sizes alone."""
-    crop: CropForecast | None
-    """None where the bloom clusters of a tree were not counted."""
+    """The same forecast with fruitlets matched only by their size rank."""
     warnings: tuple[Warning, ...]
     clusters: tuple[ClusterInfluence, ...]
     """The most influential first."""
-    sprays: tuple[SprayRecord, ...]
     by_sizes: SizeOutlook | None = None
-    """What the sizes say alone, those of the second visit against the first one of the block; None
-    where they cannot yet."""
+    """The untagged method's forecast since the block's first visit; None if it is too early."""
 
     @property
-    def would_change(self) -> tuple[str, ...]:
-        """Cases in which the forecast, or what to do, would be another one; no full stops."""
-        told = (each.sentence for each in what_ifs(self.found, self.crop))
-        return tuple(filter(None, (*told, target_limits(self.crop))))
+    def crop(self) -> CropForecast | None:
+        """The predicted crop load; None without a bloom count or without a predicted set."""
+        return self.recommendation.evidence.crop
 
     @property
-    def time_to_thin(self) -> str:
-        """Until when a spray still works, by the median of those that stay; no full stop."""
-        stay = (each for each in self.found.fruitlets if each.state is FruitletState.PERSIST)
-        grown = [each.growth for each in stay if each.growth is not None]
-        if not grown:
-            return ""
-        size_mm = median(each.end_mm for each in grown)
-        told = f"Those that stay measure {size_mm:.1f} mm; sprays weaken from {SPRAY_MM:g} mm"
-        days = (SPRAY_MM - size_mm) / median(each.rate_mm_per_day for each in grown)
-        if not 0 < days < MAX_DAYS_AHEAD:
-            return told
-        return f"{told}, about {self.found.end.first + timedelta(round(days)):%d %b}"
+    def sprays(self) -> tuple[SprayRecord, ...]:
+        """All thinning sprays of the block."""
+        return self.recommendation.evidence.sprays
 
     @property
     def last_spray(self) -> SprayRecord | None:
-        """The last one before the second of the two visits, or on its day."""
+        """The last spray on or before the later of the two visits."""
         return last_spray(self.sprays, self.found.end.first)
 
     @property
     def days_since_spray(self) -> int | None:
-        """From the last spray to the second of the two visits."""
+        """Days from `last_spray` to the later of the two visits."""
         spray = self.last_spray
         return None if spray is None else (self.found.end.first - spray.sprayed_on).days
 
 
 def outlook(
     block: BlockRecord,
-    in_size_order: BlockRecord,
+    size_ordered: BlockRecord,
     between: tuple[date | None, date | None] = (None, None),
     plan: CropPlan | None = None,
     sprays: Sequence[SprayRecord] = (),
     today: date | None = None,
 ) -> Outlook:
-    """Between two visits, each named by a day of it; else of the newest visit against the one
-    that it is best compared with. `in_size_order` is the block matched by size order alone;
-    `today` is what the clock says, None where the block's days are made up.
+    """Compute the growth report of a block.
 
-    Raises BadInput where there are no such visits, or nothing grew between them.
+    Args:
+        block: The tracked fruitlets.
+        size_ordered: The same block with fruitlets matched only by their size rank.
+        between: A day of each of the two visits. The later one defaults to the newest visit, and
+            the earlier one to the latest visit that is at least three days before it.
+        plan: The bloom count and target, if known.
+        sprays: The thinning sprays of the block.
+        today: The current date; None for a simulated season.
+
+    Raises:
+        BadInput: If there are no such visits, or no fruitlet has a size on both.
     """
     interval = chosen_interval(block, *between)
     steps = trend(block)
     same = (each for each in steps if (each.start.first, each.end.first) == interval)
     found = next(same, None) or forecast(block, *interval)
-    by_size_order = forecast(in_size_order, *interval)
-    pending = any(spray_warnings(found.end, sprays))
+    by_size_order = forecast(size_ordered, *interval)
+    evidence = tagged_evidence(found, plan, sprays, today)
     return Outlook(
         found,
+        recommend(evidence, [*camera_alternatives(found, found.fruitlets, evidence)]),
         steps,
         by_size_order,
-        None if plan is None else replace(crop_forecast(found, plan), spray_pending=pending),
         (*(plan.doubts if plan else ()), *warnings_about(found, sprays, by_size_order, today)),
         influences(found),
-        tuple(sprays),
         outlook_of_tagged(block, found.end),
+    )
+
+
+def table_outlook(
+    block: BlockRecord,
+    other_readings: Mapping[BlankMeaning, BlockRecord],
+    cells: Mapping[SizeKey, str],
+    between: tuple[date | None, date | None] = (None, None),
+    plan: CropPlan | None = None,
+    sprays: Sequence[SprayRecord] = (),
+    today: date | None = None,
+) -> Outlook:
+    """Compute the growth report of a caliper table, allowing for typos and ambiguous blanks.
+
+    Args:
+        block: The table's fruitlets.
+        other_readings: Other plausible readings of the table's blank cells.
+        cells: The location of each size in the file, for warnings.
+        between: See `outlook`.
+        plan: See `outlook`.
+        sprays: See `outlook`.
+        today: See `outlook`.
+
+    Raises:
+        BadInput: If there are no such visits, or no fruitlet has a size on both.
+    """
+    typos = find_typos(block)
+    cleaned = without_typos(block, typos)
+    result = outlook(cleaned, in_size_order(cleaned), between, plan, sprays, today)
+    found, evidence = result.found, result.recommendation.evidence
+    interval = found.start.first, found.end.first
+    by_blank = {}
+    for meaning, other in other_readings.items():
+        with suppress(BadInput):  # A reading that gives no forecast is not a rival.
+            by_blank[meaning] = forecast(without_typos(other, typos), *interval)
+    others = [(Cause.AMBIGUOUS_BLANKS, each) for each in by_blank.values()]
+    if (certain := [typo for typo in typos if typo.is_certain]) != list(typos):
+        others.append((Cause.POSSIBLE_TYPOS, forecast(without_typos(block, certain), *interval)))
+    alternatives = [
+        *(Alternative(cause, tagged_evidence(each, plan, sprays, today)) for cause, each in others),
+        *camera_alternatives(found, found.fruitlets, evidence),
+    ]
+    return replace(
+        result,
+        recommendation=recommend(evidence, alternatives),
+        warnings=(*blank_warnings(found, by_blank), *typo_warnings(typos, cells), *result.warnings),
     )

@@ -10,6 +10,8 @@ FASTEST = 20
 """Of the whole block (Greene et al. 2013)."""
 PERSISTS_ABOVE = 0.5
 """Share of the reference."""
+PLAUSIBLE_MM_PER_DAY = (0.3, 1.5)
+"""The range of reference rates, from a cold week to a hot one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -81,6 +81,21 @@ def interval90(values: Floats, forecast: float) -> Interval:
     return min(float(low), forecast), max(float(high), forecast)
 
 
+def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters: int) -> Interval:
+    """Widen an interval so that it allows for at least one cluster that differs from the sample.
+
+    A bootstrap has no spread if all sampled clusters are alike, for example if none sets fruit.
+
+    Args:
+        interval: The bootstrap interval around `value`.
+        value: The estimate.
+        full: What the estimate would be if every fruitlet persisted.
+        clusters: The number of clusters in the sample.
+    """
+    margin = full / clusters
+    return min(interval[0], max(value - margin, 0.0)), max(interval[1], min(value + margin, full))
+
+
 def cluster_weights(rng: np.random.Generator, count: int) -> Floats:
     """(R, count) weights of clusters, 1 on average.
 

@@ -1,30 +1,30 @@
 """What a block's forecast says of each tree, for whoever treats trees and not blocks."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from datetime import date
 
 from scipy.special import gammaincinv
 
-from fieldcam.growth.crop import (
-    FRUITLETS_PER_BLOOM_CLUSTER,
-    CropForecast,
-    CropPlan,
-    CropVerdict,
-    verdict_of,
-)
+from fieldcam.growth.crop import FRUITLETS_PER_BLOOM_CLUSTER, CropForecast, CropPlan
+from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
 from fieldcam.growth.forecast import (
     Counts,
     Forecast,
     FruitletForecast,
     FruitletState,
+    count_judged_clusters,
     counts_of,
 )
+from fieldcam.growth.recommendation import Evidence, Recommendation, check_cluster_count, recommend
 from fieldcam.growth.resampling import Interval
-from fieldcam.values import TreePlace
+from fieldcam.values import SprayRecord, TreePlace
 
 SCATTER = 0.75
 """Variance over mean of how many stay on a tree, the camera's errors included: of simulated
 blocks (docs/growth-quality.md). Of rare events it is 1."""
+MIN_TREE_CLUSTERS = 3
+"""The smallest sample for which a tree's interval was checked (docs/growth-quality.md)."""
 _HANGING = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.NEW)
 
 
@@ -38,25 +38,43 @@ class TreeForecast:
     counts: Counts
     sizes_mm: tuple[float, ...]
     """Of the fruitlets that hung there on the later of the two visits, the smallest first."""
-    crop: CropForecast | None
-    """None where its flower clusters were not counted, or nothing of it can be judged."""
-    likely: CropVerdict | None
-    """What three of four such trees turn out to be; the crop's own verdict needs 19 of 20, for
-    which a tree seldom has clusters enough."""
+    recommendation: Recommendation
+    """For this tree's own bloom count and target."""
     place: TreePlace | None
-    """None: not known."""
+    """None if the tree's position is not known."""
+
+    @property
+    def crop(self) -> CropForecast | None:
+        """The predicted crop load; None without a bloom count, or if no fruitlet was judged."""
+        return self.recommendation.evidence.crop
 
 
 def tree_forecasts(
-    found: Forecast, plans: Mapping[str, CropPlan], places: Mapping[str, TreePlace]
+    found: Forecast,
+    plans: Mapping[str, CropPlan],
+    places: Mapping[str, TreePlace],
+    sprays: Sequence[SprayRecord] = (),
+    today: date | None = None,
 ) -> tuple[TreeForecast, ...]:
-    """By the trees' labels, as are plans and places; in the order of their tags."""
+    """Split a block's forecast by tree, in the order of the trees' tags.
+
+    A tree is judged by the block's reference rate, so anything that makes the block's forecast
+    unreliable also withholds the tree's recommendation.
+
+    Args:
+        found: The forecast of the block.
+        plans: The bloom count and target of each tree, by its label.
+        places: The position of each tree, by its label.
+        sprays: The thinning sprays of the block.
+        today: The current date; None for a simulated season.
+    """
     of_tree: dict[str, list[FruitletForecast]] = {}
     for tag_id, fruitlets in found.by_tag.items():
         if (label := found.block.tree_of.get(tag_id)) is not None:
             of_tree.setdefault(label, []).extend(fruitlets)
+    block = tagged_evidence(found, None, sprays, today)
     return tuple(
-        _tree(found, label, fruitlets, plans.get(label), places.get(label))
+        _tree(found, label, fruitlets, replace(block, plan=plans.get(label)), places.get(label))
         for label, fruitlets in of_tree.items()
     )
 
@@ -65,27 +83,27 @@ def _tree(
     found: Forecast,
     label: str,
     fruitlets: Sequence[FruitletForecast],
-    plan: CropPlan | None,
+    block: Evidence,
     place: TreePlace | None,
 ) -> TreeForecast:
-    counts = counts_of(fruitlets)
+    counts, plan = counts_of(fruitlets), block.plan
     clusters = len({each.fruitlet.tag_id for each in fruitlets})
-    crop = likely = None
+    crop = None
     if plan is not None and counts.judged:
         stands_for = plan.bloom_clusters * len(fruitlets) / clusters / counts.judged
         crop = CropForecast(
             plan,
             fruit=stands_for * counts.persist,
-            interval90_fruit=_interval(counts.persist, 0.90, stands_for),
+            interval90_fruit=_interval(counts.persist, stands_for),
             fruit_by_potential=plan.bloom_clusters
             * FRUITLETS_PER_BLOOM_CLUSTER
             * (counts.persist / counts.judged),
         )
-        if plan.target_fruit is not None:
-            half = _interval(counts.persist, 0.50, stands_for)
-            likely = verdict_of(half, plan.target_fruit)
-    sizes_mm = _sizes_mm(found, fruitlets)
-    return TreeForecast(label, clusters, counts, sizes_mm, crop, likely, place)
+    judged = count_judged_clusters(fruitlets)
+    obstacle = block.obstacle or check_cluster_count(judged, MIN_TREE_CLUSTERS)
+    evidence = replace(block, crop=crop, clusters=judged, obstacle=obstacle)
+    recommendation = recommend(evidence, [*camera_alternatives(found, fruitlets, evidence)])
+    return TreeForecast(label, clusters, counts, _sizes_mm(found, fruitlets), recommendation, place)
 
 
 def _sizes_mm(found: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[float, ...]:
@@ -94,14 +112,13 @@ def _sizes_mm(found: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[f
     return tuple(sorted(sizes[-1] for sizes in last if sizes))
 
 
-def _interval(persist: int, holds: float, stands_for: float) -> Interval:
+def _interval(persist: int, stands_for: float) -> Interval:
     """Of the fruit of a tree, each of whose fruitlets that stay stands for so many.
 
     A tree has too few clusters to learn from them how they differ, so their number is taken as
     that of rare events is, with Jeffreys' prior (Brown, Cai and DasGupta 2003), but for its
     scatter.
     """
-    ends = (1 - holds) / 2, (1 + holds) / 2
     events = persist / SCATTER
-    low, high = (float(gammaincinv(events + 0.5, end)) for end in ends)
+    low, high = (float(gammaincinv(events + 0.5, end)) for end in (0.05, 0.95))
     return stands_for * SCATTER * min(low, events), stands_for * SCATTER * max(high, events)

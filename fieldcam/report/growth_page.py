@@ -3,18 +3,27 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from fieldcam.growth.between_visits import visits_between
-from fieldcam.growth.by_sizes.forecast import SizeForecast
-from fieldcam.growth.crop import CropForecast, CropVerdict
+from fieldcam.growth.by_sizes.outlook import SizeOutlook
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
 from fieldcam.growth.grown import Measured, ends_of, hangs
 from fieldcam.growth.influence import ClusterInfluence
 from fieldcam.growth.outlook import Outlook
+from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.reference import FASTEST, PERSISTS_ABOVE
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.visits import BlockVisit, visits_of
 from fieldcam.growth.warnings.doubtful import doubtful_matches
 from fieldcam.growth.warnings.doubts import SURE, Doubt, doubts_told
 from fieldcam.report.growth_plots import rate_histogram, trend_plot
+from fieldcam.report.growth_text import (
+    HEADLINES,
+    figure_lines,
+    format_percent,
+    format_reason,
+    format_set,
+    format_window,
+    sensitivity_lines,
+)
 from fieldcam.report.page import (
     Html,
     beside,
@@ -29,9 +38,14 @@ from fieldcam.report.page import (
 )
 from fieldcam.report.row_map import row_map
 from fieldcam.values import SizeSource
-from fieldcam.words import give_or_take, number_of, signed, span
+from fieldcam.words import give_or_take, number_of, signed
 
-LOOKS = {CropVerdict.TOO_MANY: "bad", CropVerdict.ON_TARGET: "good", CropVerdict.TOO_FEW: "bad"}
+LOOKS = {
+    RecommendationCode.THIN_AGAIN: "bad",
+    RecommendationCode.ON_TARGET: "good",
+    RecommendationCode.DO_NOT_THIN: "bad",
+    RecommendationCode.NONE: "open",
+}
 """Classes of the page's style."""
 ON_PAPER = 6
 """So many clusters are printed, by the rule `first-on-paper` of the style."""
@@ -60,11 +74,12 @@ def growth_page(
     """
     found = growth.found
     title = f"Fruit set of {found.block.name}"
-    changes = listing(f"{each}." for each in (*growth.would_change, growth.time_to_thin) if each)
+    window = growth.recommendation.evidence.window
+    changes = listing([*sensitivity_lines(found), *([format_window(window)] if window else [])])
     parts = [
         element("h1", title),
         element("p", _occasion(growth), "quiet"),
-        crop_verdict(found.sentence, growth.crop),
+        recommendation_box(growth),
         listing([each.text for each in growth.warnings], "warnings"),
         beside(
             column(section("The count", _counts(growth)), _trend_section(growth)),
@@ -96,26 +111,15 @@ def _sprayed(growth: Outlook) -> str:
     if spray is None or since is None:
         return ""
     what = f"spray of {spray.product}" if spray.product else "spray"
-    return f" The last {what} was {number_of(since, 'day')} before the second visit."
+    return f" The last {what} was {number_of(since, 'day')} before {_visit(growth.found.end)}."
 
 
-def crop_verdict(sentence: str, crop: CropForecast | None) -> Html:
-    """The set, without a full stop, and what it means in fruit per tree."""
-    if crop is None:
-        return element("p", f"{sentence}.", "verdict open")
-    if crop.interval90_fruit is None:
-        text = f"{crop.fruit:.0f} fruit per tree, as far as one cluster can say: {sentence}."
-        return element("p", text, "verdict open")
-    fruit = f"{crop.fruit:.0f} fruit per tree (90 % interval {span(crop.interval90_fruit)})"
-    if crop.verdict is None:
-        return element("p", f"{fruit}: {sentence}.", "verdict open")
-    text = f"{fruit}, {crop.against_target}. {_in_fruit(crop)}{sentence}."
-    return element("p", text, f"verdict {LOOKS[crop.verdict]}")
-
-
-def _in_fruit(crop: CropForecast) -> str:
-    told = "; ".join(filter(None, (crop.off_target, crop.per_cm2)))
-    return f"That is {told}. " if told else ""
+def recommendation_box(growth: Outlook | SizeOutlook) -> Html:
+    """Return the recommendation with its reason, followed by the crop load and fruit set."""
+    recommendation = growth.recommendation
+    headline = element("strong", HEADLINES[recommendation.code])
+    lines = _lines([headline, format_reason(recommendation), *figure_lines(growth)])
+    return element("p", lines, f"verdict {LOOKS[recommendation.code]}")
 
 
 def _counts(growth: Outlook) -> Html:
@@ -127,29 +131,22 @@ def _counts(growth: Outlook) -> Html:
         ["of these, fall", f"{counts.abscise} ({counts.fallen} of them fallen)"],
         ["of these, without a growth rate, left out", str(counts.not_seen)],
         ["besides these, without a first size or with an odd one", str(found.ignored)],
-        ["Set of the tagged clusters", f"{found.set_pct:.1f} % ({span(found.interval90_pct)} %)"],
-        ["Set of all trees like them", found.on_all_trees],
+        ["Predicted fruit set", format_set(found)],
         [f"Reference, the fastest ({reference.n})", f"{reference.rate_mm_per_day:.2f} mm/day"],
         ["Cutoff", f"{reference.cutoff_mm_per_day:.2f} mm/day"],
-        ["By size order, a cruder way", f"{growth.by_size_order.set_pct:.1f} %"],
+        ["By size order, a cruder way", format_percent(growth.by_size_order.set_pct)],
     ]
     if growth.by_sizes is not None:
-        rows.append(["By sizes alone, a cruder way", _by_sizes(growth.by_sizes.found)])
+        rows.append(["By sizes alone, a cruder way", format_set(growth.by_sizes.found)])
     if growth.crop is not None:
         plan = growth.crop.plan
         rows.append(["Flower clusters of a tree", f"{plan.bloom_clusters:g}"])
     return table(["", ""], rows, "<>")
 
 
-def _by_sizes(found: SizeForecast) -> str:
-    if found.undecided:
-        return "undecided yet"
-    return f"{found.set_pct:.1f} % ({span(found.interval90_pct)} %)"
-
-
 def _trend_section(growth: Outlook) -> Html:
     if len(growth.trend) < 2:
-        text = "There is one forecast so far; a third visit will show whether it holds."
+        text = "There is one forecast so far; another visit will show whether it holds."
         return section("From visit to visit", element("p", text))
     plan = None if growth.crop is None else growth.crop.plan
     days = [spray.sprayed_on for spray in growth.sprays]
@@ -170,7 +167,7 @@ def _tree_section(trees: Sequence[TreeForecast]) -> Html:
     drawn = row_map(trees)
     if drawn is None:
         return Html("")
-    caption = "Fruit that each tree will carry; only what a filled mark says is certain."
+    caption = "Predicted fruit per tree. A tree often has too few clusters for a recommendation."
     if unplaced := [tree.label for tree in trees if tree.place is None]:
         caption += f" Without a known place: {', '.join(unplaced)}."
     return section("Tree by tree", figure(drawn, caption))
@@ -244,7 +241,7 @@ def _fate(each: FruitletForecast, ended: Measured | None) -> str:
     if each.state is not FruitletState.NOT_SEEN or not hangs(ended):
         return STATES[each.state]
     sized = ended is not None and ended[1].diameter_mm is not None
-    return "no first size" if sized else "no second size"
+    return "no earlier size" if sized else "no later size"
 
 
 def _doubts(
@@ -272,8 +269,8 @@ def _method(found: Forecast) -> Iterator[str]:
     )
     yield _counted(found)
     yield (
-        "The interval of the tagged clusters is what measuring errors leave open; that of all"
-        " trees also holds the chance of which clusters were tagged."
+        "The confidence interval is for the whole block. It includes measurement error and the"
+        " chance of which clusters were tagged."
     )
     if any(Doubt.MATCH in each.doubts for each in found.fruitlets):
         yield f"Matches that are less than {SURE * 100:.0f} % sure are no part of the reference."

@@ -99,12 +99,12 @@ def rate_histogram(found: Forecast) -> Html:
 
 def _steps(trend: Sequence[Forecast], plan: CropPlan | None) -> tuple[list[float], list[Interval]]:
     if plan is None:
-        values = [step.set_pct for step in trend]
-        known = [step.interval90_trees_pct for step in trend]
+        steps = [(step.set_pct, step.interval90_pct) for step in trend]
     else:
-        crops = [crop_forecast(step, plan) for step in trend]
-        values = [crop.fruit for crop in crops]
-        known = [crop.interval90_fruit for crop in crops]
+        crops = (crop_forecast(step, plan) for step in trend)
+        steps = [(crop.fruit, crop.interval90_fruit) if crop else (None, None) for crop in crops]
+    values = [np.nan if value is None else value for value, _ in steps]
+    known = [interval for _, interval in steps]
     intervals = [each or (value, value) for value, each in zip(values, known, strict=True)]
     return values, intervals
 

@@ -9,7 +9,7 @@ from itertools import pairwise
 from statistics import median
 from typing import TYPE_CHECKING
 
-from fieldcam.growth.crop import CropVerdict
+from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.report.page import Html
 from fieldcam.report.plotting import BAD, CAMERA, GOOD, INK, QUIET, drawn
@@ -37,14 +37,11 @@ class _Mark:
 
 
 _MARKS = {
-    (CropVerdict.TOO_MANY, CropVerdict.TOO_MANY): _Mark("too many", "^", BAD, filled=True),
-    (CropVerdict.ON_TARGET, CropVerdict.TOO_MANY): _Mark("rather too many", "^", BAD),
-    (CropVerdict.ON_TARGET, CropVerdict.ON_TARGET): _Mark("about right", "o", GOOD),
-    (CropVerdict.ON_TARGET, CropVerdict.TOO_FEW): _Mark("rather too few", "v", CAMERA),
-    (CropVerdict.TOO_FEW, CropVerdict.TOO_FEW): _Mark("too few", "v", CAMERA, filled=True),
-    (None, None): _Mark("without a target", "s", QUIET),
+    RecommendationCode.THIN_AGAIN: _Mark("thin again", "^", BAD, filled=True),
+    RecommendationCode.ON_TARGET: _Mark("on target", "o", GOOD, filled=True),
+    RecommendationCode.DO_NOT_THIN: _Mark("do not thin", "v", CAMERA, filled=True),
+    RecommendationCode.NONE: _Mark("no recommendation", "s", QUIET),
 }
-"""By the verdict and by what is likely."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,8 +115,8 @@ def _rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
 
 
 def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
-    for verdicts, mark in _MARKS.items():
-        chosen = [spot for spot in spots if _verdicts(spot.tree) == verdicts]
+    for code, mark in _MARKS.items():
+        chosen = [spot for spot in spots if spot.tree.recommendation.code is code]
         if chosen:
             axes.scatter(
                 *_axes(chosen), s=80, marker=mark.shape, linewidths=1.8, zorder=2,
@@ -131,10 +128,6 @@ def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
             _told(spot.tree), (spot.x_m, spot.y_m), (0, 9), textcoords="offset points",
             ha="center",
         )  # fmt: skip
-
-
-def _verdicts(tree: TreeForecast) -> tuple[CropVerdict | None, CropVerdict | None]:
-    return None if tree.crop is None else tree.crop.verdict, tree.likely
 
 
 def _told(tree: TreeForecast) -> str:

@@ -9,7 +9,7 @@ import numpy as np
 
 from fieldcam.growth.by_sizes.forecast import SizeForecast
 from fieldcam.growth.by_sizes.outlook import SizeOutlook
-from fieldcam.report.growth_page import crop_verdict
+from fieldcam.report.growth_page import recommendation_box
 from fieldcam.report.page import Html, element, figure, listing, page, section, table
 from fieldcam.report.plotting import CAMERA, INK, QUIET, drawn
 
@@ -31,11 +31,11 @@ def untagged_page(growth: SizeOutlook, notes: Sequence[str] = (), simulated: boo
     """The verdict first, then the sizes that it rests on; `notes` are what was assumed."""
     found, title = growth.found, f"Fruit set of {growth.block}"
     occasion = f"Sizes of {found.before.day} and of {found.after.day}, without tags."
-    shares = f"{found.sentence}. Shares of the fruitlets of each walk by their size."
+    shares = "The size distribution of the fruitlets on each walk."
     parts = [
         element("h1", title),
         element("p", occasion, "quiet"),
-        crop_verdict(found.sentence, growth.crop),
+        recommendation_box(growth),
         listing([each.text for each in growth.warnings], "warnings"),
         section("Sizes of the two walks", figure(_histogram(found), shares)),
         section("The walks", _walks(found)),

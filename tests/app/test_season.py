@@ -12,8 +12,9 @@ from fieldcam.app import season
 from fieldcam.app.season_rows import BLOCK, write_season
 from fieldcam.cli import main
 from fieldcam.errors import BadInput, ExitCode
-from fieldcam.growth.crop import CropVerdict, crop_forecast
+from fieldcam.growth.crop import crop_forecast
 from fieldcam.growth.outlook import Outlook
+from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.session.over_days.block_growth import Grown, grown_block
 from fieldcam.session.set_up.setting_up import SetUp
 from fieldcam.store.queries.blocks import block_named, visits
@@ -48,9 +49,9 @@ def test_the_frost_does_what_a_second_spray_would_have(folder: Path) -> None:
         assert len(visits(store.database, block.id)) == 3
         grown: Grown = grown_block(store.database, block.id, {}, None, lambda *_: True)
     assert isinstance(grown.growth, Outlook) and grown.growth.crop is not None
-    plan = grown.growth.crop.plan
-    verdicts = [crop_forecast(step, plan).verdict for step in grown.growth.trend]
-    assert verdicts == [CropVerdict.TOO_MANY, CropVerdict.ON_TARGET]
+    before_frost = crop_forecast(grown.growth.trend[0], grown.growth.crop.plan)
+    assert before_frost and before_frost.interval90_fruit and before_frost.interval90_fruit[0] > 100
+    assert grown.growth.recommendation.code is RecommendationCode.ON_TARGET
     codes = {each.code for each in grown.growth.warnings}
     assert "undecided_pictures" in codes
     assert not codes & {"few_clusters", "soon_after_spray", "read_otherwise", "tags_changed"}

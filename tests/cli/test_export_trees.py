@@ -51,7 +51,8 @@ def test_trees_stand_in_their_places(field: Path, tmp_path: Path, capsys: Captur
     grown = json.loads(run(capsys, "--data", field, "growth", "--json")[1])
     assert (facts["clusters"], facts["fruitlets"], facts["pictures"]) == (2, 8, 4)
     assert (facts["spread_m"], facts["accuracy_m"]) == (10.0, 2.5)
-    assert (facts["target_fruit_per_tree"], facts["likely"]) == (10, "too_many")
+    assert (facts["target_fruit_per_tree"], facts["verdict"]) == (10, "undecided")
+    assert facts["recommendation"]["cause"] == "too_few_clusters"
     (told,) = grown["trees"]
     assert facts.items() >= {name: told[name] for name in told if name != "coordinates"}.items()
     assert told["coordinates"] == pytest.approx(tree.geometry.coordinates, abs=1e-6)

@@ -98,9 +98,8 @@ def test_the_text_begins_with_what_it_means(capsys: Capture, calipers: Path) -> 
     code, out, _ = run(capsys, "growth", "--calipers", str(calipers), *plan)
     lines = out.splitlines()
     assert code == ExitCode.OK
-    assert lines[0].startswith("Block gala, 2026-05-14 to 2026-05-18: ")
-    assert "more than the target of 60: thin again only if" in lines[1]
-    assert "The second visit was 6 days after the last spray." in lines
+    assert lines[0] == "Block gala, 2026-05-14 to 2026-05-18"
+    assert lines[1].startswith("NO RECOMMENDATION") and "on or after May 21" in lines[1]
     assert [line for line in lines if "The last spray was 6 days before" in line]
     assert len(lines[lines.index("Clusters, those that count most first:") :]) == 62
 
@@ -113,7 +112,6 @@ def test_the_text_begins_with_what_it_means(capsys: Capture, calipers: Path) -> 
         ("--from", "May"),
         ("--dates", "2026-05-10,2026-05-14"),
         ("--dates", ","),
-        ("--target", "60"),
         ("--associate", "geometry"),
         ("--same-day", "larger"),
         ("--bloom-clusters", "-1"),
@@ -171,4 +169,4 @@ def test_odd_dates_of_a_table_are_warned_of(capsys: Capture, calipers: Path) -> 
 
 def test_what_was_taken_of_empty_cells_is_said(capsys: Capture, calipers: Path) -> None:
     _, out, _ = run(capsys, "growth", "--calipers", calipers)
-    assert "taken as fallen" in out.partition("Assumed:")[2]
+    assert "Read as fallen" in out.partition("Assumed:")[2]

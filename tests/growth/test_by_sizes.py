@@ -11,7 +11,9 @@ from measuring.size_coverage import Case, Trial, trial, walked
 from fieldcam.errors import BadInput
 from fieldcam.growth.by_sizes.outlook import outlook_of_tagged, size_outlook
 from fieldcam.growth.by_sizes.walked import SampledCluster, SizeSample
+from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import forecast
+from fieldcam.growth.recommendation import Cause, Obstacle
 from fieldcam.simulator.plan import BlockPlan, Variety
 from fieldcam.values import SizeSource
 
@@ -58,9 +60,9 @@ def test_the_two_groups_grow_as_they_do(trials: list[Trial]) -> None:
 
 def test_a_day_apart_the_sizes_decide_nothing() -> None:
     block = BlockPlan.plan(3, 60, VARIETY)
-    found = size_outlook("North", [walked(block, day, 3) for day in (3, 4)])
+    found = size_outlook("North", [walked(block, day, 3) for day in (3, 4)], plan=CropPlan(70, 5))
     assert found.found.undecided
-    assert "undecided" in found.found.sentence
+    assert found.recommendation.obstacle == Obstacle(Cause.UNDECIDED_BY_SIZES)
     assert [each.code for each in found.warnings] == [
         "few_clusters_by_sizes",
         "less_than_a_week",

@@ -25,16 +25,16 @@ from fieldcam.values import BlockRecord, SizeSource
 def test_equal_sizes_give_equal_intervals(source: SizeSource) -> None:
     block = measured_block(BlockPlan.plan(51, 40), Measuring(source, (0, 4)), 51)
     one, other = (forecast(block, day_date(0), day_date(4)) for _ in range(2))
+    assert one.measurement_interval90_pct == other.measurement_interval90_pct
     assert one.interval90_pct == other.interval90_pct
-    assert one.interval90_trees_pct == other.interval90_trees_pct
 
 
 @pytest.mark.parametrize("seed", range(52, 56))
 def test_what_holds_for_all_trees_is_less_certain(seed: int) -> None:
     block = measured_block(BlockPlan.plan(seed, 70), Measuring(SizeSource.CAMERA, (0, 4)), seed)
     found = forecast(block, day_date(0), day_date(4))
-    assert found.interval90_trees_pct is not None
-    (low, high), (lowest, highest) = found.interval90_pct, found.interval90_trees_pct
+    assert found.set_pct and found.interval90_pct and found.measurement_interval90_pct
+    (low, high), (lowest, highest) = found.measurement_interval90_pct, found.interval90_pct
     assert low <= found.set_pct <= high
     assert lowest <= found.set_pct <= highest
     assert highest - lowest > high - low > 0.5
@@ -46,7 +46,8 @@ def test_of_few_clusters_all_trees_are_no_more_certain(clusters: int, source: Si
     for seed in range(61, 67):
         block = measured_block(BlockPlan.plan(seed, clusters), Measuring(source, (0, 4)), seed)
         found = forecast(block, day_date(0), day_date(4))
-        (low, high), of_trees = found.interval90_pct, found.interval90_trees_pct
+        assert found.measurement_interval90_pct is not None
+        (low, high), of_trees = found.measurement_interval90_pct, found.interval90_pct
         assert of_trees is not None and of_trees[0] <= low and high <= of_trees[1]
 
 
@@ -54,14 +55,14 @@ def test_one_cluster_says_nothing_of_other_trees() -> None:
     here = [made_fruitlet(1, str(k), {0: 8.0, 4: 8.0 + k}) for k in range(4)]
     away = [made_fruitlet(2, str(k), {0: 8.0, 4: NOT_SEEN}) for k in range(4)]
     growth = outlook(made_block([*here, *away]), made_block(here), plan=CropPlan(40, 100))
-    assert growth.found.interval90_trees_pct is None
+    assert growth.found.interval90_pct is None
     assert growth.crop is not None
-    assert growth.crop.interval90_fruit is None and growth.crop.verdict is None
+    assert growth.crop.interval90_fruit is None
     told = growth_report(growth, ())
     assert told["interval90_trees_pct"] is None and told["crop"]["verdict"] is None
     assert told["crop"]["interval90_fruit_per_tree"] is None
     text = "\n".join(growth_lines(growth, ()))
-    assert "as far as one cluster can say" in text and "target" not in text
+    assert "no confidence interval" in text and "NO RECOMMENDATION" in text
     assert "one cluster" in words_of(growth_page(growth, ()))
     assert not {"[", "]"} & set("".join(verdict_lines(growth, 40)))
 
@@ -134,8 +135,13 @@ def test_the_interval_is_as_wide_as_the_sizes_say() -> None:
     widths = {}
     for sds_mm in ((None, None), (0.05, None), (None, 0.4), (0.0, 0.0), (0.05, 0.05), (0.4, 0.4)):
         found = forecast(with_errors(block, *sds_mm), day_date(0), day_date(4))
-        widths[sds_mm] = found.interval90_pct
-        assert found.interval90_pct[0] <= found.set_pct <= found.interval90_pct[1]
+        assert found.set_pct and found.measurement_interval90_pct
+        widths[sds_mm] = found.measurement_interval90_pct
+        assert (
+            found.measurement_interval90_pct[0]
+            <= found.set_pct
+            <= found.measurement_interval90_pct[1]
+        )
     usual = widths[None, None]
     assert widths[0.05, None] == widths[None, 0.4] == usual
     small, large = (high - low for low, high in (widths[sd, sd] for sd in (0.05, 0.4)))
@@ -145,7 +151,7 @@ def test_the_interval_is_as_wide_as_the_sizes_say() -> None:
 @pytest.mark.parametrize("source", SizeSource)
 def test_equal_rates_leave_nothing_open(source: SizeSource) -> None:
     found = forecast(made_block(fast_ones(30), source), on(0), on(4))
-    assert found.interval90_pct == (100.0, 100.0)
+    assert found.measurement_interval90_pct == (100.0, 100.0)
     assert found.reference.corrected_mm_per_day == pytest.approx(1.0)
 
 

@@ -5,7 +5,6 @@ from dataclasses import replace
 from datetime import date
 from time import process_time
 
-import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -13,13 +12,15 @@ from made.blocks import Measuring, day_date, measured_block, true_set_pct
 from made_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
 
 from fieldcam.errors import BadInput
-from fieldcam.growth.crop import CropPlan, CropVerdict, crop_forecast, trunk_cm2
+from fieldcam.growth.crop import CropPlan, crop_forecast, trunk_cm2
 from fieldcam.growth.forecast import Forecast, FruitletState, counts_of, forecast, trend
 from fieldcam.growth.influence import influences
+from fieldcam.growth.outlook import outlook
 from fieldcam.growth.size_order import in_size_order
 from fieldcam.growth.visits import BlockVisit, chosen_interval, visits_of
 from fieldcam.growth.warnings.block import warnings_about
 from fieldcam.growth.warnings.doubts import Doubt, doubts_told
+from fieldcam.report.growth_text import figure_lines
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
 
@@ -104,7 +105,8 @@ def test_what_only_the_end_shows_changes_no_percent_and_no_end_but_the_intervals
     )
     assert more.counts.not_seen == 10 and more.counts.initial == few.counts.initial + 10
     assert more.set_pct == few.set_pct == 50.0
-    (low, high), of_few = more.interval90_pct, few.interval90_pct
+    assert more.measurement_interval90_pct and few.measurement_interval90_pct
+    (low, high), of_few = more.measurement_interval90_pct, few.measurement_interval90_pct
     assert high - low > of_few[1] - of_few[0]
 
 
@@ -378,7 +380,8 @@ def test_the_influence_of_a_cluster_is_what_changes_without_it(planned: BlockRec
     first = influences(found)[0]
     others = [each for each in calipers.fruitlets if each.tag_id != first.tag_id]
     without = forecast(made_block(others), day_date(0), day_date(4))
-    assert first.influence_points == pytest.approx(found.set_pct - without.set_pct)
+    assert first.set_without_pct == pytest.approx(without.set_pct)
+    assert first.set_without_pct + first.influence_points == pytest.approx(found.set_pct)
     assert len(influences(found)) == 30
 
 
@@ -419,7 +422,7 @@ def test_a_doubtful_match_is_marked_and_no_part_of_the_reference(source: SizeSou
     )
     of_two = next(each for each in influences(found) if each.tag_id == 2)
     without = forecast(made_block(others, source), on(0), on(4))
-    assert of_two.influence_points == pytest.approx(found.set_pct - without.set_pct)
+    assert of_two.set_without_pct == pytest.approx(without.set_pct)
 
 
 def test_where_all_matches_are_doubtful_they_are_the_reference() -> None:
@@ -486,39 +489,14 @@ def test_fruit_per_tree_counts_clusters_that_lost_everything() -> None:
     lost = [made_fruitlet(2, name, {0: 8.0, 4: FALLEN}) for name in "abcde"]
     found = forecast(made_block([*fast_ones(), *lost]), on(0), on(4))
     crop = crop_forecast(found, CropPlan(bloom_clusters=50))
-    assert crop.fruit == pytest.approx(50 * 20 / 2)
+    assert crop is not None and crop.fruit == pytest.approx(50 * 20 / 2)
     assert crop.fruit_by_potential == pytest.approx(0.8 * 50 * 5)
-    assert crop.verdict is None
 
 
-def test_what_is_off_the_target_is_told_in_fruit_and_in_money() -> None:
-    found = forecast(made_block(fast_ones()), on(0), on(4))
+def test_the_difference_from_the_target_is_given_in_fruit_and_in_money() -> None:
+    block = made_block(fast_ones())
     trunk = trunk_cm2(girth_mm=math.pi * 40)
     assert trunk == pytest.approx(4 * math.pi)
-    plan = CropPlan(50, target_fruit=100, trunk_cm2=trunk, price_per_fruit=0.2)
-    crop = replace(crop_forecast(found, plan), fruit=130.0, interval90_fruit=(90.0, 150.0))
-    assert crop.off_target == (
-        "30 over the target (10 under to 50 over), worth 6.00 a tree at 0.2 each"
-    )
-    assert replace(crop, fruit=90.0).off_target.endswith("worth 2.00 a tree at 0.2 each")
-    assert crop.per_cm2 == "10.3 fruit per cm² of trunk (7.2 to 11.9)"
-    plain = replace(crop, plan=CropPlan(50))
-    assert (plain.off_target, plain.per_cm2) == ("", "")
-
-
-@pytest.mark.parametrize(
-    ("target", "verdict"),
-    [(1.0, CropVerdict.TOO_MANY), (None, None), (10_000.0, CropVerdict.TOO_FEW)],
-)
-def test_the_verdict_is_that_of_the_interval(
-    planned: BlockRecord, target: float | None, verdict: CropVerdict | None
-) -> None:
-    found = forecast(planned, day_date(4), day_date(8))
-    crop = crop_forecast(found, CropPlan(200.0, target))
-    assert crop.interval90_fruit is not None
-    low, high = crop.interval90_fruit
-    assert crop.verdict is verdict
-    assert low < crop.fruit < high
-    for inside in np.linspace(low, high, 3):
-        reached = crop_forecast(found, CropPlan(200.0, float(inside)))
-        assert reached.verdict is CropVerdict.ON_TARGET
+    plan = CropPlan(6.5, target_fruit=100, trunk_cm2=trunk, price_per_fruit=0.2)
+    *_, other_units = figure_lines(outlook(block, block, plan=plan))
+    assert other_units == "10.3 fruit per cm² TCSA; 30 over target, worth 6.00 per tree"

@@ -9,6 +9,7 @@ from fieldcam.errors import BadInput
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import forecast
 from fieldcam.growth.outlook import outlook
+from fieldcam.growth.recommendation import ThinningWindow
 from fieldcam.growth.visits import chosen_interval
 from fieldcam.growth.warnings.block import warnings_about
 from fieldcam.values import BlockRecord, FruitletRecord, Setting, SizeSource, SprayRecord
@@ -49,16 +50,15 @@ def test_a_slip_on_one_tree_is_not_hidden_in_the_mean(
     block = made_block(many_clusters())
     found = outlook(block, block, plan=CropPlan.of(trees, {Setting.TARGET_FRUIT_PER_CM2: 4}))
     assert [each.code for each in found.warnings] == odd
-    assert found.crop and ("odd tree" in found.crop.against_target) == bool(odd)
+    assert found.crop and (found.crop.plan.typical is not None) == bool(odd)
 
 
 @pytest.mark.parametrize(
-    ("rate", "end"),
-    [(0.5, f"12.0 mm; sprays weaken from 15 mm, about {on(14):%d %b}"), (1.0, "15 mm")],
+    ("rate", "window"), [(0.5, ThinningWindow(12.0, on(14))), (1.0, ThinningWindow(16.0, None))]
 )
-def test_until_when_a_spray_works(rate: float, end: str) -> None:
+def test_until_when_a_spray_works(rate: float, window: ThinningWindow) -> None:
     block = made_block(many_clusters(rate=rate))
-    assert outlook(block, block).time_to_thin.endswith(end)
+    assert outlook(block, block).recommendation.evidence.window == window
 
 
 def test_nothing_is_said_about_a_good_block() -> None:

@@ -7,21 +7,24 @@ from hypothesis import given
 from hypothesis import strategies as st
 from made.blocks import Measuring, measured_block
 
-from fieldcam.exchange.task_map import tree_facts
-from fieldcam.growth.crop import CropPlan, CropVerdict, crop_forecast
+from fieldcam.growth.crop import CropPlan, crop_forecast
 from fieldcam.growth.forecast import Forecast, forecast
+from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.trees import tree_forecasts
 from fieldcam.growth.visits import chosen_interval
+from fieldcam.report.documents.task_map import tree_facts
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import GeoPoint, Position, SizeSource, TreePlace
+from fieldcam.values import GeoPoint, Position, SizeSource, SprayRecord, TreePlace
 
 GATE = GeoPoint(42.2531, -72.3601)
 METRES = st.floats(-3_000, 3_000)
 
 
-def found(trees: int) -> Forecast:
-    """Twelve clusters, hung in so many trees by turns."""
-    record = measured_block(BlockPlan.plan(5, 12), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 1)
+def found(trees: int, clusters: int = 36) -> Forecast:
+    """Return the forecast of a block whose clusters are dealt out to the trees in turn."""
+    record = measured_block(
+        BlockPlan.plan(5, clusters), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 1
+    )
     tags = sorted({each.tag_id for each in record.fruitlets})
     tree_of = {tag_id: f"T{place % trees}" for place, tag_id in enumerate(tags)}
     record = replace(record, tree_of=tree_of)
@@ -32,7 +35,7 @@ def test_one_tree_with_all_clusters_is_the_block() -> None:
     block, plan = found(1), CropPlan(70, 100)
     (tree,) = tree_forecasts(block, {"T0": plan}, {})
     whole = crop_forecast(block, plan)
-    assert tree.crop is not None and tree.counts == block.counts
+    assert whole is not None and tree.crop is not None and tree.counts == block.counts
     assert tree.crop.fruit == pytest.approx(whole.fruit) and tree.place is None
     assert len(tree.sizes_mm) == sum(
         block.end.days[-1] in each.sizes_mm for each in block.fruitlets
@@ -43,25 +46,31 @@ def test_trees_are_held_against_their_own_targets() -> None:
     block, place = found(3), TreePlace(42.0, -72.0, 2.5, 1.0, 4)
     plans = {"T0": CropPlan(70, 5), "T1": CropPlan(70, 5_000)}
     many, few, open_ = tree_forecasts(block, plans, {"T1": place})
-    assert (many.likely, few.likely) == (CropVerdict.TOO_MANY, CropVerdict.TOO_FEW)
-    assert many.crop is not None and many.crop.verdict is CropVerdict.TOO_MANY
-    assert (open_.crop, open_.likely) == (None, None)
+    codes = [tree.recommendation.code for tree in (many, few, open_)]
+    assert codes == ["thin_again", "do_not_thin", "none"]
+    assert open_.crop is None
     assert (many.place, few.place) == (None, place)
     assert sum(tree.counts.initial for tree in (many, few, open_)) == block.counts.initial
 
 
-def test_a_tree_is_seldom_sure_and_more_often_likely() -> None:
-    block = found(4)
+def test_a_wide_interval_around_the_target_is_undecided() -> None:
+    block = found(7)
     (first, *_) = tree_forecasts(block, {"T0": CropPlan(70)}, {})
-    assert first.crop is not None and first.crop.interval90_fruit is not None
-    fruit, (low, high) = first.crop.fruit, first.crop.interval90_fruit
-    assert low < fruit < high and first.likely is None
-    between = CropPlan(70, (fruit + 4 * low) / 5)
-    (first, *_) = tree_forecasts(block, {"T0": between}, {})
     assert first.crop is not None
-    assert (first.crop.verdict, first.likely) == (CropVerdict.ON_TARGET, CropVerdict.TOO_MANY)
+    (first, *_) = tree_forecasts(block, {"T0": CropPlan(70, first.crop.fruit)}, {})
     facts = tree_facts(first)
-    assert (facts["verdict"], facts["likely"]) == ("undecided", "too_many")
+    assert (facts["verdict"], facts["recommendation"]["cause"]) == ("undecided", "wide_interval")
+
+
+def test_what_withholds_the_blocks_advice_withholds_the_trees() -> None:
+    plans = {"T0": CropPlan(70, 5)}
+    block = found(3)
+    cases = (
+        tree_forecasts(found(1, clusters=6), plans, {}),
+        tree_forecasts(block, plans, {}, [SprayRecord(block.start.first)]),
+        tree_forecasts(found(18), plans, {}),  # Two clusters on each tree.
+    )
+    assert {trees[0].recommendation.code for trees in cases} == {RecommendationCode.NONE}
 
 
 @given(METRES, METRES, st.floats(-80, 80), st.floats(-180, 180))

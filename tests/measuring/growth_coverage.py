@@ -7,7 +7,7 @@ noise-free sets of all blocks over the share of persisting fruitlets, which is a
 varieties differ for the model.
 
 With `--trees` it prints how often the intervals of single trees hold what the clusters of their
-block keep on average.
+block keep on average. With `--advice` it prints how often the spray recommendation is wrong.
 """
 
 import argparse
@@ -16,12 +16,15 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import product
 
 import numpy as np
 from made.blocks import Measuring, day_date, measured_block, true_set_pct
 
-from fieldcam.growth.crop import CropPlan, CropVerdict
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
 from fieldcam.growth.forecast import forecast
+from fieldcam.growth.recommendation import MAX_HALF_WIDTH, RecommendationCode, recommend
 from fieldcam.growth.trees import tree_forecasts
 from fieldcam.simulator.plan import BlockPlan, Variety
 from fieldcam.values import Floats, SizeSource
@@ -86,13 +89,13 @@ def trial(case: Case, seed: int) -> Trial:
     found = forecast(
         measured_block(block, measuring, seed), day_date(case.start), day_date(case.end)
     )
-    of_trees = found.interval90_trees_pct
-    assert of_trees is not None
+    of_tagged, of_trees = found.measurement_interval90_pct, found.interval90_pct
+    assert found.set_pct is not None and of_tagged is not None and of_trees is not None
     return Trial(
         variety.persist_share,
         true_set_pct(block, case.start, case.end),
         found.set_pct,
-        found.interval90_pct,
+        of_tagged,
         of_trees,
     )
 
@@ -131,35 +134,65 @@ def rows(blocks: int, processes: int) -> Iterator[str]:
 
 
 def tree_rows(blocks: int, processes: int) -> Iterator[str]:
-    yield "| tagged clusters of a tree | trees | 90 % interval | half of it, for `likely` |"
-    yield "| ---: | ---: | ---: | ---: |"
+    yield "| tagged clusters of a tree | trees | 90 % interval |"
+    yield "| ---: | ---: | ---: |"
     seeds = range(FIRST_SEED, FIRST_SEED + blocks)
     with ProcessPoolExecutor(processes) as pool:
         for per_tree in PER_TREE:
             found = np.concatenate(list(pool.map(partial(_trees_held, per_tree), seeds)))
-            wide, narrow = 100.0 * found.mean(axis=0)
-            yield f"| {per_tree} | {len(found)} | {wide:.1f}% | {narrow:.1f}% |"
+            yield f"| {per_tree} | {len(found)} | {100.0 * found.mean():.1f}% |"
 
 
 def _trees_held(per_tree: int, seed: int) -> Floats:
-    """(T, 2) whether each interval of each of a block's trees holds the truth, which is what it
-    is held against as a target."""
+    """Return (T,) whether the interval of each tree of a block contains the truth."""
     block = BlockPlan.plan(seed, 15 * per_tree, Variety.draw(np.random.default_rng([seed, 1])))
     kept = [sum(each.persists for each in cluster.fruitlets) for cluster in block.clusters]
     record = measured_block(block, Measuring(SizeSource.CAMERA, (0, 4, 8)), seed)
     tags = sorted({each.tag_id for each in record.fruitlets})
     tree_of = {tag_id: str(place // per_tree) for place, tag_id in enumerate(tags)}
     found = forecast(replace(record, tree_of=tree_of), day_date(4), day_date(8))
-    plans = dict.fromkeys(tree_of.values(), CropPlan(1.0, float(np.mean(kept))))
-    within = CropVerdict.ON_TARGET
-    return np.array(
-        [
-            (tree.crop.verdict is within, tree.likely is within)
-            for tree in tree_forecasts(found, plans, {})
-            if tree.crop is not None
-        ],
-        np.float64,
+    trees = tree_forecasts(found, dict.fromkeys(tree_of.values(), CropPlan(1.0)), {})
+    intervals = [tree.crop.interval90_fruit for tree in trees if tree.crop is not None]
+    truth = float(np.mean(kept))
+    return np.array([low <= truth <= high for low, high in filter(None, intervals)], np.float64)
+
+
+def advice_rows(blocks: int, processes: int) -> Iterator[str]:
+    """Compare the recommendation with the 0.1.0 rule, which looked at the interval alone."""
+    yield "| measured with | clusters | advice given | wrong | wrong by the interval alone |"
+    yield "| --- | ---: | ---: | ---: | ---: |"
+    seeds = range(FIRST_SEED, FIRST_SEED + blocks)
+    with ProcessPoolExecutor(processes) as pool:
+        for source, clusters in product(SizeSource, (6, 15, 30, 70)):
+            trials = pool.map(partial(_advice_trial, source, clusters), seeds, chunksize=10)
+            given, wrong, naive = 100.0 * np.mean(list(trials), axis=0)
+            yield f"| {source} | {clusters} | {given:.0f}% | {wrong:.1f}% | {naive:.1f}% |"
+
+
+def _advice_trial(source: SizeSource, clusters: int, seed: int) -> tuple[bool, bool, bool]:
+    """Return whether advice was given, whether it was wrong, and whether the old rule's was."""
+    rng = np.random.default_rng([seed, 1])
+    variety = Variety.draw(rng)
+    orchard = BlockPlan.plan(seed + 1, 500, variety).clusters
+    truth = float(np.mean([sum(each.persists for each in one.fruitlets) for one in orchard]))
+    target = truth * rng.uniform(0.6, 1.5)
+    record = measured_block(
+        BlockPlan.plan(seed, clusters, variety), Measuring(source, (0, 4, 8)), seed
     )
+    found = forecast(record, day_date(4), day_date(8))
+    evidence = tagged_evidence(found, CropPlan(1.0, target), (), None)
+    code = recommend(evidence, [*camera_alternatives(found, found.fruitlets, evidence)]).code
+    assert evidence.crop is not None and evidence.crop.interval90_fruit is not None
+    low, high = evidence.crop.interval90_fruit
+    thin, on_target, stop, none = RecommendationCode
+    wrong = {
+        thin: truth <= target,
+        stop: truth >= target,
+        on_target: abs(truth - target) > MAX_HALF_WIDTH * target,
+        none: False,
+    }
+    naive = thin if low > target else stop if high < target else on_target
+    return code is not none, wrong[code], wrong[naive]
 
 
 def _cases() -> Iterator[Case]:
@@ -184,8 +217,9 @@ def main() -> None:
     parser.add_argument("--blocks", type=int, default=1000)
     parser.add_argument("--processes", type=int, default=2)
     parser.add_argument("--trees", action="store_true", help="of single trees")
+    parser.add_argument("--advice", action="store_true", help="of the spray recommendation")
     arguments = parser.parse_args()
-    table = tree_rows if arguments.trees else rows
+    table = tree_rows if arguments.trees else advice_rows if arguments.advice else rows
     for row in table(arguments.blocks, arguments.processes):
         sys.stdout.write(f"{row}\n")
         sys.stdout.flush()

@@ -16,6 +16,7 @@ from fieldcam.growth.outlook import Outlook, outlook
 from fieldcam.growth.size_order import in_size_order
 from fieldcam.report.growth_page import growth_page
 from fieldcam.report.growth_plots import bin_edges
+from fieldcam.report.growth_text import format_reason
 from fieldcam.report.thumbnails import SIDE_PX, cluster_thumbnail
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, SprayRecord
@@ -52,22 +53,22 @@ def test_the_page_says_verdict_warnings_and_what_was_assumed() -> None:
     found, crop = growth.found, growth.crop
     assert crop is not None
     text = words_of(growth_page(growth, ["Somebody guessed."], {8: JPEG_BYTES}, simulated=True))
-    assert f"{crop.fruit:.0f} fruit per tree" in text
-    assert "more than the target of 1: thin again" in text
-    assert f"{found.set_pct:.0f} % of the first fruitlets will stay" in text
+    assert f"{crop.fruit:.0f} fruit/tree" in text
+    assert f"NO RECOMMENDATION {format_reason(growth.recommendation)}" in text
+    assert f"Predicted fruit set: {found.set_pct:.0f}%" in text
     assert all(warning.text in text for warning in growth.warnings)
     assert "Somebody guessed." in text and "Simulated data" in text
-    assert "The last spray was 6 days before the second visit." in text
+    assert "The last spray was 6 days before 18 May 2026." in text
     assert "spray 12 May" in text and "target 1" in text
-    assert f"By size order, a cruder way {growth.by_size_order.set_pct:.1f} %" in text
+    assert f"By size order, a cruder way {growth.by_size_order.set_pct:.0f}%" in text
 
 
 @pytest.mark.parametrize(
     ("growth", "verdict"),
     [
-        (small(fruitlet(1, "a", 8.0, 12.0)), "100 % of the first fruitlets"),
-        (small(fruitlet(1, "a", 8.0, 7.5), fruitlet(1, "b", 8.0, None)), "0 % of the first"),
-        (small(fruitlet(1, "a", 8.0, 8.0), fruitlet(2, "b", 9.0, 9.0)), "0 % of the first"),
+        (small(fruitlet(1, "a", 8.0, 12.0)), "fruit set: 100%"),
+        (small(fruitlet(1, "a", 8.0, 7.5), fruitlet(1, "b", 8.0, None)), "fruit set: 0%"),
+        (small(fruitlet(1, "a", 8.0, 8.0), fruitlet(2, "b", 9.0, 9.0)), "fruit set: 0%"),
     ],
     ids=["one fruitlet", "all will fall", "no growth"],
 )
@@ -104,8 +105,8 @@ def test_who_hangs_there_without_a_size_is_not_called_unseen() -> None:
     hidden = FruitletRecord(5, "6", {**sizes, day_date(4): Sighting(Presence.NOT_SEEN)})
     found = small(fruitlet(5, "1", 8.0, 12.0), late, unsized, hidden, source=SizeSource.CAMERA)
     text = words_of(growth_page(found))
-    assert "4: \N{EN DASH} → 14.3 no first size" in text
-    assert "5: 8.0 → \N{EN DASH} no second size" in text
+    assert "4: \N{EN DASH} → 14.3 no earlier size" in text
+    assert "5: 8.0 → \N{EN DASH} no later size" in text
     assert "6: 8.0 → \N{EN DASH} unsized" in text
 
 
@@ -123,4 +124,4 @@ def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
 def test_plot_and_words_round_the_target_alike() -> None:
     block = measured()
     text = words_of(growth_page(outlook(block, in_size_order(block), plan=CropPlan(100, 90.1873))))
-    assert "target of 90.2" in text and "target 90.2" in text
+    assert text.count("target 90.2") == 2

@@ -6,8 +6,11 @@ from dataclasses import replace
 import pytest
 from mapped_trees import ROWS, tree
 
+from fieldcam.growth.recommendation import recommend
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.report.row_map import row_map
+
+NO_PLAN = recommend(replace(ROWS[0].recommendation.evidence, plan=None, crop=None))
 
 
 def words(svg: str) -> list[str]:
@@ -19,7 +22,7 @@ def test_each_tree_has_its_name_its_fruit_and_a_shape_of_its_own() -> None:
     assert drawn is not None
     told = words(drawn)
     assert {"10: 60", "11: 100", "22: 160", "2 m", "N"} <= set(told)
-    assert {"rather too many (4)", "about right (4)", "rather too few (4)"} <= set(told)
+    assert {"thin again (4)", "on target (4)", "do not thin (4)"} <= set(told)
 
 
 @pytest.mark.parametrize("trees", [[], [replace(ROWS[0], place=None)]])
@@ -32,7 +35,7 @@ def test_without_places_nothing_is_drawn(trees: list[TreeForecast]) -> None:
     [
         ROWS[:1],
         [tree("a", 0.0, 0.0), tree("b", 0.0, 0.0)],
-        [replace(each, crop=None, likely=None) for each in ROWS],
+        [replace(each, recommendation=NO_PLAN) for each in ROWS],
         [tree(str(n), 5.0 * (n // 20), 1.5 * (n % 20)) for n in range(100)],
     ],
 )

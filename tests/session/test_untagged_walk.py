@@ -134,8 +134,8 @@ def test_a_spray_and_pictures_that_wait_are_told_of(capsys: Capture, tmp_path: P
 def test_text_and_page_say_the_same(capsys: Capture, field: Path, tmp_path: Path) -> None:
     page = tmp_path / "free.html"
     _, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--report", page)
-    sentence = out.splitlines()[0].partition(": ")[2]
-    assert sentence.startswith("By sizes alone") and sentence in words_of(page.read_text())
+    sentence = next(line for line in out.splitlines() if line.startswith("Predicted fruit set"))
+    assert "90% CI" in sentence and sentence.removesuffix(".") in words_of(page.read_text())
 
 
 def test_nobody_is_followed_without_tags(capsys: Capture, field: Path) -> None:

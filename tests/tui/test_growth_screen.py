@@ -100,21 +100,14 @@ def test_the_prediction_and_what_it_is_made_of(grown: Grown, size: tuple[int, in
     drive(size, script)
 
 
-def test_targets_and_their_verdicts(grown: Grown) -> None:
-    verdicts = {
-        (40.0, 70.0): "more than the target of 70: thin again",
-        (40.0, 150.0): "the target of 150 is within reach, so wait",
-        (10.0, 200.0): "fewer than the target of 200: do not thin any more",
-    }
-
+def test_the_screen_shows_the_recommendation_for_the_current_plan(grown: Grown) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
-        assert "Count bloom clusters (E)" in driven.text and "T" not in driven.text.splitlines()[5]
-        for (bloom, target), words in verdicts.items():
-            set_up(grown.made, bloom, target)
-            await driven.tell(grown.state)
-            assert words in driven.text
+        assert "NO RECOMMENDATION: Enter the bloom count" in driven.text
+        set_up(grown.made, 40.0, 70.0)
+        await driven.tell(grown.state)
+        assert "NO RECOMMENDATION: Too few clusters" in driven.text and "target 70" in driven.text
         assert "6 days after Fruitone" in driven.text
 
     drive(LARGE, script)
@@ -193,7 +186,7 @@ def test_only_what_changed_is_followed_again(grown: Grown, monkeypatch: pytest.M
         assert followed == [12, 12]
         followed.clear()
         await driven.press("g", "g")
-        assert "will stay" in driven.text and followed == []
+        assert "Predicted fruit set" in driven.text and followed == []
 
     drive(SMALL, script)
 
@@ -211,7 +204,7 @@ def test_a_cluster_of_the_list_is_opened(grown: Grown) -> None:
         assert f"Tag {tags[1]} " in driven.text
         for back in ("g", "escape"):
             await driven.press(back)
-            assert "will stay" in driven.text
+            assert "Predicted fruit set" in driven.text
             assert driven.app.screen.query_one(OptionList).highlighted == 1
             await driven.press("enter")
 
@@ -247,7 +240,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
         finally:
             go_on.set()
         await driven.press("escape")
-        assert "will stay" in driven.text
+        assert "Predicted fruit set" in driven.text
 
     drive(SMALL, script)
 
@@ -323,7 +316,7 @@ def test_without_colours_it_says_the_same(grown: Grown) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
-        assert "of the first fruitlets will stay" in driven.text
+        assert "Predicted fruit set" in driven.text
 
     drive(SMALL, script, Look(PictureStyle.NONE, colour=False))
 

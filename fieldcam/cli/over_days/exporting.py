@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -134,9 +135,9 @@ def _geojson(arguments: argparse.Namespace) -> None:
     import json
 
     from fieldcam.disk.targets import check_new_target, write_target
-    from fieldcam.exchange.task_map import task_map
     from fieldcam.growth.forecast import forecast
     from fieldcam.growth.visits import chosen_interval
+    from fieldcam.report.documents.task_map import task_map
     from fieldcam.session.over_days.tree_map import tree_map
     from fieldcam.values import DataKind
 
@@ -145,8 +146,8 @@ def _geojson(arguments: argparse.Namespace) -> None:
         block = stored_block(store.database, arguments.block, visits=2)
         record = _followed(store.database, block)
         found = forecast(record, *chosen_interval(record))
-        trees = tree_map(store.database, block.id, found)
         simulated = store.folder.kind is DataKind.SIMULATED
+        trees = tree_map(store.database, block.id, found, None if simulated else date.today())
     unplaced = [tree.label for tree in trees if tree.place is None]
     if len(unplaced) == len(trees):
         raise BadInput(

@@ -69,10 +69,10 @@ def register(commands: Subparsers[Parser]) -> None:
         f" ({_METHOD.size_rule}; with --associate paper {Association.PAPER.size_rule})",
     )
     parser.add_argument(
-        "--from", dest="start", type=day, metavar="DATE", help="the first of the two visits"
+        "--from", dest="start", type=day, metavar="DATE", help="the earlier of the two visits"
     )
     parser.add_argument(
-        "--to", dest="end", type=day, metavar="DATE", help="the second (the newest)"
+        "--to", dest="end", type=day, metavar="DATE", help="the later one (default: the newest)"
     )
     _add_crop(parser)
     parser.add_argument("--report", type=Path, metavar="HTML", help="write a page to print")
@@ -129,8 +129,7 @@ def _growth(arguments: argparse.Namespace) -> None:
 
 def _of_table(arguments: argparse.Namespace) -> _Told:
     from fieldcam.exchange.calipers.caliper_tables import read_calipers
-    from fieldcam.growth.outlook import outlook
-    from fieldcam.growth.size_order import in_size_order
+    from fieldcam.growth.outlook import table_outlook
     from fieldcam.values import SprayRecord
 
     _refuse_picture_options(arguments)
@@ -138,10 +137,11 @@ def _of_table(arguments: argparse.Namespace) -> _Told:
     table = read_calipers(
         arguments.calipers, arguments.dates, block=arguments.block, blank=arguments.blank
     )
-    record = table.record
     between = arguments.start, arguments.end
     sprays = [SprayRecord(day) for day in arguments.sprayed]
-    growth = outlook(record, in_size_order(record), between, plan, sprays, date.today())
+    growth = table_outlook(
+        table.record, table.alternatives, table.cells, between, plan, sprays, date.today()
+    )
     return _told(growth, table.notes)
 
 
@@ -196,7 +196,7 @@ def _of_tagged(
         growth = replace(growth, warnings=(left_out, *growth.warnings))
     notes = (SIMULATED,) if simulated else ()
     thumbnails = None if arguments.report is None else _thumbnails(store, known, growth, method)
-    trees = tree_map(store.database, block.id, growth.found)
+    trees = tree_map(store.database, block.id, growth.found, today)
     return _told(growth, notes, thumbnails, simulated, trees)
 
 
@@ -264,14 +264,9 @@ def _plan(arguments: argparse.Namespace) -> CropPlan | None:
         if target is not None:
             narrate("--per-cm2 is not used: --target goes first.")
         target = target or checked_load(arguments.per_cm2) * trunk
-    if arguments.bloom_clusters is not None:
-        return CropPlan(arguments.bloom_clusters, target, trunk, arguments.price)
-    if target is not None or trunk is not None or arguments.price is not None:
-        raise BadInput(
-            "A target needs the flower clusters of a tree.",
-            "Name them with --bloom-clusters; the measured clusters are only some of them.",
-        )
-    return None
+    if arguments.bloom_clusters is None:
+        return None
+    return CropPlan(arguments.bloom_clusters, target, trunk, arguments.price)
 
 
 def _days(text: str) -> tuple[date, ...]:

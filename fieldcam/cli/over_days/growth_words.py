@@ -6,25 +6,33 @@ from fieldcam.cli.console import table
 from fieldcam.growth.by_sizes.outlook import SizeOutlook
 from fieldcam.growth.influence import ClusterInfluence
 from fieldcam.growth.outlook import Outlook
-from fieldcam.growth.sentences import basis_lines, crop_lines, trend_lines, untagged_lines
+from fieldcam.report.growth_text import (
+    basis_lines,
+    figure_lines,
+    format_recommendation,
+    trend_lines,
+    untagged_lines,
+)
 from fieldcam.words import number_of
 
 
 def growth_lines(growth: Outlook, notes: Sequence[str]) -> Iterator[str]:
     """`notes` are what was assumed, a sentence each."""
     found = growth.found
-    yield f"Block {found.block.name}, {found.start} to {found.end}: {found.sentence}."
-    if growth.crop is not None:
-        yield from _sentences(crop_lines(growth.crop))
+    yield f"Block {found.block.name}, {found.start} to {found.end}"
+    yield format_recommendation(growth.recommendation)
+    yield from _sentences(figure_lines(growth))
     yield from _sentences(basis_lines(growth))
     if growth.days_since_spray is not None:
         since = number_of(growth.days_since_spray, "day")
-        yield f"The second visit was {since} after the last spray."
+        yield f"The visit of {found.end} was {since} after the last spray."
     yield from _listed("Warnings", [each.text for each in growth.warnings])
     if growth.by_sizes is not None:
         yield from _listed("Of the sizes alone", [each.text for each in growth.by_sizes.warnings])
     yield from _listed("Assumed", notes)
     yield from _listed("Visit by visit", [*trend_lines(growth)])
+    if not growth.clusters:
+        return
     yield from ("", "Clusters, those that count most first:")
     yield from table(
         [("tag", "tree", "first", "stay", "fall", "fallen", "unsized", "influence")]
@@ -36,9 +44,9 @@ def growth_lines(growth: Outlook, notes: Sequence[str]) -> Iterator[str]:
 def untagged_growth_lines(growth: SizeOutlook, notes: Sequence[str]) -> Iterator[str]:
     """The same of a block that nobody tagged."""
     found = growth.found
-    yield f"Block {growth.block}, {found.before.day} to {found.after.day}: {found.sentence}."
-    if growth.crop is not None:
-        yield from _sentences(crop_lines(growth.crop))
+    yield f"Block {growth.block}, {found.before.day} to {found.after.day}, without tags"
+    yield format_recommendation(growth.recommendation)
+    yield from _sentences(figure_lines(growth))
     yield from _sentences(untagged_lines(growth))
     yield from _listed("Warnings", [each.text for each in growth.warnings])
     yield from _listed("Assumed", notes)

@@ -26,6 +26,8 @@ from fieldcam.exchange.tables.files import read_sheets
 from fieldcam.exchange.tables.headings import Table
 from fieldcam.exchange.tables.problems import Problems
 from fieldcam.exchange.tables.sheets import Sheet
+from fieldcam.growth.typos import SizeKey, find_typos
+from fieldcam.growth.warnings.block import describe_typo
 from fieldcam.values import BlankMeaning, BlockRecord, SizeSource
 from fieldcam.words import number_of, spelled_out
 
@@ -41,6 +43,8 @@ class CaliperTable:
     """True if the table names its fruitlets; otherwise they are named by size rank."""
     alternatives: Mapping[BlankMeaning, BlockRecord]
     """Other plausible readings of the blank cells; empty if the table is unambiguous."""
+    cells: Mapping[SizeKey, str]
+    """The location of each size in the file, such as "gala.csv, line 3, column 5/18"."""
 
 
 def read_calipers(
@@ -75,11 +79,19 @@ def read_calipers(
     titles = [name, *(text for each in tables for text in (each.sheet.title or "", *each.titles))]
     calendar = calendar_of((cell.day for cell in cells), problems, date.today(), titles)
     sizes, tree_note = sizes_of(cells, calendar)
-    check_sizes(name, sizes, problems)
+    sizes = check_sizes(name, sizes, problems)
     numbered, renumbering = in_one_numbering(name, sizes, problems)
     named = named_by_size(numbered, problems)
-    problems.raise_if_any()
+    if not named:
+        problems.raise_if_any()
     interpreted = interpret(block or group or spelled_out(path.stem), named, blank)
+    places = {(each.cluster, each.fruit, each.day): each.place for each in named}
+    if problems:
+        # Typos alone only get a warning, but whoever edits the file should hear of them now.
+        problems.add(
+            *(BadInput(describe_typo(each, places)) for each in find_typos(interpreted.record))
+        )
+    problems.raise_if_any()
     notes = (
         f"Read the rows of {group}." if block and group and group != block else "",
         *sheet_notes,
@@ -94,6 +106,7 @@ def read_calipers(
         tuple(dict.fromkeys(filter(None, notes))),
         named=all(each.fruit for each in numbered),
         alternatives=interpreted.alternatives,
+        cells=places,
     )
 
 

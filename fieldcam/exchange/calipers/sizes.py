@@ -65,8 +65,12 @@ def sizes_of(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[Fru
     return sizes, note
 
 
-def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> None:
-    """Record a problem for each size that is impossible, repeated, or follows "fallen"."""
+def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
+    """Record a problem for each size that is impossible, repeated, or follows "fallen".
+
+    Returns:
+        The cells without those that have an impossible size, for further checks.
+    """
     if len({(each.tree, each.cluster, each.fruit) for each in sizes}) > MAX_FRUITS:
         raise too_large(name, f"more than {MAX_FRUITS:,} fruits")
     by_day: dict[date, list[FruitOnDay]] = {}
@@ -81,6 +85,11 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> N
         message = f"{name} mixes sizes by camera and by calipers, whose errors differ."
         problems.add(BadInput(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
+    return [each for each in sizes if _is_possible(each)]
+
+
+def _is_possible(size: FruitOnDay) -> bool:
+    return size.diameter_mm is None or SIZES_MM[0] <= size.diameter_mm <= SIZES_MM[1]
 
 
 def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator[BadInput]:
@@ -93,7 +102,7 @@ def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator
         return
     low, high = SIZES_MM
     for each in sized:
-        if not low <= (each.diameter_mm or 0.0) <= high:
+        if not _is_possible(each):
             yield BadInput(
                 f"{each.place}: {each.diameter_mm:g} mm is not a possible fruitlet size.",
                 f"Sizes must be between {low:g} and {high:g} mm; check the decimal point.",

@@ -19,7 +19,7 @@ from fieldcam.growth.by_sizes.groups import FAST, SLOW, SizeCounts, fitted
 from fieldcam.growth.by_sizes.walked import ENOUGH_CLUSTERS, SizeSample
 from fieldcam.growth.resampling import RESAMPLES, Interval, cluster_weights, interval90
 from fieldcam.values import Floats
-from fieldcam.words import number_of, span
+from fieldcam.words import number_of
 
 MAX_SHARE = 0.1
 """Of a day's fruitlets, which the published rule compares all others with."""
@@ -83,14 +83,6 @@ class SizeForecast:
             or apart_mm < MIN_APART * self.before.diameters_mm.std()
             or high - low > WIDEST_POINTS
         )
-
-    @property
-    def sentence(self) -> str:
-        """What it comes to, without a full stop."""
-        if self.undecided:
-            return "By sizes alone it is undecided yet how many will stay"
-        told = f"{self.set_pct:.0f} % of the first fruitlets will stay"
-        return f"By sizes alone {told} ({span(self.interval90_pct)} %)"
 
     @property
     def set_by_half_pct(self) -> float:

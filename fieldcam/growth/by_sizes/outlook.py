@@ -7,12 +7,14 @@ from datetime import date
 from fieldcam.errors import BadInput
 from fieldcam.growth.by_sizes.forecast import ENOUGH_DAYS, SizeForecast, size_forecast
 from fieldcam.growth.by_sizes.walked import ENOUGH_CLUSTERS, SizeSample, sample_of_tagged
-from fieldcam.growth.crop import CropForecast, CropPlan, crop_by_sizes
+from fieldcam.growth.crop import CropForecast, CropPlan
+from fieldcam.growth.evidence import untagged_evidence
+from fieldcam.growth.recommendation import MIN_START_MM, Recommendation, recommend
 from fieldcam.growth.visits import BlockVisit, visits_of
-from fieldcam.growth.warnings.block import MIN_START_MM
+from fieldcam.growth.warnings.block import spray_warnings
 from fieldcam.growth.warnings.dates import doubtful_dates
 from fieldcam.growth.warnings.warning import Warning
-from fieldcam.values import BlockRecord
+from fieldcam.values import BlockRecord, SprayRecord
 from fieldcam.words import number_of
 
 MIN_GROUP_SHARE = 0.05
@@ -26,8 +28,12 @@ class SizeOutlook:
     block: str
     found: SizeForecast
     warnings: tuple[Warning, ...]
-    crop: CropForecast | None = None
-    """None where the bloom clusters of a tree were not counted, or it is undecided."""
+    recommendation: Recommendation
+
+    @property
+    def crop(self) -> CropForecast | None:
+        """The predicted crop load; None without a bloom count, or while the set is undecided."""
+        return self.recommendation.evidence.crop
 
 
 def size_outlook(
@@ -36,6 +42,7 @@ def size_outlook(
     between: tuple[date | None, date | None] = (None, None),
     plan: CropPlan | None = None,
     today: date | None = None,
+    sprays: Sequence[SprayRecord] = (),
 ) -> SizeOutlook:
     """Of the newest walk against the latest one at least a week before it, else the first.
 
@@ -46,8 +53,10 @@ def size_outlook(
     before, after = _chosen(block, walks, between)
     found = size_forecast(before, after)
     doubts = doubtful_dates([before.day, after.day], today)
-    warnings = (*(plan.doubts if plan else ()), *doubts, *warnings_by_sizes(found))
-    return SizeOutlook(block, found, warnings, None if plan is None else crop_by_sizes(found, plan))
+    pending = spray_warnings(BlockVisit((after.day,), frozenset()), sprays)
+    warnings = (*pending, *(plan.doubts if plan else ()), *doubts, *warnings_by_sizes(found))
+    recommendation = recommend(untagged_evidence(found, plan, sprays, today))
+    return SizeOutlook(block, found, warnings, recommendation)
 
 
 def outlook_of_tagged(block: BlockRecord, end: BlockVisit) -> SizeOutlook | None:
@@ -60,7 +69,9 @@ def outlook_of_tagged(block: BlockRecord, end: BlockVisit) -> SizeOutlook | None
         by_sizes = size_forecast(*samples)
     except BadInput:
         return None
-    return SizeOutlook(block.name, by_sizes, tuple(warnings_by_sizes(by_sizes)))
+    # The tagged forecast is the better one, so this comparison gets no plan and gives no advice.
+    no_advice = recommend(untagged_evidence(by_sizes, None, (), None))
+    return SizeOutlook(block.name, by_sizes, tuple(warnings_by_sizes(by_sizes)), no_advice)
 
 
 def warnings_by_sizes(found: SizeForecast) -> Iterator[Warning]:

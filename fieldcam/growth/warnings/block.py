@@ -1,11 +1,13 @@
 """What a grower should know before believing a forecast."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
-from statistics import mean
 
+from fieldcam.growth.evidence import MAX_NOT_SEEN
 from fieldcam.growth.forecast import Forecast, FruitletState
-from fieldcam.growth.reference import FASTEST
+from fieldcam.growth.recommendation import MIN_START_MM, SPRAY_ACTS_AFTER_DAYS
+from fieldcam.growth.reference import FASTEST, PLAUSIBLE_MM_PER_DAY
+from fieldcam.growth.typos import SizeKey, Typo
 from fieldcam.growth.visits import (
     MIN_DAYS,
     BlockVisit,
@@ -17,14 +19,10 @@ from fieldcam.growth.warnings.dates import doubtful_dates, last_spray
 from fieldcam.growth.warnings.doubts import MAX_MM_PER_DAY, SURE, Doubt
 from fieldcam.growth.warnings.tags import named, tag_warnings
 from fieldcam.growth.warnings.warning import Warning
-from fieldcam.values import BlockRecord, FruitletRecord, SizeSource, SprayRecord
+from fieldcam.values import BlankMeaning, BlockRecord, FruitletRecord, SizeSource, SprayRecord
 from fieldcam.words import number_of
 
-MIN_START_MM = 6.0
-MIN_DAYS_AFTER_SPRAY = 9
-MIN_CLUSTERS = 50
-MAX_NOT_SEEN = 0.1
-REFERENCE_MM_PER_DAY = (0.3, 1.5)
+RECOMMENDED_CLUSTERS = 50
 MAX_APART_POINTS = 3.0
 
 
@@ -60,7 +58,7 @@ def _early(found: Forecast) -> Iterator[Warning]:
             f"The two visits are {number_of(round(found.days), 'day')} apart; growth over less than"
             f" {MIN_DAYS} days lies inside the measuring errors.",
         )
-    start_mm = mean(each.growth.start_mm for each in found.fruitlets if each.growth is not None)
+    start_mm = found.mean_start_mm
     if start_mm < MIN_START_MM:
         yield Warning(
             "small_fruitlets",
@@ -77,11 +75,11 @@ def _early(found: Forecast) -> Iterator[Warning]:
 
 def _few(found: Forecast) -> Iterator[Warning]:
     clusters, counts = len(visits_of(found.block)[0].clusters), found.counts
-    if clusters < MIN_CLUSTERS:
+    if clusters < RECOMMENDED_CLUSTERS:
         yield Warning(
             "few_clusters",
-            f"The first visit holds only {number_of(clusters, 'cluster')}; with fewer than"
-            f" {MIN_CLUSTERS} the forecast says little about the other trees.",
+            f"The first visit has only {number_of(clusters, 'cluster')}. Tag at least"
+            f" {RECOMMENDED_CLUSTERS} for a narrower confidence interval.",
         )
     if found.reference.n < FASTEST:
         yield Warning(
@@ -154,7 +152,7 @@ def _not_counted(found: Forecast) -> Iterator[Warning]:
 
 
 def _odd_rates(found: Forecast) -> Iterator[Warning]:
-    low, high = REFERENCE_MM_PER_DAY
+    low, high = PLAUSIBLE_MM_PER_DAY
     rate = found.reference.rate_mm_per_day
     if not low <= rate <= high:
         yield Warning(
@@ -209,25 +207,27 @@ def _name(fruitlet: FruitletRecord) -> str:
 
 
 def spray_warnings(end: BlockVisit, sprays: Sequence[SprayRecord]) -> Iterator[Warning]:
-    """Why a forecast does not know yet what a spray does; `end` is its second visit."""
+    """Warn about sprays whose effect was not yet visible on `end`, the later of two visits."""
     spray = last_spray(sprays, end.first)
     days = None if spray is None else (end.first - spray.sprayed_on).days
-    if days is not None and days < MIN_DAYS_AFTER_SPRAY:
+    if days is not None and days < SPRAY_ACTS_AFTER_DAYS:
         yield Warning(
             "soon_after_spray",
-            f"The last spray was {number_of(days, 'day')} before the second visit; its effect shows"
-            f" after about {MIN_DAYS_AFTER_SPRAY} days.",
+            f"The last spray was {number_of(days, 'day')} before the visit of {end}; its effect"
+            f" shows after about {SPRAY_ACTS_AFTER_DAYS} days.",
         )
     since = sorted({each.sprayed_on for each in sprays if each.sprayed_on > end.days[-1]})
     if since:
         yield Warning(
             "sprayed_since",
-            f"Sprayed after the second visit ({', '.join(map(str, since))}): the forecast knows"
-            " nothing of what that does. Is the date right?",
+            f"The block was sprayed on {', '.join(map(str, since))}, after the visit of {end}, so"
+            " the forecast does not include that spray. Is the date right?",
         )
 
 
 def _apart(found: Forecast, other: Forecast) -> Iterator[Warning]:
+    if found.set_pct is None or other.set_pct is None:
+        return
     apart = abs(found.set_pct - other.set_pct)
     if apart > MAX_APART_POINTS:
         yield Warning(
@@ -236,3 +236,32 @@ def _apart(found: Forecast, other: Forecast) -> Iterator[Warning]:
             " errs where fruitlets fell or were hidden; the forecast errs where they were followed"
             " wrongly.",
         )
+
+
+def blank_warnings(found: Forecast, others: Mapping[BlankMeaning, Forecast]) -> Iterator[Warning]:
+    """Warn if another reading of a table's blank cells changes the predicted fruit set."""
+    for meaning, other in others.items():
+        if other.set_pct is None or found.set_pct is None:
+            continue
+        if round(other.set_pct) != round(found.set_pct):
+            yield Warning(
+                "ambiguous_blanks",
+                "Blank cells in this table could mean fallen or not measured. With --blank"
+                f" {meaning} the predicted fruit set is {other.set_pct:.0f}% instead of"
+                f" {found.set_pct:.0f}%.",
+            )
+
+
+def typo_warnings(typos: Sequence[Typo], cells: Mapping[SizeKey, str]) -> Iterator[Warning]:
+    """Yield a warning that names the cell of each size that was excluded as mistyped."""
+    for typo in typos:
+        yield Warning("suspected_typo", f"{describe_typo(typo, cells)} It was excluded.")
+
+
+def describe_typo(typo: Typo, cells: Mapping[SizeKey, str]) -> str:
+    """Return a sentence that names a suspect size, its cell, and the size it disagrees with."""
+    size, other = typo.size, typo.neighbor
+    return (
+        f"{cells[size.key]}: {size.diameter_mm:g} mm looks like a typo; fruitlet {size.fruitlet} of"
+        f" cluster {size.tag_id} measured {other.diameter_mm:g} mm on {other.day}."
+    )

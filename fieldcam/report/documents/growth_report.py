@@ -4,15 +4,16 @@ from collections.abc import Sequence
 from dataclasses import asdict
 
 from fieldcam.exchange.documents import Json
-from fieldcam.exchange.task_map import coordinates, tree_facts
 from fieldcam.growth.by_sizes.outlook import SizeOutlook
-from fieldcam.growth.crop import CropForecast
 from fieldcam.growth.forecast import Forecast, FruitletForecast
 from fieldcam.growth.influence import ClusterInfluence
 from fieldcam.growth.outlook import Outlook
+from fieldcam.growth.recommendation import Recommendation
 from fieldcam.growth.resampling import Interval
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.warnings.doubts import is_doubtful
+from fieldcam.report.documents.recommendation import crop_verdict, recommendation_document
+from fieldcam.report.documents.task_map import coordinates, tree_facts
 from fieldcam.values import SizeSource
 
 
@@ -27,6 +28,7 @@ def growth_report(
     reference = found.reference
     return {
         "block": found.block.name,
+        "recommendation": recommendation_document(growth.recommendation),
         "from": str(found.start.first),
         "to": str(found.end.first),
         "days": found.days,
@@ -40,7 +42,7 @@ def growth_report(
         "from_days": [str(day) for day in found.start.days],
         "to_days": [str(day) for day in found.end.days],
         "ignored": found.ignored,
-        "crop": None if growth.crop is None else _crop(growth.crop),
+        "crop": _crop(growth.recommendation),
         "days_since_spray": growth.days_since_spray,
         "sprays": [{"date": str(s.sprayed_on), "product": s.product} for s in growth.sprays],
         "by_size_order": _set(growth.by_size_order),
@@ -58,11 +60,12 @@ def untagged_report(growth: SizeOutlook, notes: Sequence[str]) -> Json:
     shared = ("from", "to", "set_pct_of_initial", "interval90_pct", "warnings")
     return {
         "block": growth.block,
+        "recommendation": recommendation_document(growth.recommendation),
         **{name: by_sizes[name] for name in shared},
         "days": found.days,
         "notes": list(notes),
         "measured_by": SizeSource.CAMERA,
-        "crop": None if growth.crop is None else _crop(growth.crop),
+        "crop": _crop(growth.recommendation),
         "by_sizes": by_sizes,
         "fruitlets": [],
     }
@@ -87,17 +90,20 @@ def _by_sizes(growth: SizeOutlook) -> Json:
     }
 
 
-def _crop(crop: CropForecast) -> Json:
-    """Fruit per tree, and what it is reckoned with."""
+def _crop(recommendation: Recommendation) -> Json | None:
+    """Return the crop load and the plan behind it; None without a bloom count."""
+    plan, crop = recommendation.evidence.plan, recommendation.evidence.crop
+    if plan is None:
+        return None
     return {
-        "bloom_clusters_per_tree": crop.plan.bloom_clusters,
-        "target_fruit_per_tree": crop.plan.target_fruit,
-        "fruit_per_tree": crop.fruit,
-        "interval90_fruit_per_tree": _interval(crop.interval90_fruit),
-        "fruit_per_tree_by_potential": crop.fruit_by_potential,
-        "verdict": crop.verdict,
-        "trunk_cm2": crop.plan.trunk_cm2,
-        "price_per_fruit": crop.plan.price_per_fruit,
+        "bloom_clusters_per_tree": plan.bloom_clusters,
+        "target_fruit_per_tree": plan.target_fruit,
+        "fruit_per_tree": None if crop is None else crop.fruit,
+        "interval90_fruit_per_tree": None if crop is None else _interval(crop.interval90_fruit),
+        "fruit_per_tree_by_potential": None if crop is None else crop.fruit_by_potential,
+        "verdict": crop_verdict(recommendation),
+        "trunk_cm2": plan.trunk_cm2,
+        "price_per_fruit": plan.price_per_fruit,
     }
 
 
@@ -113,8 +119,8 @@ def _step(found: Forecast) -> Json:
 def _set(found: Forecast) -> Json:
     return {
         "set_pct_of_initial": found.set_pct,
-        "interval90_pct": list(found.interval90_pct),
-        "interval90_trees_pct": _interval(found.interval90_trees_pct),
+        "interval90_pct": _interval(found.interval90_pct),
+        "interval90_trees_pct": _interval(found.interval90_pct),  # Its name in version 0.1.0.
     }
 
 

@@ -18,7 +18,9 @@ from fieldcam.growth.evaluation.evaluating import Evaluation, Seconds, score_rea
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.growth.forecast import forecast
 from fieldcam.growth.places import Association
+from fieldcam.growth.typos import find_typos, without_typos
 from fieldcam.growth.visits import chosen_interval
+from fieldcam.growth.warnings.block import typo_warnings
 from fieldcam.growth.warnings.dates import doubtful_dates, other_year
 from fieldcam.session.over_days.growing import block_rows, visits_read
 from fieldcam.store.queries.blocks import visits
@@ -41,7 +43,9 @@ def evaluated(
     `by_sgbm` reads with SGBM stereo, as in the paper. Raises BadInput where camera and
     calipers have no fruit in common.
     """
-    database, calipers = store.database, replace(table.record, name=block.name)
+    typos = find_typos(table.record)
+    database = store.database
+    calipers = replace(without_typos(table.record, typos), name=block.name)
     days = [v.day for v in visits(database, block.id) if v.accepted]
     photographed = frozenset(rows.tag_id for rows in block_rows(database, block.id))
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
@@ -62,6 +66,7 @@ def evaluated(
     notes = (
         *(doubt.text for doubt in doubtful_dates(calipers.visits, date.today())),
         *table.notes,
+        *(warning.text for warning in typo_warnings(typos, table.cells)),
         _clusters_of_one(photographed, measured),
         _typed_otherwise(database, block.id, calipers),
         *forecasts.whys,

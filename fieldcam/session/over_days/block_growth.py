@@ -17,8 +17,7 @@ from fieldcam.growth.from_tracks import TrackedCluster, camera_record, tracked_c
 from fieldcam.growth.outlook import Outlook, outlook
 from fieldcam.growth.places import Association
 from fieldcam.growth.size_rule import SizeRule
-from fieldcam.growth.visits import BlockVisit
-from fieldcam.growth.warnings.block import picture_warnings, spray_warnings
+from fieldcam.growth.warnings.block import picture_warnings
 from fieldcam.session.over_days.growing import ClusterRows, block_rows, tracks_of, visits_read
 from fieldcam.session.over_days.walked_sizes import walked_sizes
 from fieldcam.store.queries.blocks import (
@@ -113,12 +112,8 @@ def untagged_outlook(
     """Of a block that nobody tagged; raises BadInput where its walks say nothing."""
     record = block_record(database, block, (), Association.GEOMETRY)
     samples, plan = walked_sizes(database, block), crop_plan(database, block)
-    growth = size_outlook(record.name, samples, between, plan, today)
-    after = BlockVisit((growth.found.after.day,), frozenset())
-    pending = tuple(spray_warnings(after, sprays(database, block)))
-    warnings = (*picture_warnings(record), *pending, *growth.warnings)
-    crop = growth.crop and replace(growth.crop, spray_pending=bool(pending))
-    return replace(growth, warnings=warnings, crop=crop)
+    growth = size_outlook(record.name, samples, between, plan, today, sprays(database, block))
+    return replace(growth, warnings=(*picture_warnings(record), *growth.warnings))
 
 
 def block_outlook(

@@ -1,20 +1,25 @@
 """A block's trees in their places, with what the forecast says of each."""
 
+from datetime import date
+
 from sqlite_utils import Database
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.trees import TreeForecast, tree_forecasts
-from fieldcam.store.queries.blocks import positions_of_trees, settings, trees
+from fieldcam.store.queries.blocks import positions_of_trees, settings, sprays, trees
 from fieldcam.values import EntryId, TreePlace
 
 MAX_SPREAD_M = 30.0
 """Pictures of one tree that lie further apart are not of one tree, or some are misplaced."""
 
 
-def tree_map(database: Database, block: EntryId, found: Forecast) -> tuple[TreeForecast, ...]:
-    """Every tree with a followed cluster, placed or not, in the order of its first tag."""
-    return tree_forecasts(found, _plans(database, block), _places(database, block))
+def tree_map(
+    database: Database, block: EntryId, found: Forecast, today: date | None
+) -> tuple[TreeForecast, ...]:
+    """Return the forecast of every tree with a tracked cluster; `today` is None if simulated."""
+    plans, places = _plans(database, block), _places(database, block)
+    return tree_forecasts(found, plans, places, sprays(database, block), today)
 
 
 def _places(database: Database, block: EntryId) -> dict[str, TreePlace]:
@@ -28,5 +33,6 @@ def _plans(database: Database, block: EntryId) -> dict[str, CropPlan]:
     known = {
         label: settings(database, block, tree) for tree, label in trees(database, block).items()
     }
-    every = {label: CropPlan.of([said], said) for label, said in known.items()}
+    peers = list(known.values())
+    every = {label: CropPlan.of([said], said, peers) for label, said in known.items()}
     return {label: plan for label, plan in every.items() if plan is not None}

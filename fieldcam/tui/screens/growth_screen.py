@@ -16,8 +16,8 @@ from textual.worker import get_current_worker
 
 from fieldcam.growth.by_sizes.outlook import SizeOutlook
 from fieldcam.growth.outlook import Outlook
-from fieldcam.growth.sentences import basis_lines, untagged_lines
 from fieldcam.growth.warnings.doubtful import DoubtfulMatch, doubtful_matches
+from fieldcam.report.growth_text import basis_lines, untagged_lines
 from fieldcam.session.over_days.block_growth import Grown, KnownCluster
 from fieldcam.session.over_days.remembered import grown_again
 from fieldcam.tui.screens.page import Page
@@ -35,7 +35,6 @@ from fieldcam.tui.text.rate_words import rate_lines
 from fieldcam.tui.text.size_words import (
     size_warning_lines,
     untagged_heading,
-    untagged_verdict_lines,
 )
 from fieldcam.tui.widgets.days_view import Past
 from fieldcam.tui.widgets.steady_text import Words
@@ -188,7 +187,7 @@ class GrowthScreen(Page):
         self._write_parts(
             {
                 "#heading": [untagged_heading(growth)],
-                "#verdict": untagged_verdict_lines(growth, self.size.width - 2),
+                "#verdict": verdict_lines(growth, self.size.width - 2),
                 "#numbers": untagged_lines(growth),
                 "#told-lines": size_warning_lines(growth),
             }
@@ -216,7 +215,7 @@ class GrowthScreen(Page):
             tags = [each.tag_id for each in self._doubtful]
             self._list(DOUBTFUL, match_lines(self._doubtful), tags)
         else:
-            lines = cluster_lines(growth.found.set_pct, growth.clusters)
+            lines = cluster_lines(growth)
             self._list(WITHOUT, lines, [each.tag_id for each in growth.clusters])
 
     def _tell(self, growth: Outlook) -> None:

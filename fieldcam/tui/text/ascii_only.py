@@ -10,7 +10,7 @@ _COERCED = ("C.UTF-8", "C.utf8", "UTF-8")
 _LIKE = str.maketrans(
     {
         **dict.fromkeys("█▀▄▌▐▇▆▅▃▂", "#"),
-        **dict.fromkeys("─━═", "-"),
+        **dict.fromkeys("─━═\N{EN DASH}", "-"),
         **dict.fromkeys("│┃║", "|"),
         **dict.fromkeys("┌┐└┘├┤┬┴┼╭╮╰╯", "+"),
         **dict(zip("←→↑↓▼▲▶◀", "<>^vv^><", strict=True)),

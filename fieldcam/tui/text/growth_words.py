@@ -2,14 +2,13 @@
 
 from collections.abc import Iterator, Sequence
 
-from fieldcam.growth.crop import CropForecast
+from fieldcam.growth.by_sizes.outlook import SizeOutlook
 from fieldcam.growth.forecast import FruitletState
 from fieldcam.growth.influence import ClusterInfluence
 from fieldcam.growth.outlook import Outlook
 from fieldcam.growth.resampling import Interval
-from fieldcam.growth.sentences import crop_lines, trend_lines
 from fieldcam.growth.warnings.doubtful import DoubtfulMatch
-from fieldcam.tui.keys import key
+from fieldcam.report.growth_text import figure_lines, format_recommendation, trend_lines
 from fieldcam.tui.text.letters import BLOCK
 from fieldcam.words import number_of
 
@@ -31,32 +30,19 @@ def heading(growth: Outlook) -> str:
     return "   ".join(parts)
 
 
-def verdict_lines(growth: Outlook, width: int) -> Iterator[str]:
-    """The prediction against the target, and a bar of it `width` columns wide."""
+def verdict_lines(growth: Outlook | SizeOutlook, width: int) -> Iterator[str]:
+    """Yield the recommendation, its figures, and a gauge that is `width` columns wide."""
     found, crop = growth.found, growth.crop
-    trees = found.interval90_trees_pct
-    yield found.sentence
-    if crop is None:
-        yield no_bloom()
-        yield gauge(found.set_pct, trees, None, 100.0, width)
-        return
-    yield from gauged_lines(crop, width)
-
-
-def no_bloom() -> str:
-    """What is missing for a forecast of fruit per tree."""
-    return f"Count bloom clusters ({key('E')}) to see fruit per tree."
-
-
-def gauged_lines(crop: CropForecast, width: int) -> Iterator[str]:
-    """Fruit per tree against the target, and a bar of it `width` columns wide."""
-    target, interval = crop.plan.target_fruit, crop.interval90_fruit
-    first, *others = crop_lines(crop)
-    wanted = "" if target else f"; say in Set-up ({key('E')}) how many a tree should carry"
-    yield f"{first}{wanted}"
-    yield from others
-    most = 1.2 * max(crop.fruit, interval[1] if interval else 0.0, target or 0.0)
-    yield gauge(crop.fruit, interval, target, most, width)
+    yield format_recommendation(growth.recommendation)
+    yield from figure_lines(growth)
+    if crop is not None:
+        target, interval = crop.plan.target_fruit, crop.interval90_fruit
+        most = 1.2 * max(crop.fruit, interval[1] if interval else 0.0, target or 0.0)
+        yield gauge(crop.fruit, interval, target, most, width)
+    elif found.set_pct is not None and not (
+        isinstance(growth, SizeOutlook) and growth.found.undecided
+    ):
+        yield gauge(found.set_pct, found.interval90_pct, None, 100.0, width)
 
 
 def told_lines(growth: Outlook) -> Iterator[str]:
@@ -70,9 +56,9 @@ def told_lines(growth: Outlook) -> Iterator[str]:
         yield from (f"! {each.text}" for each in growth.by_sizes.warnings)
 
 
-def cluster_lines(set_pct: float, clusters: Sequence[ClusterInfluence]) -> Iterator[str]:
+def cluster_lines(growth: Outlook) -> Iterator[str]:
     """The heading of a table, then a line for each cluster: which drive the prediction."""
-    return _aligned([CLUSTERS, *(_cluster(set_pct, each) for each in clusters)])
+    return _aligned([CLUSTERS, *map(_cluster, growth.clusters)])
 
 
 def _aligned(table: Sequence[Sequence[str]]) -> Iterator[str]:
@@ -121,11 +107,11 @@ def more_line(lines_below: int, lines_above: int) -> str:
     return "PgUp: back up" if lines_above > 0 else ""
 
 
-def _cluster(set_pct: float, each: ClusterInfluence) -> tuple[str, ...]:
+def _cluster(each: ClusterInfluence) -> tuple[str, ...]:
     counts = each.counts
     return (
         str(each.tag_id),
         (each.tree or "")[:MAX_TREE_CHARS],
         *(str(n) for n in (counts.initial, counts.persist, counts.abscise)),
-        f"{set_pct - each.influence_points:.0f} %",
+        f"{each.set_without_pct:.0f}%",
     )

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from fieldcam.growth.forecast import Forecast, FruitletState
 from fieldcam.growth.outlook import Outlook
+from fieldcam.report.growth_text import sensitivity_lines
 from fieldcam.tui.text.letters import BLOCK
 
 STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
@@ -19,9 +20,9 @@ def rate_lines(growth: Outlook, columns: int, rows: int) -> Iterator[str]:
     yield from _bars(growth.found, columns, rows)
     counts = growth.found.counts
     yield f"Without a rate: {counts.fallen} fallen, {counts.not_seen} unsized"
-    if growth.would_change:
+    if changes := [*sensitivity_lines(growth.found)]:
         yield "What would change it"
-        yield from (f"  {sentence}" for sentence in growth.would_change)
+        yield from (f"  {sentence}" for sentence in changes)
 
 
 def _bars(found: Forecast, columns: int, rows: int) -> Iterator[str]:

@@ -3,14 +3,14 @@
 from collections.abc import Iterable
 
 from fieldcam.exchange.documents import Json, rounded
-from fieldcam.growth.crop import CropForecast, CropVerdict
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.trees import TreeForecast
+from fieldcam.report.documents.recommendation import crop_verdict, recommendation_document
 
 DEGREE_DIGITS = 7
 """A centimetre; longitude stands first."""
 UNDECIDED = "undecided"
-"""The verdict on a tree whose interval holds its target: a single tree's is wide."""
+"""The verdict of a tree that has a target but no recommendation."""
 
 
 def task_map(found: Forecast, trees: Iterable[TreeForecast], simulated: bool) -> Json:
@@ -50,16 +50,18 @@ def tree_facts(tree: TreeForecast) -> Json:
         "fruit_per_tree_low": rounded(low, 1),
         "fruit_per_tree_high": rounded(high, 1),
         "target_fruit_per_tree": None if crop is None else rounded(crop.plan.target_fruit, 1),
-        "verdict": None if crop is None else _verdict(crop),
-        "likely": tree.likely,
+        "verdict": _verdict(tree),
+        "recommendation": recommendation_document(tree.recommendation),
         "pictures": 0 if place is None else place.pictures,
         "accuracy_m": None if place is None else rounded(place.accuracy_m, 1),
         "spread_m": None if place is None else rounded(place.spread_m, 1),
     }
 
 
-def _verdict(crop: CropForecast) -> str | None:
-    return UNDECIDED if crop.verdict is CropVerdict.ON_TARGET else crop.verdict
+def _verdict(tree: TreeForecast) -> str | None:
+    if tree.crop is None or tree.crop.plan.target_fruit is None:
+        return None
+    return crop_verdict(tree.recommendation) or UNDECIDED
 
 
 def coordinates(tree: TreeForecast) -> list[float] | None:

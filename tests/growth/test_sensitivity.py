@@ -1,13 +1,12 @@
-"""What would change a forecast is counted fruitlet by fruitlet, and said with what then to do."""
+"""The predicted set under other assumptions about uncertain fruitlets."""
 
 from dataclasses import replace
 
 import pytest
 from made_records import FALLEN, NOT_SEEN, SEEN, fast_ones, made_block, made_fruitlet, on
 
-from fieldcam.growth.crop import CropPlan, CropVerdict, crop_forecast
 from fieldcam.growth.forecast import FruitletState, forecast
-from fieldcam.growth.turning import target_limits, what_ifs
+from fieldcam.growth.sensitivity import Assumption, compute_scenarios
 from fieldcam.growth.warnings.doubtful import doubtful_matches
 from fieldcam.values import BlockRecord, Presence, Sighting
 
@@ -31,24 +30,13 @@ def block() -> BlockRecord:
 def test_each_case_is_counted(block: BlockRecord) -> None:
     found = forecast(block, on(0), on(4))
     assert (found.counts.persist, found.counts.judged) == (20, 22)
-    cases = {each.case: each.set_pct for each in what_ifs(found, None)}
-    assert cases == {
-        "Without the 1 doubtful match": pytest.approx(100 * 19 / 21),
-        "Cutoff a little lower (1 fruitlet near it)": pytest.approx(100 * 21 / 22),
-        "Cutoff a little higher": pytest.approx(100 * 20 / 22),
-        "If the 2 not seen have fallen": pytest.approx(100 * 20 / 24),
+    scenarios = compute_scenarios(found, found.fruitlets)
+    assert {each.assumption: (each.fruitlets, round(each.set_pct, 1)) for each in scenarios} == {
+        Assumption.WITHOUT_UNCERTAIN_MATCHES: (1, 90.7),
+        Assumption.LOWER_CUTOFF: (1, 95.5),
+        Assumption.HIGHER_CUTOFF: (1, 90.9),
+        Assumption.UNSEEN_FELL: (2, 83.3),
     }
-
-
-def test_a_case_says_when_it_turns_the_verdict(block: BlockRecord) -> None:
-    found = forecast(block, on(0), on(4))
-    crop = crop_forecast(found, CropPlan(100, target_fruit=100))
-    edge = replace(crop, interval90_fruit=(100.5, 120.0))
-    assert edge.verdict is CropVerdict.TOO_MANY
-    last = what_ifs(found, edge)[-1]
-    assert last.turns and last.sentence.endswith("83 %, the target is within reach")
-    assert "a target below 100 a tree: thin again" in target_limits(edge)
-    assert target_limits(None) == ""
 
 
 def test_doubtful_matches_stand_in_one_list(block: BlockRecord) -> None:

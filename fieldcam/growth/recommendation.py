@@ -1,0 +1,230 @@
+"""The one rule that decides whether to recommend another thinning spray.
+
+The first row that applies decides:
+
+1. There is no bloom count or no target: no recommendation.
+2. The sample is too small, the reference rate is unreliable, or another plausible interpretation
+   of the data gives another code: no recommendation.
+3. The last spray has not had time to act: no recommendation.
+4. The 90% confidence interval of the crop load is above the target: thin again.
+5. The interval is below the target: do not thin.
+6. The interval contains the target, and its half-width is at most 25% of the target: on target.
+7. The interval is wider: no recommendation.
+
+Blocks with tags, blocks without, caliper tables and single trees all use `recommend`. It returns
+codes and numbers; `fieldcam.report.growth_text` puts them into words.
+"""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import date, timedelta
+from enum import StrEnum
+
+from fieldcam.growth.crop import CropForecast, CropPlan
+from fieldcam.growth.reference import PLAUSIBLE_MM_PER_DAY
+from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.growth.warnings.dates import MAX_SEASON
+from fieldcam.values import SprayRecord
+
+MIN_CLUSTERS = 30
+"""With fewer clusters, the 20 fastest fruitlets often include ones that are about to drop."""
+MIN_START_MM = 6.0
+"""The growth model is not valid for fruitlets with a smaller mean diameter."""
+SPRAY_ACTS_AFTER_DAYS = 9
+"""In trials on Honeycrisp, the model was reliable only from this many days after a thinner."""
+MAX_HALF_WIDTH = 0.25
+"""The widest interval that can be called on target, as a fraction of the target."""
+THINNING_LIMIT_MM = 15.0
+"""Thinners other than ethephon have little effect on fruitlets above 15 to 20 mm."""
+MAX_DAYS_AHEAD = 21
+"""A growth rate is not extrapolated further than this."""
+
+
+class RecommendationCode(StrEnum):
+    """The advice to the grower; the values are part of the JSON contract."""
+
+    THIN_AGAIN = "thin_again"
+    ON_TARGET = "on_target"
+    DO_NOT_THIN = "do_not_thin"
+    NONE = "none"
+
+
+class Cause(StrEnum):
+    """Why there is no recommendation."""
+
+    NO_BLOOM_COUNT = "no_bloom_count"
+    NO_TARGET = "no_target"
+    NO_FORECAST = "no_forecast"
+    UNDECIDED_BY_SIZES = "undecided_by_sizes"
+    TOO_FEW_CLUSTERS = "too_few_clusters"
+    TOO_FEW_FRUITLETS = "too_few_fruitlets"
+    SHORT_INTERVAL = "short_interval"
+    SMALL_FRUITLETS = "small_fruitlets"
+    IMPLAUSIBLE_REFERENCE = "implausible_reference"
+    AMBIGUOUS_BLANKS = "ambiguous_blanks"
+    POSSIBLE_TYPOS = "possible_typos"
+    UNSEEN_FRUITLETS = "unseen_fruitlets"
+    UNCERTAIN_MATCHES = "uncertain_matches"
+    UNUSUAL_TREE = "unusual_tree"
+    SPRAY_IN_OTHER_SEASON = "spray_in_other_season"
+    SPRAY_PENDING = "spray_pending"
+    WIDE_INTERVAL = "wide_interval"
+
+
+@dataclass(frozen=True, slots=True)
+class Obstacle:
+    """A cause of no recommendation, with the measured value and the limit that it misses."""
+
+    cause: Cause
+    value: float | None = None
+    limit: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ThinningWindow:
+    """How long chemical thinners will still work."""
+
+    diameter_mm: float
+    """The typical diameter of the persisting fruitlets on the last visit."""
+    closes_on: date | None
+    """When they reach `THINNING_LIMIT_MM`; None if they had already, or are weeks away from it."""
+
+    @classmethod
+    def extrapolate(cls, day: date, diameter_mm: float, rate_mm_per_day: float) -> "ThinningWindow":
+        """Estimate the window from the persisting fruitlets' size and growth rate on a day."""
+        days = (THINNING_LIMIT_MM - diameter_mm) / rate_mm_per_day if rate_mm_per_day > 0 else 0
+        return cls(diameter_mm, day + timedelta(round(days)) if 0 < days < MAX_DAYS_AHEAD else None)
+
+    def is_open(self, day: date) -> bool:
+        """Return True if thinners are expected to work on a day after the last visit."""
+        is_small = self.diameter_mm < THINNING_LIMIT_MM
+        return is_small and (self.closes_on is None or day <= self.closes_on)
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """Everything that the rule needs to know about a block or a tree."""
+
+    plan: CropPlan | None
+    """None without a bloom count."""
+    crop: CropForecast | None
+    """None without a bloom count or without a forecast."""
+    clusters: int
+    """The number of clusters behind the forecast."""
+    obstacle: Obstacle | None
+    """The reason why the forecast is unreliable, if there is one."""
+    last_visit: date
+    window: ThinningWindow | None
+    """None if no fruitlet persists."""
+    sprays: tuple[SprayRecord, ...] = ()
+    today: date | None = None
+    """None for a simulated season."""
+
+    @property
+    def earliest_action(self) -> date:
+        """The first day on which the grower can spray or measure again."""
+        return max(self.last_visit, self.today or self.last_visit)
+
+    @property
+    def last_sprayed_on(self) -> date | None:
+        """The day of the latest spray, which may be after the last visit."""
+        return max((spray.sprayed_on for spray in self.sprays), default=None)
+
+    @property
+    def has_time_to_remeasure(self) -> bool:
+        """Whether new clusters can be measured twice before thinners stop working."""
+        day = self.earliest_action + timedelta(MIN_DAYS)
+        return self.window is not None and self.window.is_open(day)
+
+
+@dataclass(frozen=True, slots=True)
+class Alternative:
+    """Another plausible interpretation of the same data."""
+
+    cause: Cause
+    evidence: Evidence
+
+
+@dataclass(frozen=True, slots=True)
+class Recommendation:
+    """The advice, and what it rests on."""
+
+    code: RecommendationCode
+    evidence: Evidence
+    obstacle: Obstacle | None = None
+    """Set exactly when the code is NONE. For an alternative, its value is that crop load."""
+
+
+def recommend(evidence: Evidence, alternatives: Sequence[Alternative] = ()) -> Recommendation:
+    """Apply the decision table in this module's docstring."""
+    result = _decide(evidence)
+    if evidence.plan is None or evidence.plan.target_fruit is None:
+        return result
+    for other in (*alternatives, *_without_unusual_trees(evidence)):
+        if _decide(other.evidence).code is not result.code:
+            crop = other.evidence.crop
+            return _withhold(evidence, Obstacle(other.cause, None if crop is None else crop.fruit))
+    return result
+
+
+def check_growth_data(days: float, start_mm: float, rate_mm_per_day: float) -> Obstacle | None:
+    """Return the reason why growth between two visits gives no reliable reference, if any.
+
+    Args:
+        days: The time between the visits.
+        start_mm: The mean diameter on the earlier visit.
+        rate_mm_per_day: The growth rate of the fastest fruitlets.
+    """
+    slowest, fastest = PLAUSIBLE_MM_PER_DAY
+    if days < MIN_DAYS:
+        return Obstacle(Cause.SHORT_INTERVAL, days, MIN_DAYS)
+    if start_mm < MIN_START_MM:
+        return Obstacle(Cause.SMALL_FRUITLETS, start_mm, MIN_START_MM)
+    if not slowest <= rate_mm_per_day <= fastest:
+        return Obstacle(Cause.IMPLAUSIBLE_REFERENCE, rate_mm_per_day)
+    return None
+
+
+def check_cluster_count(clusters: int, minimum: int) -> Obstacle | None:
+    """Return an obstacle if there are fewer clusters than the minimum."""
+    return Obstacle(Cause.TOO_FEW_CLUSTERS, clusters, minimum) if clusters < minimum else None
+
+
+def _decide(evidence: Evidence) -> Recommendation:
+    plan, crop = evidence.plan, evidence.crop
+    if plan is None:
+        return _withhold(evidence, Obstacle(Cause.NO_BLOOM_COUNT))
+    if (target := plan.target_fruit) is None:
+        return _withhold(evidence, Obstacle(Cause.NO_TARGET))
+    if evidence.obstacle is not None or crop is None or crop.interval90_fruit is None:
+        return _withhold(evidence, evidence.obstacle or Obstacle(Cause.NO_FORECAST))
+    if (sprayed_on := evidence.last_sprayed_on) is not None:
+        if abs(evidence.last_visit - sprayed_on) > MAX_SEASON:
+            return _withhold(evidence, Obstacle(Cause.SPRAY_IN_OTHER_SEASON))
+        if (days := (evidence.last_visit - sprayed_on).days) < SPRAY_ACTS_AFTER_DAYS:
+            return _withhold(evidence, Obstacle(Cause.SPRAY_PENDING, days, SPRAY_ACTS_AFTER_DAYS))
+    low, high = crop.interval90_fruit
+    if low > target:
+        return Recommendation(RecommendationCode.THIN_AGAIN, evidence)
+    if high < target:
+        return Recommendation(RecommendationCode.DO_NOT_THIN, evidence)
+    half_width, allowed = (high - low) / 2, MAX_HALF_WIDTH * target
+    if half_width <= allowed:
+        return Recommendation(RecommendationCode.ON_TARGET, evidence)
+    # The width of the interval shrinks with the square root of the number of clusters.
+    needed = math.ceil(evidence.clusters * (half_width / allowed) ** 2)
+    return _withhold(evidence, Obstacle(Cause.WIDE_INTERVAL, evidence.clusters, needed))
+
+
+def _withhold(evidence: Evidence, obstacle: Obstacle) -> Recommendation:
+    return Recommendation(RecommendationCode.NONE, evidence, obstacle)
+
+
+def _without_unusual_trees(evidence: Evidence) -> list[Alternative]:
+    """Return the interpretation that an unusual bloom count or trunk size was mistyped."""
+    plan, crop = evidence.plan, evidence.crop
+    if plan is None or plan.typical is None or crop is None:
+        return []
+    typical = replace(evidence, plan=plan.typical, crop=crop.with_plan(plan.typical))
+    return [Alternative(Cause.UNUSUAL_TREE, typical)]

@@ -1,0 +1,262 @@
+"""The wording of a forecast, shared by the command line, the screen, JSON and the HTML report.
+
+Lines have no final period, so that screens can use them as labels. A reason is full sentences.
+"""
+
+from collections.abc import Iterator
+from datetime import date, timedelta
+
+from fieldcam.growth.by_sizes.forecast import ENOUGH_DAYS, SizeForecast
+from fieldcam.growth.by_sizes.outlook import SizeOutlook
+from fieldcam.growth.crop import CropForecast, crop_forecast
+from fieldcam.growth.forecast import Forecast
+from fieldcam.growth.outlook import Outlook
+from fieldcam.growth.recommendation import (
+    SPRAY_ACTS_AFTER_DAYS,
+    THINNING_LIMIT_MM,
+    Cause,
+    Evidence,
+    Obstacle,
+    Recommendation,
+    RecommendationCode,
+    ThinningWindow,
+)
+from fieldcam.growth.reference import PLAUSIBLE_MM_PER_DAY
+from fieldcam.growth.resampling import Interval
+from fieldcam.growth.sensitivity import Assumption, compute_scenarios
+from fieldcam.words import number_of
+
+HEADLINES = {
+    RecommendationCode.THIN_AGAIN: "THIN AGAIN",
+    RecommendationCode.ON_TARGET: "ON TARGET",
+    RecommendationCode.DO_NOT_THIN: "DO NOT THIN",
+    RecommendationCode.NONE: "NO RECOMMENDATION",
+}
+_OBSTACLES = {
+    Cause.NO_BLOOM_COUNT: (
+        "Enter the bloom count (flower clusters per tree) and the target crop load in Set-up, or"
+        " pass --bloom-clusters and --target with a caliper table."
+    ),
+    Cause.NO_TARGET: (
+        "Enter the target crop load (fruit/tree) in Set-up, or pass --target with a caliper table."
+    ),
+    Cause.NO_FORECAST: (
+        "No fruitlet from the first visit has a size on both of the visits compared. Measure the"
+        " same fruitlets again."
+    ),
+    Cause.UNDECIDED_BY_SIZES: (
+        "The sizes do not yet separate growing fruitlets from stalled ones. Walk the block again in"
+        f" a few days, at least {ENOUGH_DAYS} days after the first walk."
+    ),
+    Cause.TOO_FEW_CLUSTERS: (
+        "Too few clusters were measured on both visits ({value:g}). Measure at least {limit:g}."
+    ),
+    Cause.TOO_FEW_FRUITLETS: (
+        "The reference growth rate needs {limit:g} fruitlets with a size on both visits, and has"
+        " {value:g}. Measure more clusters."
+    ),
+    Cause.SHORT_INTERVAL: (
+        "The visits are too close together to tell growth from measurement error. Measure again at"
+        " least {limit:g} days after the earlier one."
+    ),
+    Cause.SMALL_FRUITLETS: (
+        "The fruitlets averaged {value:.1f} mm on the earlier visit, and the model needs at least"
+        " {limit:g} mm. Measure again in 3 to 7 days."
+    ),
+    Cause.IMPLAUSIBLE_REFERENCE: (
+        "The fastest fruitlets grew {value:.2f} mm/day, outside the usual"
+        f" {PLAUSIBLE_MM_PER_DAY[0]} to {PLAUSIBLE_MM_PER_DAY[1]}. Check the dates and units, or"
+        " measure again after warmer weather."
+    ),
+    Cause.AMBIGUOUS_BLANKS: (
+        "The advice depends on whether blank cells mean fallen or not measured. Pass --blank fallen"
+        " or --blank unmeasured."
+    ),
+    Cause.POSSIBLE_TYPOS: (
+        "The advice depends on sizes that look mistyped. Check the cells named in the warnings, or"
+        " measure those fruitlets again."
+    ),
+    Cause.UNSEEN_FRUITLETS: (
+        "The advice changes if the fruitlets that were not seen have fallen ({value:.0f}"
+        " fruit/tree). Mark them as fallen, or photograph them from another side."
+    ),
+    Cause.UNCERTAIN_MATCHES: (
+        "The advice changes without the uncertain matches ({value:.0f} fruit/tree). Review them on"
+        " the Growth screen (M)."
+    ),
+    Cause.UNUSUAL_TREE: (
+        "The advice depends on a bloom count or trunk size that is far from the other trees'. Check"
+        " it in Set-up."
+    ),
+}
+_ASSUMPTIONS = {
+    Assumption.WITHOUT_UNCERTAIN_MATCHES: "Without uncertain matches",
+    Assumption.LOWER_CUTOFF: "If all near the cutoff set",
+    Assumption.HIGHER_CUTOFF: "If all near the cutoff drop",
+    Assumption.UNSEEN_FELL: "If all not seen have fallen",
+}
+
+
+def format_recommendation(recommendation: Recommendation) -> str:
+    """Return the recommendation in capitals, followed by its reason."""
+    return f"{HEADLINES[recommendation.code]}: {format_reason(recommendation)}"
+
+
+def format_reason(recommendation: Recommendation) -> str:
+    """Return what the grower should do, or what would allow a recommendation."""
+    evidence, crop = recommendation.evidence, recommendation.evidence.crop
+    if recommendation.obstacle is not None:
+        return _format_obstacle(recommendation.obstacle, evidence)
+    assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
+    difference = abs(crop.fruit - crop.plan.target_fruit)
+    if recommendation.code is RecommendationCode.THIN_AGAIN:
+        return f"Expect {difference:.0f} fruit/tree over the target. {_how_to_thin(evidence)}"
+    if recommendation.code is RecommendationCode.DO_NOT_THIN:
+        return f"Expect a shortfall of {difference:.0f} fruit/tree."
+    return "No further spray. Hand-thin later if needed."
+
+
+def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
+    sprayed_on = evidence.last_sprayed_on
+    if obstacle.cause is Cause.SPRAY_PENDING and sprayed_on is not None:
+        return (
+            f"The spray of {format_day(sprayed_on)} has not had time to act. Measure again on or"
+            f" after {format_day(sprayed_on + timedelta(SPRAY_ACTS_AFTER_DAYS))}."
+        )
+    if obstacle.cause is Cause.SPRAY_IN_OTHER_SEASON:
+        return (
+            f"The last spray ({sprayed_on}) and the last visit ({evidence.last_visit}) are in"
+            " different seasons. Correct the year of one of them."
+        )
+    if obstacle.cause is Cause.WIDE_INTERVAL:
+        more = number_of(int(obstacle.limit or 0) - evidence.clusters, "more cluster")
+        time = (
+            "There is still time to tag them and measure them twice."
+            if evidence.has_time_to_remeasure
+            else "There is no time for that before thinners stop working; hand-thin if needed."
+        )
+        return f"The confidence interval is too wide to decide; it needs about {more}. {time}"
+    return _OBSTACLES[obstacle.cause].format(value=obstacle.value, limit=obstacle.limit)
+
+
+def _how_to_thin(evidence: Evidence) -> str:
+    window = evidence.window
+    if window is None or (window.closes_on is None and window.is_open(evidence.earliest_action)):
+        return f"Thinners work until the fruitlets reach {THINNING_LIMIT_MM:g} mm."
+    if window.closes_on is None:
+        return (
+            f"Hand-thin: at {window.diameter_mm:.1f} mm the fruitlets are too large for thinners."
+        )
+    if window.is_open(evidence.earliest_action):
+        return f"Thinners work until about {format_day(window.closes_on)}."
+    return f"Hand-thin: thinners worked only until about {format_day(window.closes_on)}."
+
+
+def format_day(day: date) -> str:
+    """Return a day without its year, such as "May 7"."""
+    return f"{day:%b} {day.day}"
+
+
+def format_interval(interval: Interval, form: str = ".0f") -> str:
+    """Return an interval such as "92\N{EN DASH}129"; `form` is the format of each number."""
+    return f"{interval[0]:{form}}\N{EN DASH}{interval[1]:{form}}"
+
+
+def format_percent(value_pct: float | None, form: str = ".0f") -> str:
+    """Return a percentage such as "31%", or "unknown" for None."""
+    return "unknown" if value_pct is None else f"{value_pct:{form}}%"
+
+
+def format_set(found: Forecast | SizeForecast) -> str:
+    """Return the predicted fruit set with its confidence interval for the whole block."""
+    if found.set_pct is None or (isinstance(found, SizeForecast) and found.undecided):
+        return "unknown"
+    if found.interval90_pct is None:
+        return f"{found.set_pct:.0f}% (one cluster, so no confidence interval)"
+    return f"{found.set_pct:.0f}% (90% CI {format_interval(found.interval90_pct)}%)"
+
+
+def figure_lines(growth: Outlook | SizeOutlook) -> Iterator[str]:
+    """Yield the crop load against the target, if it is known, and the predicted fruit set."""
+    if (crop := growth.crop) is not None:
+        interval, target = crop.interval90_fruit, crop.plan.target_fruit
+        within = "" if interval is None else f" (90% CI {format_interval(interval)})"
+        against = "" if target is None else f", target {round(target, 1):g}"
+        yield f"Crop load: {crop.fruit:.0f} fruit/tree{within}{against}"
+    yield f"Predicted fruit set: {format_set(growth.found)}"
+    if crop is not None and (other_units := "; ".join(_other_units(crop))):
+        yield other_units
+
+
+def _other_units(crop: CropForecast) -> Iterator[str]:
+    plan = crop.plan
+    if plan.trunk_cm2 is not None:
+        yield f"{crop.fruit / plan.trunk_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
+    if plan.target_fruit is not None and plan.price_per_fruit is not None:
+        excess = round(crop.fruit - plan.target_fruit)
+        yield (
+            f"{abs(excess)} {'over' if excess >= 0 else 'under'} target, worth"
+            f" {abs(excess) * plan.price_per_fruit:.2f} per tree"
+        )
+
+
+def basis_lines(growth: Outlook) -> Iterator[str]:
+    """Yield the counts and rates behind a forecast, and the results of the simpler methods."""
+    found, counts, reference = growth.found, growth.found.counts, growth.found.reference
+    fallen = f" ({counts.fallen} already fallen)" if counts.fallen else ""
+    unknown = f", {counts.not_seen} not measured" if counts.not_seen else ""
+    excluded = f"; {found.ignored} more excluded" if found.ignored else ""
+    yield (
+        f"{number_of(counts.initial, 'fruitlet')}: {counts.persist} set,"
+        f" {counts.abscise} drop{fallen}{unknown}{excluded}"
+    )
+    yield (
+        f"The {reference.n} fastest grew {reference.rate_mm_per_day:.2f} mm/day;"
+        f" the cutoff is {reference.cutoff_mm_per_day:.2f} mm/day"
+    )
+    if (window := growth.recommendation.evidence.window) is not None:
+        yield format_window(window)
+    simpler = f"Simpler methods: {format_percent(growth.by_size_order.set_pct)} by size order"
+    by_sizes = growth.by_sizes
+    if found.set_pct is not None:
+        yield simpler if by_sizes is None else f"{simpler}, {format_set(by_sizes.found)} by sizes"
+
+
+def format_window(window: ThinningWindow) -> str:
+    """Return the size of the persisting fruitlets, and when they outgrow chemical thinners."""
+    when = "" if window.closes_on is None else f", about {format_day(window.closes_on)}"
+    return (
+        f"Setting fruit measure {window.diameter_mm:.1f} mm; thinners weaken at"
+        f" {THINNING_LIMIT_MM:g} mm{when}"
+    )
+
+
+def sensitivity_lines(found: Forecast) -> Iterator[str]:
+    """Yield the predicted fruit set under other assumptions about uncertain fruitlets."""
+    for each in compute_scenarios(found, found.fruitlets):
+        yield f"{_ASSUMPTIONS[each.assumption]} ({each.fruitlets}): {each.set_pct:.0f}%"
+
+
+def trend_lines(growth: Outlook) -> Iterator[str]:
+    """Yield the forecast of each visit, or nothing if there is only one forecast."""
+    plan = growth.recommendation.evidence.plan
+    for each in growth.trend if len(growth.trend) > 1 else ():
+        days = f"{format_day(each.start.first)} to {format_day(each.end.first)}"
+        crop = None if plan is None else crop_forecast(each, plan)
+        fruit = "" if crop is None else f", {crop.fruit:.0f}/tree"
+        yield f"{days}: {format_percent(each.set_pct)}{fruit}"
+
+
+def untagged_lines(growth: SizeOutlook) -> Iterator[str]:
+    """Yield the samples and rates behind the forecast of an untagged block."""
+    found = growth.found
+    for walk in (found.before, found.after):
+        sizes = walk.diameters_mm
+        clusters, fruitlets = number_of(walk.sized, "cluster"), number_of(sizes.size, "fruitlet")
+        yield f"{format_day(walk.day)}: {clusters}, {fruitlets}, mean {sizes.mean():.1f} mm"
+    if not found.undecided:
+        yield (
+            f"Setting fruit grew {found.fast_mm_per_day:.2f} mm/day,"
+            f" the others {found.slow_mm_per_day:.2f}"
+        )
+        yield f"By MSU's published rule, {found.set_by_half_pct:.0f}% of the current fruit will set"

@@ -1,0 +1,112 @@
+"""`fieldcam growth` on caliper tables for which version 0.1.0 gave confident, wrong advice."""
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+from called_commands import Capture, run
+
+from fieldcam.errors import ExitCode
+
+TABLES = Path(__file__).parents[1] / "foreign_samples" / "forecast"
+PLAN = ("--bloom-clusters", "70", "--target", "110")
+
+
+def growth(capsys: Capture, table: str | Path, *options: str) -> Any:  # noqa: ANN401
+    code, out, err = run(capsys, "growth", "--calipers", TABLES / table, "--json", *options)
+    assert code == ExitCode.OK, err
+    return json.loads(out)
+
+
+def test_one_cell_does_not_reverse_the_advice(capsys: Capture) -> None:
+    clean = growth(capsys, "blanks.csv", *PLAN)
+    assert (clean["recommendation"]["code"], clean["crop"]["verdict"]) == ("on_target", "on_target")
+    mixed = growth(capsys, "blanks_and_one_dropped.csv", *PLAN)
+    assert (mixed["recommendation"]["code"], mixed["crop"]["verdict"]) == ("none", None)
+    assert "--blank" in mixed["recommendation"]["reason"]
+    assert mixed["warnings"][0]["code"] == "ambiguous_blanks"
+
+
+@pytest.mark.parametrize(
+    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 199, "thin_again")]
+)
+def test_the_blank_flag_settles_it(capsys: Capture, blank: str, fruit: int, code: str) -> None:
+    found = growth(capsys, "blanks_and_one_dropped.csv", *PLAN, "--blank", blank)
+    assert (round(found["crop"]["fruit_per_tree"]), found["recommendation"]["code"]) == (
+        fruit,
+        code,
+    )
+
+
+def test_an_ambiguity_that_does_not_matter_keeps_the_advice(capsys: Capture) -> None:
+    found = growth(capsys, "blanks_and_one_dropped.csv", "--bloom-clusters", "70", "--target", "50")
+    assert found["recommendation"]["code"] == "thin_again"
+
+
+def test_a_block_is_forecast_without_its_neighbor(capsys: Capture) -> None:
+    chosen = growth(capsys, "two_blocks.csv", "--block", "Gala")
+    alone = growth(capsys, "two_blocks_gala_only.csv")
+    assert chosen["set_pct_of_initial"] == alone["set_pct_of_initial"] == pytest.approx(58, abs=0.5)
+
+
+def test_lost_digits_are_named_and_excluded(capsys: Capture) -> None:
+    found = growth(capsys, "lost_digit.csv")
+    typos = " ".join(each["text"] for each in found["warnings"] if each["code"] == "suspected_typo")
+    assert re.findall(r"line (\d+)", typos) == ["2", "60", "118", "171", "220", "287"]
+    assert round(found["set_pct_of_initial"]) == 35
+    assert round(growth(capsys, "lost_digit_clean.csv")["set_pct_of_initial"]) == 35
+
+
+def test_an_unknown_set_is_never_zero(capsys: Capture, tmp_path: Path) -> None:
+    found = growth(capsys, "nothing_to_judge.csv", *PLAN)
+    unknown = found["set_pct_of_initial"], found["interval90_pct"], found["crop"]["fruit_per_tree"]
+    assert unknown == (None, None, None)
+    assert found["recommendation"]["cause"] == "no_forecast"
+    page = tmp_path / "report.html"
+    table = TABLES / "nothing_to_judge.csv"
+    _, out, _ = run(capsys, "growth", "--calipers", table, *PLAN, "--report", page)
+    for text in (out, page.read_text().partition("<body")[2]):
+        assert "NO RECOMMENDATION" in text and not re.search(r"[ >]0 ?(%|fruit/tree)", text)
+
+
+def test_the_interval_is_the_blocks_and_never_has_zero_width(
+    capsys: Capture, tmp_path: Path
+) -> None:
+    assert [round(end) for end in growth(capsys, "blanks.csv")["interval90_pct"]] == [26, 34]
+    identical = tmp_path / "identical.csv"
+    rows = "".join(f"{tag},1,8.0,12.0\n{tag},2,8.0,8.0\n" for tag in range(50))
+    identical.write_text("cluster,fruit,2026-05-10,2026-05-14\n" + rows)
+    found = growth(capsys, identical, *PLAN)
+    assert found["interval90_pct"] == pytest.approx([48, 52])
+    assert found["crop"]["interval90_fruit_per_tree"] == pytest.approx([67.2, 72.8])
+
+
+def test_a_hand_typed_sheet_needs_one_round_of_corrections(capsys: Capture, tmp_path: Path) -> None:
+    code, _, err = run(capsys, "growth", "--calipers", TABLES / "typed_by_hand.csv")
+    assert code == ExitCode.BAD_INPUT
+    assert sorted(re.findall(r"line (\d+)", err)) == ["21", "24"]
+    corrected = tmp_path / "corrected.csv"
+    text = (TABLES / "typed_by_hand.csv").read_text()
+    corrected.write_text(text.replace("41.6", "14.6").replace("111", "11.1"))
+    found = growth(capsys, corrected, "--bloom-clusters", "200", "--target", "50")
+    assert (found["to"], found["initial"]) == ("2026-05-26", 23)
+    assert found["recommendation"]["cause"] == "too_few_clusters"
+
+
+@pytest.mark.parametrize(
+    ("options", "cause"),
+    [((), "no_bloom_count"), (PLAN[2:], "no_bloom_count"), (PLAN[:2], "no_target")],
+)
+def test_a_missing_plan_is_named(capsys: Capture, options: tuple[str, ...], cause: str) -> None:
+    assert growth(capsys, "blanks.csv", *options)["recommendation"]["cause"] == cause
+
+
+def test_the_third_visit_is_not_called_the_second(capsys: Capture, tmp_path: Path) -> None:
+    page = tmp_path / "report.html"
+    sprays = ("--sprayed", "2026-05-20", "--sprayed", "2026-05-28")
+    _, out, _ = run(
+        capsys, "growth", "--calipers", TABLES / "blanks.csv", *sprays, "--report", page
+    )
+    assert "second visit" not in out + page.read_text()

@@ -1,0 +1,162 @@
+"""The decision table for the spray recommendation, row by row."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from made_records import FALLEN, NOT_SEEN, made_block, made_fruitlet, on
+
+from fieldcam.growth.crop import CropForecast, CropPlan
+from fieldcam.growth.outlook import outlook
+from fieldcam.growth.recommendation import (
+    Alternative,
+    Cause,
+    Evidence,
+    Obstacle,
+    Recommendation,
+    RecommendationCode,
+    ThinningWindow,
+    recommend,
+)
+from fieldcam.report.growth_text import format_reason
+from fieldcam.values import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
+
+THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
+
+
+def evidence(low: float, high: float) -> Evidence:
+    """Return reliable evidence for a block with a target of 100 fruit per tree."""
+    plan, middle = CropPlan(70, 100), (low + high) / 2
+    crop = CropForecast(plan, middle, (low, high), middle)
+    return Evidence(plan, crop, 70, None, on(4), ThinningWindow(10.0, on(9)))
+
+
+def outcome(recommendation: Recommendation) -> RecommendationCode | Cause:
+    """Return the code, or the cause if there is no recommendation; check that it has a reason."""
+    assert format_reason(recommendation).endswith(".")
+    assert (recommendation.code is NONE) is (recommendation.obstacle is not None)
+    return recommendation.obstacle.cause if recommendation.obstacle else recommendation.code
+
+
+def clusters(
+    count: int, start_mm: float = 8.0, rate: float = 1.0, days: int = 4
+) -> list[FruitletRecord]:
+    """Return clusters with one growing and one stalled fruitlet each."""
+    return [
+        made_fruitlet(tag, name, {0: start_mm, days: start_mm + days * speed})
+        for tag in range(count)
+        for name, speed in (("king", rate), ("lateral", 0.0))
+    ]
+
+
+def advice(
+    fruitlets: list[FruitletRecord], plan: CropPlan | None, source: SizeSource = SizeSource.CALIPERS
+) -> RecommendationCode | Cause:
+    block = made_block(fruitlets, source)
+    return outcome(outlook(block, block, plan=plan).recommendation)
+
+
+@pytest.mark.parametrize(
+    ("low", "high", "expected"),
+    [
+        (100.1, 300, THIN),
+        (10, 99.9, DO_NOT_THIN),
+        (100, 150, ON_TARGET),
+        (50, 100, ON_TARGET),
+        (74, 125, Cause.WIDE_INTERVAL),
+        (50, 300, Cause.WIDE_INTERVAL),
+    ],
+)
+def test_the_interval_decides(low: float, high: float, expected: object) -> None:
+    assert outcome(recommend(evidence(low, high))) is expected
+
+
+def test_a_wide_interval_says_how_many_clusters_are_needed_and_whether_there_is_time() -> None:
+    wide = evidence(50, 150)
+    assert recommend(wide).obstacle == Obstacle(Cause.WIDE_INTERVAL, 70, 280)
+    assert "210 more clusters" in format_reason(recommend(wide))
+    assert wide.has_time_to_remeasure
+    assert not replace(wide, today=on(7)).has_time_to_remeasure
+
+
+def test_earlier_rows_of_the_table_take_precedence() -> None:
+    unreliable = Obstacle(Cause.SHORT_INTERVAL, 1, 3)
+    worst = replace(evidence(150, 200), obstacle=unreliable, sprays=(SprayRecord(on(0)),))
+    assert outcome(recommend(replace(worst, plan=None))) is Cause.NO_BLOOM_COUNT
+    assert outcome(recommend(replace(worst, plan=CropPlan(70)))) is Cause.NO_TARGET
+    assert outcome(recommend(worst)) is Cause.SHORT_INTERVAL
+    assert outcome(recommend(replace(worst, obstacle=None))) is Cause.SPRAY_PENDING
+
+
+@pytest.mark.parametrize(
+    ("days_before_visit", "expected"),
+    [
+        (9, THIN),
+        (8, Cause.SPRAY_PENDING),
+        (-2, Cause.SPRAY_PENDING),
+        (370, Cause.SPRAY_IN_OTHER_SEASON),
+    ],
+)
+def test_a_spray_needs_nine_days_to_act(days_before_visit: int, expected: object) -> None:
+    sprays = (SprayRecord(on(4) - timedelta(days_before_visit)),)
+    assert outcome(recommend(replace(evidence(150, 200), sprays=sprays))) is expected
+
+
+def test_an_alternative_matters_only_if_it_changes_the_code() -> None:
+    same = Alternative(Cause.POSSIBLE_TYPOS, evidence(200, 250))
+    other = Alternative(Cause.AMBIGUOUS_BLANKS, evidence(90, 120))
+    assert outcome(recommend(evidence(150, 200), [same])) is THIN
+    assert outcome(recommend(evidence(150, 200), [same, other])) is Cause.AMBIGUOUS_BLANKS
+
+
+@pytest.mark.parametrize(
+    ("diameter_mm", "today", "wording"),
+    [(10.0, 4, "work until about May 19"), (10.0, 10, "Hand-thin"), (16.0, 4, "Hand-thin")],
+)
+def test_thin_again_says_until_when_thinners_work(
+    diameter_mm: float, today: int, wording: str
+) -> None:
+    window = ThinningWindow.extrapolate(on(4), diameter_mm, 1.0)
+    late = replace(evidence(150, 200), window=window, today=on(today))
+    assert wording in format_reason(recommend(late))
+
+
+@pytest.mark.parametrize(
+    ("fruitlets", "expected"),
+    [
+        (clusters(30), THIN),
+        (clusters(29), Cause.TOO_FEW_CLUSTERS),
+        (clusters(6), Cause.TOO_FEW_CLUSTERS),
+        (
+            clusters(5) + [made_fruitlet(tag, "1", {0: 8.0, 4: FALLEN}) for tag in range(5, 40)],
+            Cause.TOO_FEW_FRUITLETS,
+        ),
+        (clusters(40, days=2), Cause.SHORT_INTERVAL),
+        (clusters(40, start_mm=4.5), Cause.SMALL_FRUITLETS),
+        (clusters(40, rate=0.1), Cause.IMPLAUSIBLE_REFERENCE),
+        (clusters(40, rate=2.0), Cause.IMPLAUSIBLE_REFERENCE),
+    ],
+)
+def test_unreliable_data_gives_no_advice(fruitlets: list[FruitletRecord], expected: object) -> None:
+    assert advice(fruitlets, CropPlan(200, 10)) is expected
+
+
+def test_many_unseen_fruitlets_withhold_advice_that_depends_on_them() -> None:
+    unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(40)]
+    fruitlets = clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
+    assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+    assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
+
+
+def test_uncertain_matches_withhold_advice_that_depends_on_them() -> None:
+    sightings = {on(0): Sighting(Presence.SIZED, 8.0), on(4): Sighting(Presence.SIZED, 12.0, 0.5)}
+    fruitlets = clusters(40) + [FruitletRecord(tag, "3", sightings) for tag in range(40)]
+    assert advice(fruitlets, CropPlan(100, 170), SizeSource.CAMERA) is Cause.UNCERTAIN_MATCHES
+    assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
+
+
+def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:
+    trees = [{Setting.BLOOM_CLUSTERS_PER_TREE: count} for count in (70.0, 70.0, 700.0)]
+    for target, expected in ((70.0, Cause.UNUSUAL_TREE), (20.0, THIN)):
+        plan = CropPlan.of(trees, {Setting.TARGET_FRUIT_PER_TREE: target})
+        assert advice(clusters(40), plan) is expected
