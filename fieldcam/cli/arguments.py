@@ -13,7 +13,7 @@ from fieldcam.decimals import decimal
 from fieldcam.errors import BadInput
 from fieldcam.models import Precision
 from fieldcam.values import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
-from fieldcam.words import is_name
+from fieldcam.words import is_name, normalize_name
 
 Subparsers = argparse._SubParsersAction  # argparse has no public name for it
 Handler = Callable[[argparse.Namespace], None]
@@ -159,10 +159,11 @@ def tag_id(text: str) -> int:
 
 
 def name(text: str) -> str:
-    """An argparse type for a block's name."""
-    if not is_name(text.strip()):
+    """Parse and normalize the name of a block or device (an argparse type)."""
+    normalized = normalize_name(text)
+    if not is_name(normalized):
         raise argparse.ArgumentTypeError(f"{text!r} is no name")
-    return text.strip()
+    return normalized
 
 
 def day(text: str) -> date:

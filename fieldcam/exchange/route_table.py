@@ -30,9 +30,9 @@ def read_route(path: Path) -> PlannedRoute:
     rows, merged = _rows(table)
     if not rows:
         raise BadInput(f"{path.name} holds no tags.", _WHAT_IS_NEEDED)
-    if lost := next((row for row in rows if not row.cells[table.column(TREE) or ""]), None):
-        raise BadInput(f"{lost.place}: the tree is missing.")
     trees = [tree_of(table, row) for row in rows]
+    if unnamed := next((each for each in trees if not each.tree), None):
+        raise BadInput(f"{unnamed.place}: the tree is missing.")
     if not any(each.row for each in trees):
         _check_together(trees)
     names, renamed = tree_names(trees)

@@ -22,6 +22,7 @@ from sqlite_utils import Database
 from fieldcam.store.connection import rows, writing
 from fieldcam.store.journal import insert
 from fieldcam.store.logged_rows import LoggedRow, is_ours
+from fieldcam.store.queries.blocks import SAME_BLOCK
 from fieldcam.store.rows.kinds import KIND_OF
 from fieldcam.values import EntryId
 from fieldcam.words import number_of
@@ -162,7 +163,7 @@ def _add(database: Database, device: EntryId, row: LoggedRow) -> Arrival:
             return Arrival.REFUSED
     insert(database, row.kind, {"id": row.id, **row.row})
     if row.kind == "block":
-        _find_same_block(database, row.id)
+        _find_same_block(database, row)
     return Arrival.NEW
 
 
@@ -173,13 +174,12 @@ def _in_known_block(database: Database, row: LoggedRow) -> LoggedRow:
     return replace(row, row={**row.row, "block": known[0]["known"]}) if known else row
 
 
-def _find_same_block(database: Database, block: EntryId) -> None:
+def _find_same_block(database: Database, block: LoggedRow) -> None:
+    facts = (block.row[name] for name in ("name", "orchard", "variety", "season"))
     database.execute(
-        "INSERT INTO same_block SELECT new.id, old.id FROM block AS new JOIN block AS old"
-        " USING (name, orchard, variety, season) JOIN standing ON standing.id = old.id"
-        " WHERE new.id = ? AND old.id <> new.id"
-        " AND old.id NOT IN (SELECT block FROM same_block) ORDER BY turn, old.id LIMIT 1",
-        [block],
+        "INSERT INTO same_block SELECT ?, id FROM block JOIN standing USING (id)"
+        f" WHERE id <> ? AND {SAME_BLOCK} ORDER BY turn, id LIMIT 1",
+        [block.id, block.id, *facts],
     )
 
 

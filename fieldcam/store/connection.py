@@ -19,7 +19,7 @@ from sqlite_utils import Database
 
 from fieldcam.errors import StorageBusy, StorageDamaged, StorageError, StorageFull
 from fieldcam.store.rows.row import from_columns
-from fieldcam.words import spelled_out
+from fieldcam.words import normalize_name, spelled_out
 
 _Made = TypeVar("_Made")
 
@@ -61,6 +61,8 @@ def connect(path: Path) -> Database:
         connection = sqlite3.connect(
             path, timeout=BUSY_TIMEOUT_S, isolation_level=None, check_same_thread=False
         )
+        # Version 0.1.0 stored names as typed, so look-ups before a write normalize both sides.
+        connection.create_function("normalize_name", 1, normalize_name, deterministic=True)
         database = Database(connection)
         try:
             refuse_foreign(database, path)

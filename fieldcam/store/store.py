@@ -49,6 +49,7 @@ from fieldcam.store.rows.walk import (
 )
 from fieldcam.store.space import Space
 from fieldcam.values import DataKind, EntryId, Position, RawPair, SavedCapture
+from fieldcam.words import normalize_name
 
 _Given = ParamSpec("_Given")
 _Result = TypeVar("_Result")
@@ -193,12 +194,14 @@ class Store:
 
     def sign_in(self, name: str) -> EntryId:
         """Rows are by this operator from now on."""
-        self.operator = self._known_or_new(Operator(name), "name = ?", name)
+        name = normalize_name(name)
+        self.operator = self._known_or_new(Operator(name), "normalize_name(name) = ?", name)
         return self.operator
 
     def block(self, block: Block) -> EntryId:
         """The block that `block_named` finds, made when it is new."""
-        if not block.name.strip():
+        block = replace(block, name=normalize_name(block.name))
+        if not block.name:
             raise StorageError("A block needs a name.")
 
         def look_up_or_append() -> EntryId:
@@ -209,7 +212,8 @@ class Store:
 
     def tree(self, block: EntryId, label: str) -> EntryId:
         """The tree of this label, made when it is new."""
-        return self._known_or_new(Tree(block, label), "block = ? AND label = ?", block, label)
+        label, where = normalize_name(label), "block = ? AND normalize_name(label) = ?"
+        return self._known_or_new(Tree(block, label), where, block, label)
 
     def visit(self, block: EntryId, day: date) -> EntryId:
         """The block's visit of this day, made when it is new."""

@@ -9,6 +9,7 @@ from fieldcam.exchange.tables.dates import is_day
 from fieldcam.exchange.tables.problems import quote
 from fieldcam.exchange.tables.sheets import Sheet, SheetRow, whole_number
 from fieldcam.foreign.bounds import MAX_NAME_CHARS, MAX_TITLE_ROWS
+from fieldcam.words import normalize_name
 
 UNITS = {
     "cm": "centimetres",
@@ -45,7 +46,7 @@ class TableRow:
 
     def name(self, column: str) -> str:
         """Return the name in a column, such as a tree's; raise `BadInput` if it is too long."""
-        text = self.cells[column]
+        text = normalize_name(self.cells[column])
         if len(text) > MAX_NAME_CHARS:
             raise BadInput(
                 f"{self.cell_place(column)}: {quote(text)} has {len(text):,} characters.",

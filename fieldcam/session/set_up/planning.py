@@ -6,7 +6,7 @@ from fieldcam.store.rows.orchard import Cluster, Route, Tree
 from fieldcam.store.rows.row import Draft, new_id
 from fieldcam.store.store import Store
 from fieldcam.values import EntryId, PlannedRoute
-from fieldcam.words import number_of
+from fieldcam.words import normalize_name, number_of
 
 
 def keep_route(store: Store, block: EntryId, route: PlannedRoute) -> str:
@@ -14,7 +14,9 @@ def keep_route(store: Store, block: EntryId, route: PlannedRoute) -> str:
     stops = route.stops
     labels = dict.fromkeys(stop.tree for stop in stops)
     with writing(store.database):
-        known = {label: tree for tree, label in trees(store.database, block).items()}
+        known = {
+            normalize_name(label): tree for tree, label in trees(store.database, block).items()
+        }
         new = {label: Draft(Tree(block, label), new_id()) for label in labels if label not in known}
         ids = known | {label: draft.id for label, draft in new.items()}
         clusters = (Cluster(block, stop.tag_id, ids[stop.tree]) for stop in stops)

@@ -49,7 +49,7 @@ from fieldcam.values import (
     VisitSummary,
 )
 from fieldcam.values.events import AnotherDay
-from fieldcam.words import number_of
+from fieldcam.words import normalize_name, number_of
 
 MAX_TREES = 10_000
 
@@ -301,7 +301,7 @@ class SetUp:
 
 def check_new_block(name: str, known: Sequence[str]) -> None:
     """Raise NotNow where a block among those that are known has this name."""
-    if name in known:
+    if normalize_name(name) in known:
         raise NotNow(f"There is a block {name} already; choose it from the list.")
 
 

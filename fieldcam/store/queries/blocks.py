@@ -20,6 +20,16 @@ from fieldcam.values import (
     SprayRecord,
     VisitSummary,
 )
+from fieldcam.words import normalize_name
+
+SAME_BLOCK = " AND ".join(
+    (
+        *(f"normalize_name({name}) = normalize_name(?)" for name in ("name", "orchard", "variety")),
+        "season = ?",
+        "id NOT IN (SELECT block FROM same_block)",
+    )
+)
+"""SQL condition for a block with the given name, orchard, variety and season."""
 
 
 def blocks(database: Database) -> tuple[BlockSummary, ...]:
@@ -34,7 +44,8 @@ def _told_apart(known: Sequence[BlockSummary]) -> tuple[BlockSummary, ...]:
 
 
 def _stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
-    return rows_as(
+    """Return the blocks with normalized names, which version 0.1.0 stored as typed."""
+    stored = rows_as(
         database,
         BlockSummary,
         "SELECT block.*,"
@@ -44,6 +55,15 @@ def _stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
         " FROM block_now AS block JOIN standing USING (id)"
         " WHERE id NOT IN (SELECT block FROM same_block) ORDER BY block.name",
     )
+    return tuple(
+        replace(
+            block,
+            name=normalize_name(block.name),
+            orchard=normalize_name(block.orchard),
+            variety=normalize_name(block.variety),
+        )
+        for block in stored
+    )
 
 
 def block_named(database: Database, name: str) -> BlockSummary | None:
@@ -51,7 +71,7 @@ def block_named(database: Database, name: str) -> BlockSummary | None:
 
     Raises BadInput where several blocks fit.
     """
-    known = _stored_blocks(database)
+    name, known = normalize_name(name), _stored_blocks(database)
     fitting = {block.id for block in known if block.name == name}
     fitting = fitting or {block.id for block in known if name in _fuller_names(block)}
     found = [block for block in _told_apart(known) if block.id in fitting]

@@ -12,6 +12,7 @@ from fieldcam.store.queries.lookups import row_of
 from fieldcam.store.queries.walks import walk_route
 from fieldcam.store.rows.walk import EventKind
 from fieldcam.values import EntryId, SavedCapture, WalkRoute
+from fieldcam.words import normalize_name
 
 _LAST = 1 << 62
 """Larger than any turn."""
@@ -190,12 +191,12 @@ _SIGNED_IN = (
 
 def operators(database: Database) -> tuple[str, ...]:
     """Their names, each once, in the order of the alphabet."""
-    found = rows(database, f"SELECT DISTINCT name FROM ({_SIGNED_IN}) ORDER BY name")
-    return tuple(row["name"] for row in found)
+    found = rows(database, f"SELECT DISTINCT name FROM ({_SIGNED_IN})")
+    return tuple(sorted({normalize_name(row["name"]) for row in found}))
 
 
 def last_operator(database: Database, device: EntryId) -> str | None:
     """Who signed in last at this device."""
     sql = f"SELECT name FROM ({_SIGNED_IN}) WHERE device = ? ORDER BY turn DESC LIMIT 1"
     found = rows(database, sql, device)
-    return found[0]["name"] if found else None
+    return normalize_name(found[0]["name"]) if found else None

@@ -6,6 +6,7 @@ from dataclasses import replace
 from fieldcam.store.connection import rows
 from fieldcam.store.elsewhere import images_elsewhere
 from fieldcam.store.facts import CaptureFacts
+from fieldcam.store.queries.blocks import SAME_BLOCK
 from fieldcam.store.queries.imports import has_cluster
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.rows.row import Draft, Row, new_id
@@ -21,11 +22,6 @@ from fieldcam.store.rows.walk import (
 from fieldcam.store.store import Store
 from fieldcam.values import EntryId
 
-SAME_BLOCK = (
-    "id IN (SELECT id FROM block_now WHERE name = ? AND orchard = ? AND variety = ? AND season = ?)"
-    " AND id NOT IN (SELECT block FROM same_block)"
-)
-"""As rows of other laptops are taken in: blocks that differ in any of these stay apart."""
 WHY = "it was made again from the facts beside its images"
 
 
@@ -60,7 +56,7 @@ def _write(store: Store, facts: CaptureFacts) -> None:
 
 def _block(store: Store, key: EntryId, block: Block) -> EntryId:
     facts = block.name, block.orchard, block.variety, block.season
-    return _kept(store, key, block, SAME_BLOCK, *facts)
+    return _kept(store, key, block, f"id IN (SELECT id FROM block_now WHERE {SAME_BLOCK})", *facts)
 
 
 def _visit(store: Store, key: EntryId | None, visit: Visit) -> EntryId:

@@ -6,7 +6,7 @@ from pathlib import Path
 from fieldcam.decimals import decimal
 from fieldcam.errors import BadInput
 from fieldcam.user_folders import expanded
-from fieldcam.words import is_name
+from fieldcam.words import is_name, normalize_name
 
 MAX_NAME_CHARS = 60
 TAG_SIZES_MM = (5.0, 200.0)
@@ -15,7 +15,7 @@ TAG_SIZES_MM = (5.0, 200.0)
 
 def name(text: str, what: str) -> str:
     """`what` names it in the sentence, such as "The block"."""
-    found = " ".join(text.split())
+    found = normalize_name(text)
     if not is_name(found):
         raise BadInput(f"{what} needs a name.")
     if len(found) > MAX_NAME_CHARS:
@@ -25,7 +25,7 @@ def name(text: str, what: str) -> str:
 
 def words(text: str) -> str:
     """One line, perhaps empty; what no terminal shows is left out."""
-    return "".join(filter(str.isprintable, " ".join(text.split())))
+    return "".join(filter(str.isprintable, normalize_name(text)))
 
 
 def count(text: str, least: int = 0, most: int = 1_000_000) -> int:

@@ -1,0 +1,89 @@
+"""Names that look the same refer to the same block, tree or operator."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from called_commands import Capture, run
+from synced_folders import Laptop, Office
+from walks.stored import small_store
+
+from fieldcam.errors import BadInput, ExitCode
+from fieldcam.exchange.route_table import read_route
+from fieldcam.session.set_up.setting_up import SetUp
+from fieldcam.store.queries.blocks import block_named, blocks, trees
+from fieldcam.store.rows.orchard import Block, Operator, Tree
+from fieldcam.store.store import Store
+from fieldcam.tui.questions import answers
+
+NFC, NFD = "S\u00fcdhang 2", "Su\u0308dhang 2"
+SPELLINGS = (NFD, "S\u00fcdhang\u00a02", "\ufeffS\u00fcd\u200bhang 2", "S\u00fcdhang  2 ")
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[Store]:
+    with small_store(tmp_path / "data") as opened:
+        yield opened
+
+
+def test_names_stored_unnormalized_are_found_by_every_spelling(store: Store) -> None:
+    block, operator = store.append(Block(NFD), Operator(NFD))
+    (tree,) = store.append(Tree(block, NFD))
+    for name in (NFC, *SPELLINGS):
+        assert store.block(Block(name)) == block
+        assert store.tree(block, name) == tree
+        assert store.sign_in(name) == operator
+
+
+def test_two_stored_spellings_stay_reachable_and_are_not_guessed(store: Store) -> None:
+    stored = store.append(Block(NFC), Block(NFD))
+    with pytest.raises(BadInput):
+        block_named(store.database, NFC)
+    found = [block_named(store.database, each.name) for each in blocks(store.database)]
+    assert {each.id for each in found if each is not None} == set(stored)
+
+
+def test_setup_treats_every_spelling_as_one_name(store: Store) -> None:
+    setup = SetUp(store)
+    setup.new_block(NFC)
+    for name in SPELLINGS:
+        assert answers.name(name, "The block") == NFC
+        setup.sign_in(name)
+        with pytest.raises(BadInput):
+            setup.new_block(name)
+    assert (setup.state().blocks, setup.state().operators) == ((NFC,), (NFC,))
+
+
+def test_route_import_finds_the_block_and_tree(capsys: Capture, tmp_path: Path) -> None:
+    route, data = tmp_path / "route.csv", tmp_path / "data"
+    with small_store(data) as store:
+        (block,) = store.append(Block(NFD))
+        (tree,) = store.append(Tree(block, NFD))
+    lines = (f"{name},{tag}\n" for tag, name in enumerate((NFC, *SPELLINGS)))
+    route.write_text("tree,tag\n" + "".join(lines), encoding="utf-8")
+    for name in (NFC, *SPELLINGS):
+        code, _, _ = run(capsys, "route", "import", route, "--block", name, "--data", data)
+        assert code == ExitCode.OK
+    with small_store(data) as store:
+        assert [each.id for each in blocks(store.database)] == [block]
+        assert list(trees(store.database, block)) == [tree]
+
+
+def test_an_invisible_tree_name_is_refused(tmp_path: Path) -> None:
+    route = tmp_path / "route.csv"
+    route.write_text("tree,tag\n\u200b,1\n", encoding="utf-8")
+    with pytest.raises(BadInput):
+        read_route(route)
+
+
+def test_the_office_merges_spellings_from_different_laptops(tmp_path: Path) -> None:
+    office, inbox = Office(tmp_path / "office"), tmp_path / "inbox"
+    for number, name in enumerate((NFD, NFC, "S\u00fcdhang  2")):
+        laptop = Laptop(tmp_path / f"laptop{number}")
+        with laptop.opened() as store:
+            store.append(Block(name, orchard=name, variety=name))
+        office.admit(laptop)
+        laptop.send(inbox)
+    office.ingest(inbox)
+    with office.opened() as store:
+        assert [each.name for each in blocks(store.database)] == [NFC]
