@@ -9,10 +9,12 @@ from datetime import date
 from pathlib import Path
 from typing import NoReturn
 
+from fieldcam.cli.console import narrate
 from fieldcam.decimals import decimal
 from fieldcam.errors import BadInput
 from fieldcam.models import Precision
 from fieldcam.values import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
+from fieldcam.values.plausibility import PlausibleRange
 from fieldcam.words import is_name, normalize_name
 
 Subparsers = argparse._SubParsersAction  # argparse has no public name for it
@@ -129,6 +131,22 @@ def positive_number(text: str) -> float:
         raise argparse.ArgumentTypeError(str(error)) from error
     if not math.isfinite(value) or value <= 0:
         raise argparse.ArgumentTypeError(f"{text!r} is not a number above zero")
+    return value
+
+
+def plausible_number(plausible: PlausibleRange) -> Callable[[str], float]:
+    """Return an argparse type for a positive number that warns outside the given range."""
+
+    def parse(text: str) -> float:
+        return warn_if_implausible(positive_number(text), plausible)
+
+    return parse
+
+
+def warn_if_implausible(value: float, plausible: PlausibleRange) -> float:
+    """Return the value, after printing a warning to stderr if it is outside the range."""
+    if warning := plausible.format_warning(value):
+        narrate(f"Warning: {warning}")
     return value
 
 

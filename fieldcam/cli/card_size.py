@@ -3,8 +3,9 @@
 import argparse
 from contextlib import closing
 
-from fieldcam.cli.arguments import Parser, positive_number
-from fieldcam.values import TAG_SIZE_MM
+from fieldcam.cli.arguments import Parser, plausible_number
+from fieldcam.values import TAG_SIZE_MM, Setting
+from fieldcam.values.plausibility import SETTING_RANGES
 
 WHOSE_CARDS = "a stored block, whose cards these are"
 
@@ -12,7 +13,7 @@ WHOSE_CARDS = "a stored block, whose cards these are"
 def add_tag_size(parser: Parser) -> None:
     parser.add_argument(
         "--tag-size-mm",
-        type=positive_number,
+        type=plausible_number(SETTING_RANGES[Setting.TAG_SIZE_MM]),
         metavar="MM",
         help=f"side of the tag's black square (the block's, else {TAG_SIZE_MM})",
     )

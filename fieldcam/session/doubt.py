@@ -1,5 +1,7 @@
 """Why a command of the operator is not simply carried out."""
 
+from collections.abc import Callable
+
 from fieldcam.errors import BadInput
 from fieldcam.values.events import AnotherDay, Instead
 
@@ -22,3 +24,11 @@ class NewDay(BadInput):
 
 class Doubtful(BadInput):
     """Most likely a slip, but the operator may insist."""
+
+
+class ConfirmationRequired(BadInput):
+    """A setup change was not written because it may be a mistake; `apply` writes it anyway."""
+
+    def __init__(self, warning: str, apply: Callable[[], str]) -> None:
+        super().__init__(warning)
+        self.apply = apply

@@ -285,7 +285,7 @@ class FieldcamApp(OpeningApp):
 
     @work(thread=True, group="set-up")
     def _change(self, change: Callable[[], str]) -> None:
-        self._hear(carried_out(change))
+        self._hear(carried_out(change, self._change))
 
     def _hear(self, event: events.LiveEvent) -> None:
         """In the walk's threads, where nothing else of the app may be touched."""

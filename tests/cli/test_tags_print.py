@@ -203,5 +203,6 @@ def test_wrong_usage_is_one_sentence(
     monkeypatch.chdir(tmp_path)
     assert main(["tags-print", *argv]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
-    assert out == "" and len(err.splitlines()) == 1
+    errors = [line for line in err.splitlines() if not line.startswith("Warning: ")]
+    assert out == "" and len(errors) == 1
     assert list(tmp_path.iterdir()) == []

@@ -11,7 +11,7 @@ from walks.stored import FIRST_DAY
 from fieldcam.store.queries.calipers import caliper_sizes, names_in
 from fieldcam.store.queries.counted import match_words
 from fieldcam.values import EntryId, MatchWord, Place
-from fieldcam.values.commands import MatchFruit, NameFruit, SecondView, UndoLast, Writing
+from fieldcam.values.commands import AddByHand, MatchFruit, NameFruit, SecondView, UndoLast, Writing
 from fieldcam.values.events import Done, Doubted, Refused, VerdictReady
 from fieldcam.values.state import Shown
 
@@ -41,6 +41,14 @@ def sizes(walk: Walked) -> list[tuple[int, str, float]]:
     found = caliper_sizes(walk.made.store.database, walk.made.block)
     assert all(size.day == FIRST_DAY for size in found)
     return [(size.tag_id, size.fruit, size.diameter_mm) for size in found]
+
+
+@pytest.mark.parametrize("diameter_mm", [0.95, 95.0])
+def test_an_implausible_added_diameter_needs_confirmation(walk: Walked, diameter_mm: float) -> None:
+    shown, _ = shoot(walk)
+    outcome, state = walk.after(AddByHand(shown.id, diameter_mm), Doubted)
+    assert isinstance(outcome, Doubted)
+    assert state.shown is not None and state.shown.record == shown.record
 
 
 def test_fruitlets_are_named_and_measured(walk: Walked) -> None:

@@ -10,6 +10,7 @@ from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import BadInput, StorageFull
 from fieldcam.exchange.route_table import read_route
+from fieldcam.session.doubt import ConfirmationRequired
 from fieldcam.session.set_up.setting_up import SetUp, SetUpState
 from fieldcam.session.set_up.today import day_of
 from fieldcam.store.clock import Moment
@@ -197,6 +198,28 @@ def test_trees_numbers_and_sprays(told: Told, north: SetUp) -> None:
     assert [(s.product, s.rate) for s in state.sprays] == [("Brevis", "2.2 kg/ha")]
     with pytest.raises(BadInput, match="The block has 3 trees already"):
         north.set_trees(2)
+
+
+@pytest.mark.parametrize(
+    ("setting", "too_low", "usual", "too_high"),
+    [
+        (Setting.TAG_SIZE_MM, 5, 27.95, 180),
+        (Setting.TRUNK_GIRTH_MM, 38, 126, 1260),
+        (BLOOM, 7, 70, 7000),
+        (TARGET, 6, 100, 1000),
+        (Setting.TARGET_FRUIT_PER_CM2, 0.6, 6, 25),
+    ],
+)
+def test_implausible_numbers_need_confirmation(
+    north: SetUp, setting: Setting, too_low: float, usual: float, too_high: float
+) -> None:
+    for value in (too_low, too_high):
+        north.set_number(setting, usual)
+        with pytest.raises(ConfirmationRequired) as pending:
+            north.set_number(setting, value)
+        assert north.state().number(setting) == usual
+        pending.value.apply()
+        assert north.state().number(setting) == value
 
 
 def route_file(folder: Path, text: str = "tree,tag\nA,5\nA,3\nB,8\n") -> Path:

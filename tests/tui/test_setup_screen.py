@@ -20,6 +20,7 @@ from fieldcam.store.queries.blocks import visits as visits_of
 from fieldcam.store.space import Space
 from fieldcam.store.store import Store
 from fieldcam.tui.questions import answers
+from fieldcam.tui.questions.asking import AskYes
 from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.setup_telling import Subject
@@ -191,8 +192,8 @@ def test_trunks_and_prices_are_taken_as_written(north: SetUp) -> None:
 def test_a_number_is_emptied_and_brought_back_and_never_zero(
     north: SetUp, subject: Subject, name: Setting, why: str
 ) -> None:
-    north.set_number(name, 60)
-    north.set_number(name, 40)
+    north.set_number(name, 160)
+    north.set_number(name, 140)
 
     async def script(driven: Driven) -> None:
         await driven.press("e")
@@ -204,7 +205,22 @@ def test_a_number_is_emptied_and_brought_back_and_never_zero(
         await driven.press("u")
 
     drive(SMALL, script, setup=north)
-    assert north.state().number(name) == 40
+    assert north.state().number(name) == 140
+
+
+def test_an_implausible_number_is_stored_only_when_confirmed(north: SetUp) -> None:
+    async def script(driven: Driven) -> None:
+        await driven.press("e")
+        for answer, expected_mm in (("n", None), ("y", 38)):
+            await choose(driven, Subject.TRUNK)
+            await driven.type("3.8 cm")
+            assert isinstance(driven.app.screen, AskYes)
+            await driven.press(answer)
+            assert north.state().number(Setting.TRUNK_GIRTH_MM) == expected_mm
+        screen: object = driven.app.screen
+        assert isinstance(screen, SetUpScreen) and screen.state == north.state()
+
+    drive(SMALL, script, setup=north)
 
 
 def test_what_a_block_is_can_be_corrected(north: SetUp, store: Store) -> None:
@@ -393,8 +409,8 @@ def test_set_up_is_reached_from_everywhere_but_a_question(north: SetUp) -> None:
 def test_a_trunk_unlike_the_others_is_asked_about_at_once(north: SetUp) -> None:
     north.set_trees(5)
     assert north.set_number(Setting.TRUNK_GIRTH_MM, 126) == "Written down."
-    said = north.set_number(Setting.TRUNK_GIRTH_MM, 1280, north.state().trees[0].id)
-    assert "A trunk is 128.0 cm around, others 12.6" in said
+    said = north.set_number(Setting.TRUNK_GIRTH_MM, 820, north.state().trees[0].id)
+    assert "A trunk is 82.0 cm around, others 12.6" in said
 
 
 def test_another_block_is_another_walk(north: SetUp) -> None:

@@ -16,14 +16,15 @@ from fieldcam.cli.arguments import (
     add_command,
     add_json,
     add_paper,
+    plausible_number,
     positive_count,
-    positive_number,
 )
 from fieldcam.cli.cameras.boards import take_pairs
 from fieldcam.cli.console import emit_either, narrate, table
 from fieldcam.cli.progress import progress
 from fieldcam.cli.tag_cards import HOW_TO_PRINT
 from fieldcam.errors import BadInput
+from fieldcam.values.plausibility import BOARD_SQUARE_MM
 
 if TYPE_CHECKING:
     from fieldcam.calibration.boards import Board
@@ -59,7 +60,7 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     parser.add_argument(
         "--square-mm",
-        type=positive_number,
+        type=plausible_number(BOARD_SQUARE_MM),
         default=20.0,
         metavar="MM",
         help="side of a square as measured on the print (%(default)s)",

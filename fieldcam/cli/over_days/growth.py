@@ -19,6 +19,7 @@ from fieldcam.cli.arguments import (
     add_json,
     day,
     positive_number,
+    warn_if_implausible,
 )
 from fieldcam.cli.console import emit_either, narrate
 from fieldcam.cli.looking import READ_AGAIN, looked_at
@@ -134,6 +135,7 @@ def _of_table(arguments: argparse.Namespace) -> _Told:
 
     _refuse_picture_options(arguments)
     plan = _plan(arguments)
+    _warn_about_implausible_options(arguments)
     table = read_calipers(
         arguments.calipers, arguments.dates, block=arguments.block, blank=arguments.blank
     )
@@ -267,6 +269,22 @@ def _plan(arguments: argparse.Namespace) -> CropPlan | None:
     if arguments.bloom_clusters is None:
         return None
     return CropPlan(arguments.bloom_clusters, target, trunk, arguments.price)
+
+
+def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:
+    from fieldcam.session.set_up.trunks import girth_mm
+    from fieldcam.values import Setting
+    from fieldcam.values.plausibility import SETTING_RANGES
+
+    given = {
+        Setting.BLOOM_CLUSTERS_PER_TREE: arguments.bloom_clusters,
+        Setting.TARGET_FRUIT_PER_TREE: arguments.target,
+        Setting.TARGET_FRUIT_PER_CM2: arguments.per_cm2,
+        Setting.TRUNK_GIRTH_MM: None if arguments.trunk is None else girth_mm(arguments.trunk),
+    }
+    for setting, value in given.items():
+        if value is not None:
+            warn_if_implausible(value, SETTING_RANGES[setting])
 
 
 def _days(text: str) -> tuple[date, ...]:

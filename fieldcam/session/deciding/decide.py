@@ -33,7 +33,7 @@ def decide(view: WalkView, command: c.Writing, insist: bool = False) -> str:
         case c.CrownKing(capture, fruitlet):
             return fruit.crown_king(view, capture, fruitlet)
         case c.AddByHand(capture, diameter_mm):
-            return fruit.add_by_hand(view, capture, diameter_mm)
+            return fruit.add_by_hand(view, capture, diameter_mm, insist)
         case c.NameFruit():
             return fruit.name_fruit(view, command, insist)
         case c.MatchFruit(word):

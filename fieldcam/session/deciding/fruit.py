@@ -13,6 +13,7 @@ from fieldcam.store.rows.judgements import FruitletMark
 from fieldcam.store.rows.row import Row
 from fieldcam.values import EntryId, FruitletSeen, MarkKind, MatchWord, ReadingSummary, fruit_name
 from fieldcam.values.commands import NameFruit
+from fieldcam.values.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_MM = 100.0
 """No apple in its first weeks is larger."""
@@ -74,10 +75,12 @@ def crown_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
     return f"Fruitlet {reading.letter(fruitlet)} is the king."
 
 
-def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float) -> str:
-    """It counts as one that the picture shows."""
+def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, insist: bool) -> str:
+    """Add a fruitlet measured by caliper, asking first if its diameter is implausible."""
     _, reading = read_picture(view, capture)
     _check_size(diameter_mm)
+    if not insist and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
+        raise Doubtful(f"{warning} Continue?")
     view.store.append(
         FruitletMark(MarkKind.ADDED_BY_HAND, reading=reading.id, diameter_mm=diameter_mm)
     )
@@ -120,10 +123,12 @@ def _doubts_on_size(
     reading: ReadingSummary, seen: FruitletSeen, calipers_mm: float | None
 ) -> Iterator[str]:
     camera_mm = seen.diameter_mm
-    if calipers_mm is None or camera_mm is None:
+    if calipers_mm is None:
         return
-    if abs(calipers_mm - camera_mm) > max(FAR_MM, FAR_SHARE * camera_mm):
+    if camera_mm is not None and abs(calipers_mm - camera_mm) > max(FAR_MM, FAR_SHARE * camera_mm):
         yield (
             f"The camera measured {camera_mm:.2f} mm on {reading.letter(seen.id)}."
             f" Is it {calipers_mm:.2f} mm by caliper?"
         )
+    elif warning := FRUITLET_DIAMETER_MM.format_warning(calipers_mm):
+        yield f"{warning} Continue?"

@@ -9,10 +9,11 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date
+from functools import partial
 
 from fieldcam.errors import StorageFull
 from fieldcam.growth.crop import odd_trees
-from fieldcam.session.doubt import NotNow
+from fieldcam.session.doubt import ConfirmationRequired, NotNow
 from fieldcam.session.set_up.planning import keep_route
 from fieldcam.session.set_up.today import clock_doubt, day_of, season_doubt, told
 from fieldcam.store.clock import now
@@ -49,6 +50,7 @@ from fieldcam.values import (
     VisitSummary,
 )
 from fieldcam.values.events import AnotherDay
+from fieldcam.values.plausibility import format_setting_warning
 from fieldcam.words import normalize_name, number_of
 
 MAX_TREES = 10_000
@@ -179,7 +181,17 @@ class SetUp:
         return f"The block has {number_of(count, 'tree')}."
 
     def set_number(self, name: Setting, value: float | None, tree: EntryId | None = None) -> str:
-        """A number for the block, or for one of its trees; None: it is not known."""
+        """Store a number for the block or one of its trees; None marks it as unknown.
+
+        Raises:
+            ConfirmationRequired: If the value is outside its plausible range.
+        """
+        write = partial(self._write_number, name, value, tree)
+        if warning := format_setting_warning(name, value or None):
+            raise ConfirmationRequired(warning, write)
+        return write()
+
+    def _write_number(self, name: Setting, value: float | None, tree: EntryId | None) -> str:
         self._store.append(BlockSetting(self._block(), name, value or 0.0, tree))
         if not value:
             return "It counts as not known."

@@ -9,6 +9,7 @@ from textual.app import App
 from fieldcam import EARLIEST_DAY
 from fieldcam.errors import BadInput, FieldcamError
 from fieldcam.exchange.route_table import read_route
+from fieldcam.session.doubt import ConfirmationRequired
 from fieldcam.session.set_up.setting_up import (
     MAX_TREES,
     SetUp,
@@ -33,10 +34,22 @@ GIRTH = Setting.TRUNK_GIRTH_MM
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
 
-def carried_out(change: Change) -> events.LiveEvent:
-    """What came of a change."""
+def carried_out(change: Change, submit: Callable[[Change], object]) -> events.LiveEvent:
+    """Apply a change and return the event that reports its outcome.
+
+    Args:
+        change: The change to apply.
+        submit: Queues the change again if it needed confirmation and the operator gave it.
+    """
     try:
         return events.Done(change())
+    except ConfirmationRequired as pending:
+        apply = pending.apply
+
+        def confirm() -> None:
+            submit(apply)
+
+        return events.Doubted(f"{pending} Continue?", confirm)
     except BadInput as refusal:
         return events.Refused(str(refusal))
     except FieldcamError as error:

@@ -79,7 +79,7 @@ class SetUpScreen(FullScreen):
     @work(thread=True, group="set-up")
     def _write(self, change: Change) -> None:
         """Beside the screen, since another program may hold the database for a while."""
-        self._tell(carried_out(change))
+        self._tell(carried_out(change, self._write))
         self._look_now()
 
     @work(thread=True, group="set-up")
