@@ -8,6 +8,7 @@ from pathlib import Path
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, add_group
 from fieldcam.cli.console import emit
+from fieldcam.errors import BadInput
 
 
 def register(commands: Subparsers[Parser]) -> None:
@@ -17,10 +18,16 @@ def register(commands: Subparsers[Parser]) -> None:
         "file", type=Path, help="a table with the columns tree and tag, in walking order"
     )
     add_block(parser, "made when new", required=True)
+    parser.add_argument(
+        "--replace-trees",
+        action="store_true",
+        help="remove trees that are not on the route even if they have a bloom count or girth",
+    )
 
 
 def _import(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.route_table import read_route
+    from fieldcam.session.doubt import ConfirmationRequired
     from fieldcam.session.set_up.named_block import check_season
     from fieldcam.session.set_up.planning import keep_route
     from fieldcam.store.folder import data_path
@@ -32,4 +39,11 @@ def _import(arguments: argparse.Namespace) -> None:
     with open_store(data_path(arguments.data), DataKind.FIELD) as store:
         check_season(store.database, arguments.block, [date.today()])
         block = store.block(Block(arguments.block))
-        emit(f"Block {arguments.block}: {keep_route(store, block, route)}")
+        try:
+            summary = keep_route(store, block, route, confirmed=arguments.replace_trees)
+        except ConfirmationRequired as pending:
+            raise BadInput(
+                f"Nothing was imported. {pending}",
+                "Use the block's tree names in the route, or add --replace-trees.",
+            ) from None
+        emit(f"Block {arguments.block}: {summary}")

@@ -28,7 +28,10 @@ def new_cluster(view: WalkView, capture: EntryId, tag_id: int) -> Cluster:
     """A cluster of the tree that was walked when the picture was taken."""
     block = view.route().block
     tree = tree_when_taken(view.store.database, view.visit, capture)
-    return Cluster(block, tag_id, tree or _first_tree(view.store, block))
+    # A route import may have removed the tree since the operator went to it.
+    if tree not in trees(view.store.database, block):
+        tree = _first_tree(view.store, block)
+    return Cluster(block, tag_id, tree)
 
 
 def tree_after(view: WalkView) -> EntryId:
@@ -37,13 +40,13 @@ def tree_after(view: WalkView) -> EntryId:
     if route.stops and all(stop.tree is None for stop in route.stops):
         raise NotNow("Nothing says which tree these tags hang in.", Instead.GIVE_TREES)
     known = trees(view.store.database, route.block)
-    if here is None:
+    if here is None or here not in known:
         return _first_tree(view.store, route.block)
-    following = [*known][[*known].index(here) + 1 :] if here in known else []
+    following = [*known][[*known].index(here) + 1 :]
     if following:
         return following[0]
     if all(stop.tree != here for stop in route.stops):
-        raise NotNow(f"Tree {known.get(here, '?')} has no cluster yet.")
+        raise NotNow(f"Tree {known[here]} has no cluster yet.")
     number = len(known) + 1
     while str(number) in known.values():
         number += 1

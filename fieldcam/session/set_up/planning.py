@@ -1,27 +1,148 @@
-"""Keeps a planned route: its trees, its tags and their order, as one change."""
+"""Route import: makes a planned route the list of a block's trees and tags."""
 
-from fieldcam.store.connection import writing
-from fieldcam.store.queries.blocks import trees
-from fieldcam.store.rows.orchard import Cluster, Route, Tree
+from collections.abc import Collection, Iterable, Mapping
+from functools import partial
+
+from sqlite_utils import Database
+
+from fieldcam.session.doubt import ConfirmationRequired
+from fieldcam.store.queries.blocks import cluster_entries, removed_trees, tree_settings, trees
+from fieldcam.store.queries.history import photographed_tags
+from fieldcam.store.rows.judgements import Undo
+from fieldcam.store.rows.orchard import BlockSetting, Cluster, Route, Tree
 from fieldcam.store.rows.row import Draft, new_id
 from fieldcam.store.store import Store
 from fieldcam.values import EntryId, PlannedRoute
 from fieldcam.words import normalize_name, number_of
 
+MAX_LISTED_TREES = 6
 
-def keep_route(store: Store, block: EntryId, route: PlannedRoute) -> str:
-    """The block is walked in this order; says what was kept, and what was assumed."""
-    stops = route.stops
-    labels = dict.fromkeys(stop.tree for stop in stops)
-    with writing(store.database):
-        known = {
-            normalize_name(label): tree for tree, label in trees(store.database, block).items()
-        }
-        new = {label: Draft(Tree(block, label), new_id()) for label in labels if label not in known}
-        ids = known | {label: draft.id for label, draft in new.items()}
-        clusters = (Cluster(block, stop.tag_id, ids[stop.tree]) for stop in stops)
-        order = Route(block, tuple(stop.tag_id for stop in stops))
-        # Together, so that one undo takes it back.
-        store.append(*new.values(), *clusters, order)
-    counted = f"The route has {number_of(len(stops), 'tag')} in {number_of(len(labels), 'tree')}."
-    return " ".join([counted, *route.notes])
+
+def keep_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool = False) -> str:
+    """Store a route and remove the block's trees and tags that are not on it.
+
+    Tags that have photos stay in the block, and so do their trees. The bloom count and girth
+    of a removed tree move to the new tree that replaces it, if there is one. One undo reverts
+    the whole import.
+
+    Args:
+        store: The open data folder.
+        block: The block that the route belongs to.
+        route: The tags and their trees, in walking order.
+        confirmed: Whether to remove trees that have their own bloom count or girth.
+
+    Returns:
+        A summary for the user.
+
+    Raises:
+        ConfirmationRequired: If such trees would be removed and `confirmed` is false.
+    """
+    return store.together(_write_route, store, block, route, confirmed)
+
+
+def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool) -> str:
+    database = store.database
+    label_of_tag = {stop.tag_id: stop.tree for stop in route.stops}
+    labels = dict.fromkeys(label_of_tag.values())
+    existing = {tree: normalize_name(label) for tree, label in trees(database, block).items()}
+    tree_ids = {label: tree for tree, label in existing.items()}
+    new = {label: new_id() for label in labels if label not in tree_ids}
+    tree_ids |= new
+
+    clusters = cluster_entries(database, block)
+    tree_of_tag = {cluster.tag_id: cluster.tree for cluster in clusters.values()}
+    kept_tags = set(photographed_tags(database, block)) - label_of_tag.keys()
+    kept_trees = {tree_of_tag.get(tag_id) for tag_id in kept_tags}
+    removed = {
+        tree: label
+        for tree, label in existing.items()
+        if label not in labels and tree not in kept_trees
+    }
+    predecessors = _match_renamed_trees(removed, new, tree_of_tag, label_of_tag)
+    effects = _describe_effect_on_settings(database, removed, predecessors)
+    if effects and not confirmed:
+        warning = f"This route replaces {_format_trees(removed.values())}."
+        raise ConfirmationRequired(
+            " ".join([warning, *effects]), partial(keep_route, store, block, route, confirmed=True)
+        )
+
+    # A tree that an earlier route removed gets its values back when a route names it again.
+    sources = {
+        normalize_name(label): tree for tree, label in removed_trees(database, block).items()
+    }
+    sources |= predecessors
+    copied = [
+        BlockSetting(block, setting, value, tree)
+        for label, tree in new.items()
+        if label in sources
+        for setting, value in tree_settings(database, sources[label]).items()
+    ]
+    block_tags = kept_tags | label_of_tag.keys()
+    dropped = [entry for entry, cluster in clusters.items() if cluster.tag_id not in block_tags]
+    # Undo reverts the rows of one append together.
+    store.append(
+        *(Draft(Tree(block, label), tree) for label, tree in new.items()),
+        *copied,
+        *map(Undo, (*removed, *dropped)),
+        *(Cluster(block, tag_id, tree_ids[label]) for tag_id, label in label_of_tag.items()),
+        Route(block, tuple(label_of_tag)),
+    )
+
+    size = f"{number_of(len(label_of_tag), 'tag')} in {number_of(len(labels), 'tree')}"
+    summary = [f"The route has {size}.", *route.notes]
+    if removed:
+        summary += [f"Removed {_format_trees(removed.values())}.", *effects]
+    if kept_tags:
+        summary.append(f"Kept {number_of(len(kept_tags), 'photographed tag')} not on the route.")
+    return " ".join(summary)
+
+
+def _match_renamed_trees(
+    removed: Mapping[EntryId, str],
+    new_labels: Collection[str],
+    old_tree_of_tag: Mapping[int, EntryId | None],
+    new_label_of_tag: Mapping[int, str],
+) -> dict[str, EntryId]:
+    """Return the removed tree that each new tree replaces, by the new tree's label.
+
+    A new tree replaces the one removed tree that its tags come from. Trees that were only
+    numbered in Set-up have no tags; if the route names none of them, they are paired in order.
+    """
+    is_all_new = len(new_labels) == len(set(new_label_of_tag.values()))
+    if is_all_new and removed.keys().isdisjoint(old_tree_of_tag.values()):
+        return dict(zip(new_labels, removed, strict=False))
+    pairs = {
+        (label, tree)
+        for tag_id, label in new_label_of_tag.items()
+        if (tree := old_tree_of_tag.get(tag_id)) is not None
+    }
+    labels, origins = [label for label, _ in pairs], [tree for _, tree in pairs]
+    return {
+        label: tree
+        for label, tree in pairs
+        if label in new_labels
+        and tree in removed
+        and labels.count(label) == origins.count(tree) == 1
+    }
+
+
+def _describe_effect_on_settings(
+    database: Database, removed: Mapping[EntryId, str], predecessors: Mapping[str, EntryId]
+) -> list[str]:
+    successors = {tree: label for label, tree in predecessors.items()}
+    measured = [tree for tree in removed if tree_settings(database, tree)]
+    moved = [f"{removed[tree]} to {successors[tree]}" for tree in measured if tree in successors]
+    unused = [removed[tree] for tree in measured if tree not in successors]
+    sentences = []
+    if moved:
+        sentences.append(f"Bloom counts and girths move from {_format_trees(moved)}.")
+    if unused:
+        sentences.append(f"The bloom counts and girths of {_format_trees(unused)} no longer count.")
+    return sentences
+
+
+def _format_trees(labels: Iterable[str]) -> str:
+    names = list(labels)
+    unlisted = len(names) - MAX_LISTED_TREES
+    more = f" and {unlisted} more" if unlisted > 0 else ""
+    return f"{'tree' if len(names) == 1 else 'trees'} {', '.join(names[:MAX_LISTED_TREES])}{more}"

@@ -174,7 +174,7 @@ class SetUp:
         """The block has this many trees."""
         block = self._block()
         labels = set(trees(self._store.database, block).values())
-        check_trees(count, len(labels))
+        check_trees(count, len(labels), is_planned(self._store.database, block))
         free = (str(n) for n in range(1, 2 * count + 1) if str(n) not in labels)
         new = [Tree(block, next(free)) for _ in range(count - len(labels))]
         self._store.append(*new)
@@ -317,8 +317,13 @@ def check_new_block(name: str, known: Sequence[str]) -> None:
         raise NotNow(f"There is a block {name} already; choose it from the list.")
 
 
-def check_trees(count: int, known: int) -> None:
-    """Raise NotNow where a block of so many known trees cannot have this many."""
+def check_trees(count: int, known: int, has_route: bool) -> None:
+    """Raise NotNow if a block that has `known` trees cannot be given `count` trees."""
+    if has_route and count != known:
+        raise NotNow(
+            f"The route defines this block's {number_of(known, 'tree')}."
+            " To change them, edit the route file and import it again."
+        )
     if count < known:
         raise NotNow(f"The block has {number_of(known, 'tree')} already.")
     if count > MAX_TREES:

@@ -9,6 +9,7 @@ from sqlite_utils import Database
 
 from fieldcam.errors import BadInput, StorageError
 from fieldcam.store.connection import rows, rows_as
+from fieldcam.store.rows.orchard import Cluster
 from fieldcam.store.rows.row import from_columns
 from fieldcam.values import (
     TAG_SIZE_MM,
@@ -189,6 +190,30 @@ def trees(database: Database, block: EntryId) -> dict[EntryId, str]:
     """Labels of a block's trees, in the order they were made."""
     sql = "SELECT id, label FROM tree_now WHERE block = ? ORDER BY turn"
     return {row["id"]: row["label"] for row in rows(database, sql, block)}
+
+
+def removed_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
+    """Return the labels of the block's trees that were removed or undone, oldest first."""
+    sql = (
+        "SELECT id, label FROM tree JOIN entry USING (id) WHERE block = ?1"
+        " AND id NOT IN (SELECT id FROM tree_now WHERE block = ?1) ORDER BY turn"
+    )
+    return {row["id"]: row["label"] for row in rows(database, sql, block)}
+
+
+def tree_settings(database: Database, tree: EntryId) -> dict[Setting, float]:
+    """Return the values entered for this tree itself, without the block's defaults."""
+    sql = "SELECT name, value FROM block_setting_now WHERE tree = ? AND value <> 0"
+    return {Setting(row["name"]): row["value"] for row in rows(database, sql, tree)}
+
+
+def cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster]:
+    """Return all tag assignments that were not undone, oldest first; a tag's last one counts."""
+    sql = (
+        "SELECT cluster.* FROM cluster JOIN standing USING (id) WHERE block = ?"
+        " ORDER BY turn, at_utc, id"
+    )
+    return {row["id"]: from_columns(Cluster, row) for row in rows(database, sql, block)}
 
 
 def tree_of_tags(database: Database, block: EntryId) -> dict[int, str]:

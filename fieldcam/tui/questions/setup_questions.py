@@ -142,7 +142,7 @@ class Questions:
     def trees(self) -> None:
         def change(count: str) -> Change:
             wanted = answers.count(count, 1, MAX_TREES)
-            check_trees(wanted, len(self.state.trees))
+            check_trees(wanted, len(self.state.trees), self.state.planned)
             return partial(self.setup.set_trees, wanted)
 
         self._form("How many trees does the block have?", [Field("Trees")], change)

@@ -1,0 +1,153 @@
+"""An imported route defines the block's trees, in whatever order things are entered."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from called_commands import Capture, run
+from walks.stored import FIRST_DAY, MadeWalk, small_store
+
+from fieldcam.errors import BadInput, ExitCode
+from fieldcam.session.deciding.moving import next_tree
+from fieldcam.session.doubt import ConfirmationRequired
+from fieldcam.session.set_up.setting_up import SetUp
+from fieldcam.session.viewing import WalkView
+from fieldcam.store.queries.blocks import tree_of_tags
+from fieldcam.store.store import Store
+from fieldcam.values import PlannedRoute, PlannedStop, Setting
+
+FIVE_COUNTS = {"1": 60, "2": 61, "3": 62, "4": 63, "5": 64}
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[Store]:
+    with small_store(tmp_path / "data") as opened:
+        yield opened
+
+
+@pytest.fixture
+def setup(store: Store) -> SetUp:
+    made = SetUp(store, lambda: FIRST_DAY)
+    made.new_block("North")
+    return made
+
+
+def make_route(labels: str, first_tag: int = 0) -> PlannedRoute:
+    """Return a route with one tag for each character of `labels`."""
+    stops = (PlannedStop(label, tag) for tag, label in enumerate(labels, first_tag))
+    return PlannedRoute(tuple(stops), ())
+
+
+def enter_bloom_counts(setup: SetUp) -> None:
+    for count, tree in enumerate(setup.state().trees, 60):
+        setup.set_number(Setting.BLOOM_CLUSTERS_PER_TREE, count, tree.id)
+
+
+def get_bloom_counts(setup: SetUp) -> dict[str, float | None]:
+    return {tree.label: tree.bloom_clusters for tree in setup.state().trees}
+
+
+def import_with_confirmation(setup: SetUp, route: PlannedRoute) -> None:
+    before = get_bloom_counts(setup)
+    with pytest.raises(ConfirmationRequired) as pending:
+        setup.plan_route(route)
+    assert get_bloom_counts(setup) == before
+    pending.value.apply()
+
+
+@pytest.mark.parametrize("labels", ["ABC", "123", "456", "ABCDEFG"])
+def test_trees_without_values_are_replaced_without_a_question(setup: SetUp, labels: str) -> None:
+    setup.set_trees(5)
+    setup.set_number(Setting.BLOOM_CLUSTERS_PER_TREE, 70)
+    setup.plan_route(make_route(labels))
+    assert get_bloom_counts(setup) == dict.fromkeys(labels, 70)
+
+
+@pytest.mark.parametrize(
+    ("labels", "expected"),
+    [
+        ("ABC", {"A": 60, "B": 61, "C": 62}),
+        ("321", {"1": 60, "2": 61, "3": 62}),
+        ("456", {"4": 63, "5": 64, "6": None}),
+    ],
+)
+def test_counts_end_up_on_the_route_and_undo_restores_them(
+    setup: SetUp, labels: str, expected: dict[str, float | None]
+) -> None:
+    setup.set_trees(5)
+    enter_bloom_counts(setup)
+    import_with_confirmation(setup, make_route(labels))
+    assert get_bloom_counts(setup) == expected
+    setup.undo()
+    assert get_bloom_counts(setup) == FIVE_COUNTS
+
+
+@pytest.mark.parametrize(
+    ("labels", "first_tag", "expected"),
+    [
+        ("YZ", 2, {"Y": 61, "Z": 62}),
+        ("WXBC", 0, {"W": None, "X": None, "B": 61, "C": 62}),
+        ("XXXC", 0, {"X": None, "C": 62}),
+        ("XY", 50, {"X": None, "Y": None}),
+    ],
+    ids=["renamed", "split", "merged", "other tags"],
+)
+def test_counts_follow_the_tags_only_if_that_is_unambiguous(
+    setup: SetUp, labels: str, first_tag: int, expected: dict[str, float | None]
+) -> None:
+    setup.plan_route(make_route("AABC"))
+    enter_bloom_counts(setup)
+    import_with_confirmation(setup, make_route(labels, first_tag))
+    assert get_bloom_counts(setup) == expected
+
+
+def test_a_shorter_route_removes_tags_and_a_longer_one_restores_counts(setup: SetUp) -> None:
+    setup.plan_route(make_route("ABC"))
+    enter_bloom_counts(setup)
+    setup.plan_route(make_route("ABC"))
+    import_with_confirmation(setup, make_route("AB"))
+    block = setup.state().block
+    assert block is not None and (block.trees, block.clusters) == (2, 2)
+    setup.plan_route(make_route("ABC"))
+    assert get_bloom_counts(setup) == {"A": 60, "B": 61, "C": 62}
+
+
+def test_photographed_tags_keep_their_trees(store: Store, setup: SetUp) -> None:
+    made = MadeWalk(store)
+    made.accept(made.visit(), 21)
+    setup.plan_route(make_route("A"))
+    assert tree_of_tags(store.database, made.block) == {0: "A", 21: "tree 2"}
+    assert set(get_bloom_counts(setup)) == {"A", "tree 2"}
+
+
+def test_trees_cannot_be_added_outside_a_route(setup: SetUp) -> None:
+    setup.plan_route(make_route("ABC"))
+    with pytest.raises(BadInput):
+        setup.set_trees(5)
+    assert list(get_bloom_counts(setup)) == ["A", "B", "C"]
+
+
+def test_the_walk_continues_after_its_tree_was_removed(store: Store, setup: SetUp) -> None:
+    setup.set_trees(2)
+    setup.open_visit(FIRST_DAY)
+    assert setup.visit is not None
+    view = WalkView(store, setup.visit)
+    next_tree(view)
+    setup.plan_route(make_route("AB"))
+    next_tree(view)
+    assert view.standing() == 0
+
+
+def test_the_command_needs_a_flag_to_move_counts(
+    capsys: Capture, tmp_path: Path, setup: SetUp
+) -> None:
+    setup.set_trees(5)
+    enter_bloom_counts(setup)
+    table = tmp_path / "route.csv"
+    table.write_text("tree,tag\nA,1\nB,2\nC,3\n")
+    command = ("route", "import", table, "--block", "North", "--data", tmp_path / "data")
+    code, _, err = run(capsys, *command)
+    assert code == ExitCode.BAD_INPUT and "--replace-trees" in err
+    assert get_bloom_counts(setup) == FIVE_COUNTS
+    assert run(capsys, *command, "--replace-trees")[0] == ExitCode.OK
+    assert get_bloom_counts(setup) == {"A": 60, "B": 61, "C": 62}
