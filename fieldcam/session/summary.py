@@ -6,6 +6,7 @@ from sqlite_utils import Database
 
 from fieldcam.store.queries.blocks import visits
 from fieldcam.store.queries.history import unseen_fruitlets, visit_captures
+from fieldcam.store.queries.walks import retaken_captures
 from fieldcam.values import (
     Action,
     CaptureRecord,
@@ -26,7 +27,7 @@ def walk_summary(database: Database, route: WalkRoute) -> WalkSummary:
     others = (v for v in visits(database, route.block) if v.id != route.visit and v.accepted)
     return WalkSummary(
         taken=route.taken,
-        retaken=sum(record.action is Action.RETAKE for record in captures),
+        retaken=len(retaken_captures(database, route.visit)),
         skipped=route.skipped,
         fallen=marks.get(MarkKind.FALLEN, 0),
         hidden=marks.get(MarkKind.HIDDEN, 0),

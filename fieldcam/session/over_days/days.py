@@ -21,7 +21,7 @@ from fieldcam.session.over_days.growing import (
 from fieldcam.store.queries.blocks import visits
 from fieldcam.store.queries.durations import visit_times
 from fieldcam.store.queries.history import cluster_history, cluster_marks, visit_captures
-from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.queries.walks import retaken_captures, walk_route
 from fieldcam.values import (
     Action,
     CaptureRecord,
@@ -65,7 +65,7 @@ class BlockDay:
     accepted: int
     """Clusters."""
     retaken: int
-    """Pictures that the operator wanted taken again."""
+    """Captures that were rejected or replaced by a later one."""
     skipped: int
     """Clusters."""
     unread: int
@@ -114,7 +114,7 @@ def _block_day(
         day=day,
         sizes_mm=tuple(sorted(sizes)),
         accepted=len({p.tag_id for p in pictures if p.action is Action.ACCEPT} - {None}),
-        retaken=sum(record.action is Action.RETAKE for record in pictures),
+        retaken=len(retaken_captures(database, visit)),
         skipped=states.count(ClusterState.SKIPPED),
         unread=sum(p.reading is None and p.action is not Action.DISCARD for p in pictures),
         times=visit_times(database, visit),

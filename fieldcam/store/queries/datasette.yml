@@ -25,13 +25,16 @@ queries:
       SELECT block.name AS block, visit.day,
         count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS clusters,
         count(*) AS pictures,
-        sum(capture.action IS 'retake') AS taken_again,
-        sum(capture.action IS NULL AND capture.reading IS NOT NULL) AS to_decide,
+        sum(capture.action IS 'retake' OR replaced.id IS NOT NULL) AS taken_again,
+        sum(capture.action IS NULL AND capture.reading IS NOT NULL AND replaced.id IS NULL)
+          AS to_decide,
         sum(capture.reading IS NULL) AS not_read,
         min(capture.taken_at) AS first_picture, max(capture.taken_at) AS last_picture
       FROM capture_now AS capture
       JOIN visit_now AS visit ON visit.id = capture.visit
       JOIN block_now AS block ON block.id = visit.block
+      LEFT JOIN (SELECT DISTINCT retake_of AS id FROM capture) AS replaced
+        ON replaced.id = capture.id
       WHERE capture.action IS NOT 'discard'
       GROUP BY visit.id ORDER BY visit.day DESC, block.name
   sizes:

@@ -9,7 +9,7 @@ from sqlite_utils import Database
 from fieldcam.store.connection import database_path, rows
 from fieldcam.store.objects import saved_files
 from fieldcam.store.queries.lookups import row_of
-from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.queries.walks import retaken_captures, walk_route
 from fieldcam.store.rows.walk import EventKind
 from fieldcam.values import EntryId, SavedCapture, WalkRoute
 from fieldcam.words import normalize_name
@@ -86,17 +86,15 @@ _FAILED = "EXISTS (SELECT 1 FROM analysis_failure WHERE capture = capture_now.id
 
 def count_unread(database: Database, visit: EntryId) -> int:
     """How many pictures of a visit wait for their analysis; those on which it failed do not."""
-    return _count(database, f"{_UNREAD} AND visit = ? AND NOT {_FAILED}", visit)
+    sql = f"SELECT count(*) AS pictures {_UNREAD} AND visit = ? AND NOT {_FAILED}"
+    return int(rows(database, sql, visit)[0]["pictures"])
 
 
 def count_failed(database: Database, visit: EntryId) -> int:
     """How many pictures of a visit could not be read and are not to be taken again."""
-    wanted = "action IS NOT 'retake'"
-    return _count(database, f"{_UNREAD} AND visit = ? AND {wanted} AND {_FAILED}", visit)
-
-
-def _count(database: Database, which: str, visit: EntryId) -> int:
-    return int(rows(database, f"SELECT count(*) AS pictures {which}", visit)[0]["pictures"])
+    found = rows(database, f"SELECT id {_UNREAD} AND visit = ? AND {_FAILED}", visit)
+    failed = {row["id"] for row in found}
+    return len(failed - retaken_captures(database, visit)) if failed else 0
 
 
 def waiting_for_analysis(database: Database) -> tuple[Waiting, ...]:

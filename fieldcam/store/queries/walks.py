@@ -83,6 +83,24 @@ def expectation(database: Database, visit: EntryId, tag_id: int) -> Expectation:
     return Expectation(tag_id, found[0]["living"] + _hidden(database, found[0]["id"], tag_id))
 
 
+def retaken_captures(database: Database, visit: EntryId) -> frozenset[EntryId]:
+    """Return the captures of a visit that were rejected with R or replaced by a later one."""
+    sql = (
+        "WITH here AS MATERIALIZED ("
+        " SELECT id, turn, tag_id, view, action, retake_of,"
+        " (SELECT status FROM reading WHERE id = capture_now.reading) AS status"
+        " FROM capture_now WHERE visit = ? AND action IS NOT 'discard')"
+        " SELECT id FROM here AS old WHERE action = 'retake' OR EXISTS ("
+        " SELECT 1 FROM here AS new WHERE new.turn > old.turn AND ("
+        # The link is void if the new capture turned out to show another tag.
+        " (new.retake_of = old.id AND coalesce(new.tag_id = old.tag_id, 1))"
+        # There is no link from a second view, or if the old tag was not yet decoded.
+        " OR (old.action IS NULL AND new.tag_id = old.tag_id"
+        " AND (new.view = old.view OR old.status = 'retake'))))"
+    )
+    return frozenset(row["id"] for row in rows(database, sql, visit))
+
+
 def _hidden(database: Database, visit: EntryId, tag_id: int) -> int:
     sql = (
         "SELECT coalesce(sum(count), 0) AS hidden FROM fruitlet_mark_now"

@@ -1,0 +1,87 @@
+"""Every way of replacing a capture counts as a retake, and nothing else does."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from walks.live import Walked, read, walked
+from walks.stored import raw_pair
+
+from fieldcam.session.over_days.days import block_days
+from fieldcam.session.summary import walk_summary
+from fieldcam.store.queries.resuming import count_failed
+from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.rows.judgements import Decision, TagCorrection
+from fieldcam.store.rows.walk import AnalysisFailure
+from fieldcam.values import Action, EntryId, ReasonCode, Status
+from fieldcam.values.commands import Retake, SecondView, Shoot
+from fieldcam.values.events import Done, VerdictReady
+
+
+@pytest.fixture
+def walk(tmp_path: Path) -> Iterator[Walked]:
+    with walked(tmp_path) as found:
+        yield found
+
+
+def count_retaken(walk: Walked) -> int:
+    database = walk.store.database
+    (day,) = block_days(database, walk.made.block)
+    assert walk_summary(database, walk_route(database, walk.visit)).retaken == day.retaken
+    return day.retaken
+
+
+def save(walk: Walked, tag_id: int | None, retake_of: EntryId | None = None) -> EntryId:
+    raw = raw_pair(1 if retake_of is None else 2)
+    return walk.store.save(raw, visit=walk.visit, tag_expected=tag_id, retake_of=retake_of).key
+
+
+@pytest.mark.parametrize(
+    ("status", "presses_r", "command", "expected"),
+    [
+        (Status.RETAKE, False, Shoot(), 1),
+        (Status.RETAKE, True, Shoot(), 1),
+        (Status.RETAKE, False, SecondView(), 1),
+        (Status.ACCEPT, False, Shoot(), 1),
+        (Status.ACCEPT, False, SecondView(), 0),
+    ],
+)
+def test_a_second_photo_during_a_walk(
+    walk: Walked, status: Status, presses_r: bool, command: Shoot | SecondView, expected: int
+) -> None:
+    walk.start()
+    walk.shoot(read(11, 5, status, ReasonCode.BLURRED if status is Status.RETAKE else None))
+    if presses_r:
+        walk.after(Retake(), Done)
+    walk.analysis.outcomes.append(read(11))
+    walk.after(command, VerdictReady)
+    assert count_retaken(walk) == expected
+
+
+def test_an_accepted_capture_counts_only_when_it_is_taken_again(walk: Walked) -> None:
+    walk.made.accept(walk.visit, 11)
+    other_crew = walk.made.accept(walk.visit, 11)
+    assert count_retaken(walk) == 0
+    save(walk, 11, retake_of=other_crew)
+    assert count_retaken(walk) == 1
+
+
+def test_a_capture_replaced_before_its_tag_was_decoded_counts(walk: Walked) -> None:
+    for capture in (save(walk, None), save(walk, None)):
+        walk.made.read(capture, 11)
+    assert count_retaken(walk) == 1
+
+
+def test_a_replacement_of_another_tag_or_a_discarded_one_does_not_count(walk: Walked) -> None:
+    first = save(walk, 11)
+    walk.store.append(TagCorrection(save(walk, 11, retake_of=first), 12))
+    walk.store.append(Decision(save(walk, 11, retake_of=first), Action.DISCARD))
+    assert count_retaken(walk) == 0
+
+
+def test_a_failed_analysis_is_settled_by_a_new_photo(walk: Walked) -> None:
+    failed = save(walk, None)
+    walk.store.append(AnalysisFailure(failed, "crashed", "The analysis crashed."))
+    assert count_failed(walk.store.database, walk.visit) == 1
+    save(walk, None, retake_of=failed)
+    assert (count_failed(walk.store.database, walk.visit), count_retaken(walk)) == (0, 1)
