@@ -13,6 +13,7 @@ from time import monotonic
 
 from sqlite_utils import Database
 
+from fieldcam.disk.defects import recorded
 from fieldcam.errors import FieldcamError
 from fieldcam.session.doubt import NotNow
 from fieldcam.store.connection import connect_read_only
@@ -22,7 +23,9 @@ from fieldcam.sync.memory import known_targets
 from fieldcam.sync.sending import send
 from fieldcam.sync.standing import home_standing
 from fieldcam.sync.targets import open_target
+from fieldcam.values.events import SyncEnded, SyncOutcome, SyncResult
 from fieldcam.values.state import Homeward
+from fieldcam.words import number_of
 
 NICENESS = 19
 TOLD_EVERY_S = 1.0
@@ -62,9 +65,14 @@ def home_facts(database: Database) -> HomeFacts:
 class GoingHome:
     """One sync at a time, to all places that were synced to before; used by the walk's thread."""
 
-    def __init__(self, folder: DataFolder, changed: Callable[[], None]) -> None:
-        """`changed` is called from the sync's thread, at most once a second and at the end."""
-        self._folder, self._changed = folder, changed
+    def __init__(
+        self, folder: DataFolder, changed: Callable[[], None], ended: Callable[[SyncEnded], None]
+    ) -> None:
+        """Call `changed` on progress, at most once a second, and `ended` when a sync ends.
+
+        Both must be safe to call from any thread.
+        """
+        self._folder, self._changed, self._ended = folder, changed, ended
         self._closed = threading.Event()
         self._thread: threading.Thread | None = None
         self.state = Homeward()
@@ -79,35 +87,50 @@ class GoingHome:
         self.state = Homeward(running=True, target=targets[0])
         self._thread = threading.Thread(target=self._run, args=[targets], name="home", daemon=True)
         self._thread.start()
-        return f"Bringing the pictures to {', '.join(targets)}."
+        return "Sync started."
 
     def close(self) -> None:
-        """What has arrived stays there; the next sync goes on from it."""
+        """Cancel a running sync; the next one continues after the files that have arrived."""
         self._closed.set()
         if self._thread is not None:
             # A network that went silent would hold up whoever leaves for a minute.
             self._thread.join(PATIENCE_S)
+            if self._thread.is_alive():
+                self._ended(SyncEnded((SyncResult(self.state.target, SyncOutcome.CANCELED),)))
 
     def _run(self, targets: Sequence[str]) -> None:
         with suppress(OSError):
             os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), NICENESS)
-        for target in targets:
-            try:
-                self._send(target)
-            except FieldcamError as error:
-                # One place that is not there, as a stick in a pocket, holds up no other.
-                self.state = replace(self.state, trouble=f"{target}: {error}")
-        self.state = replace(self.state, running=False)
-        if not self._closed.is_set():
-            self._changed()
+        results = tuple(self._try_to_send(target) for target in targets)
+        errors = (f"{each.target}: {each.error}" for each in results if each.error)
+        self.state = replace(self.state, running=False, trouble=" ".join(errors))
+        self._ended(SyncEnded(results))
 
-    def _send(self, target: str) -> None:
-        told_s = monotonic()
+    def _try_to_send(self, target: str) -> SyncResult:
+        """Return errors as a result, so that an unplugged drive does not block other remotes."""
+        try:
+            return self._send(target)
+        except (FieldcamError, OSError) as error:
+            return SyncResult(target, SyncOutcome.FAILED, error=str(error))
+        except Exception as error:  # otherwise the sync would be shown as running forever
+            return SyncResult(target, SyncOutcome.FAILED, error=f"This is {recorded(error)}")
+
+    def _send(self, target: str) -> SyncResult:
+        if self._closed.is_set():
+            return SyncResult(target, SyncOutcome.CANCELED)
+        told_s, expected, sent = monotonic(), 0, 0
         with closing(connect_read_only(database_in(self._folder.path))) as database:
             for step in send(self._folder, database, open_target(target), target):
                 if self._closed.is_set():
-                    return
+                    return SyncResult(target, SyncOutcome.CANCELED)
+                # The last step counts only the photos that arrived intact.
+                expected, sent = max(expected, step.of), step.pictures
                 self.state = replace(self.state, target=target, done=step.pictures, of=step.of)
                 if monotonic() - told_s > TOLD_EVERY_S:
                     told_s = monotonic()
                     self._changed()
+        if sent < expected:
+            missing = f"{number_of(expected - sent, 'photo')} did not arrive intact."
+            advice = "Run `fieldcam verify`, then sync again."
+            return SyncResult(target, SyncOutcome.FAILED, error=f"{missing} {advice}")
+        return SyncResult(target, SyncOutcome.SENT if sent else SyncOutcome.NO_NEW_PHOTOS, sent)

@@ -81,7 +81,7 @@ class LiveWalk:
         file = PreviewFile(preview_folder(store.folder.path))
         self._aiming = Aiming(file, self._analysis, listener, calibration)
         self._old_files = OldFiles(store.folder.path, listener)
-        self._home = GoingHome(store.folder, refresh)
+        self._home = GoingHome(store.folder, refresh, self._report_sync)
         self._locating = Locating(find_gps, refresh, listener)
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
         self._thread.start()
@@ -236,6 +236,10 @@ class LiveWalk:
         self._in_flight, self._shutter.moved_to = shot, None
         self._shutter.fire(shot)
         return f"Taking {shot.named}."
+
+    def _report_sync(self, event: events.SyncEnded) -> None:
+        """Queue the event, so that it follows the message that the sync has started."""
+        self._inbox.put(partial(self._tell, event))
 
     def _heard(self, shot: Shot | None, event: events.ShutterEvent) -> None:
         """In the camera's thread."""

@@ -107,6 +107,34 @@ class AnalysisTrouble:
     error: FieldcamError
 
 
+class SyncOutcome(Enum):
+    """How a sync to one remote ended."""
+
+    SENT = auto()
+    NO_NEW_PHOTOS = auto()
+    FAILED = auto()
+    CANCELED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class SyncResult:
+    """The result of a sync to one remote."""
+
+    target: str
+    outcome: SyncOutcome
+    photos: int = 0
+    """The number of photos sent, if the outcome is SENT."""
+    error: str = ""
+    """What went wrong and what to do, if the outcome is FAILED."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncEnded:
+    """A sync started in the app has ended, with one result for each remote."""
+
+    results: tuple[SyncResult, ...]
+
+
 @dataclass(frozen=True, slots=True)
 class Done:
     """A command was carried out."""
@@ -160,6 +188,7 @@ LiveEvent = (
     | Unlocated
     | VerdictReady
     | AnalysisTrouble
+    | SyncEnded
     | Done
     | Refused
     | Doubted

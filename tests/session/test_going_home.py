@@ -1,16 +1,24 @@
 """A sync that the operator starts from the app: in the background, with its progress told."""
 
+from contextlib import closing
+from itertools import repeat
 from pathlib import Path
-from threading import Event
+from queue import Queue
+from unittest.mock import Mock
 
 import pytest
 from synced_folders import Laptop, give_each_folder_its_disk, images
+from walks.live import PATIENCE_S, walked
 
 from fieldcam.session.doubt import NotNow
 from fieldcam.session.going_home import GoingHome, home_facts
 from fieldcam.session.looking_up import look_up
 from fieldcam.store.folder import DataFolder
+from fieldcam.sync.sending import SyncProgress
+from fieldcam.tui.text.news import news
 from fieldcam.values import DataKind
+from fieldcam.values.commands import BringHome
+from fieldcam.values.events import Done, SyncEnded, SyncOutcome, SyncResult
 
 
 @pytest.fixture(autouse=True)
@@ -25,40 +33,84 @@ def laptop(tmp_path: Path) -> Laptop:
     return laptop
 
 
-def test_pictures_go_to_each_place_that_is_there(laptop: Laptop, tmp_path: Path) -> None:
+def sync(laptop: Laptop, target: str = "") -> tuple[SyncResult, ...]:
+    """Run a sync to its end and return the reported results."""
+    events: Queue[SyncEnded] = Queue()
+    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), lambda: None, events.put)
+    with closing(home):
+        home.start(target)
+        results = events.get(timeout=PATIENCE_S).results
+    assert not home.state.running and events.empty()
+    assert all(each.error in home.state.trouble for each in results)
+    return results
+
+
+def test_an_unreachable_remote_does_not_block_the_others(laptop: Laptop, tmp_path: Path) -> None:
     stick, disk = tmp_path / "stick", tmp_path / "disk"
     for target in (stick, disk):
         laptop.send(target)
     laptop.walk(12)
     stick.rename(tmp_path / "away")
     stick.write_text("something else has its name")
-    ended = Event()
-    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), ended.set)
-    assert home.start().startswith("Bringing the pictures to ")
-    while home.state.running:
-        ended.wait(30)
-        ended.clear()
+    outcomes = {each.target: each.outcome for each in sync(laptop)}
+    assert outcomes == {str(stick): SyncOutcome.FAILED, str(disk): SyncOutcome.SENT}
     assert images(disk) == images(laptop.path)
-    assert home.state.trouble.startswith(f"{stick}: ")
-    home.close()
     assert look_up(laptop.path, home_facts).waiting == 0
 
 
-def test_a_new_place_can_be_named(laptop: Laptop, tmp_path: Path) -> None:
-    ended = Event()
-    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), ended.set)
+def test_a_new_remote_gets_the_photos_once(laptop: Laptop, tmp_path: Path) -> None:
     stick = tmp_path / "stick"
-    assert home.start(str(stick)) == f"Bringing the pictures to {stick}."
-    while home.state.running:
-        ended.wait(30)
-        ended.clear()
-    home.close()
+    assert sync(laptop, str(stick)) == (SyncResult(str(stick), SyncOutcome.SENT, 1),)
     assert look_up(laptop.path, home_facts).target == str(stick)
     assert images(stick) == images(laptop.path)
+    assert sync(laptop) == (SyncResult(str(stick), SyncOutcome.NO_NEW_PHOTOS),)
+
+
+def test_a_photo_that_cannot_be_sent_is_a_failure(laptop: Laptop, tmp_path: Path) -> None:
+    name = min(images(laptop.path))
+    next(laptop.path.glob(f"objects/*/{name}")).unlink()
+    (result,) = sync(laptop, str(tmp_path / "stick"))
+    assert result.outcome is SyncOutcome.FAILED
+
+
+@pytest.mark.parametrize("error", [OSError("unplugged"), KeyError("bug")])
+def test_an_unexpected_error_ends_the_sync(
+    laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setattr("fieldcam.session.going_home.send", Mock(side_effect=error))
+    (result,) = sync(laptop, str(tmp_path / "stick"))
+    assert result.outcome is SyncOutcome.FAILED
+
+
+def test_closing_reports_a_canceled_sync(
+    laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.session.going_home.send", lambda *_: repeat(SyncProgress(0, 1)))
+    events: Queue[SyncEnded] = Queue()
+    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), lambda: None, events.put)
+    home.start(str(tmp_path / "stick"))
+    home.close()
+    assert [each.outcome for each in events.get_nowait().results] == [SyncOutcome.CANCELED]
+
+
+def test_the_walk_reports_the_end_after_the_start(tmp_path: Path) -> None:
+    with walked(tmp_path / "data") as walk:
+        walk.start()
+        _, state = walk.after(BringHome(str(tmp_path / "stick")), SyncEnded)
+        assert not state.homeward.running
+        assert any(isinstance(event, Done) for event in walk.heard.events)
+
+
+@pytest.mark.parametrize("outcome", SyncOutcome)
+def test_every_outcome_has_a_message(outcome: SyncOutcome) -> None:
+    message = news(SyncEnded((SyncResult("/media/stick", outcome),)))
+    assert message is not None and "/media/stick" in message.sentence
+    assert message.bad == (outcome is SyncOutcome.FAILED)
 
 
 def test_without_a_place_nothing_begins(laptop: Laptop) -> None:
-    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), lambda: None)
+    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), lambda: None, lambda event: None)
     with pytest.raises(NotNow, match="run `fieldcam sync TARGET` once"):
         home.start()
     home.close()

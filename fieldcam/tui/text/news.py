@@ -5,8 +5,9 @@ from dataclasses import dataclass, replace
 from fieldcam.tui.keys import key
 from fieldcam.tui.sound import Tune
 from fieldcam.values import Status, cluster_name, events
-from fieldcam.values.events import Instead
+from fieldcam.values.events import Instead, SyncOutcome, SyncResult
 from fieldcam.values.state import WalkState
+from fieldcam.words import number_of
 
 TUNES = {Status.ACCEPT: Tune.GOOD, Status.CONFIRM: Tune.ASK, Status.RETAKE: Tune.BAD}
 
@@ -60,8 +61,24 @@ def news(event: events.LiveEvent, state: WalkState | None = None) -> News | None
             return News(str(error), bad=True, tune=Tune.BAD)
         case events.StorageTrouble(error):
             return News(f"NOT SAVED: {error}", bad=True, tune=Tune.BAD, unsaved=True)
+        case events.SyncEnded(results):
+            message = " ".join(map(_format_sync_result, results))
+            if any(each.outcome is SyncOutcome.FAILED for each in results):
+                return News(message, bad=True, tune=Tune.BAD)
+            return News(message, late=True)
         case _:
             return None
+
+
+def _format_sync_result(result: SyncResult) -> str:
+    sent = number_of(result.photos, "photo")
+    outcome = {
+        SyncOutcome.SENT: f"finished: {sent} sent.",
+        SyncOutcome.NO_NEW_PHOTOS: "finished: no new photos.",
+        SyncOutcome.FAILED: f"failed: {result.error}",
+        SyncOutcome.CANCELED: "was canceled. Start it again on the Device screen.",
+    }[result.outcome]
+    return f"Sync to {result.target} {outcome}"
 
 
 def refusal(sentence: str, instead: Instead | None) -> str:
