@@ -162,6 +162,8 @@ class FieldcamApp(OpeningApp):
         elif (told := news(event, self.state)) is not None:
             self._tell(told)
         if isinstance(event, events.Saved | events.StorageTrouble):
+            # After a capture, the next key is meant for the new photo.
+            self.navigation_guard.reset()
             self.leave_aim()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:

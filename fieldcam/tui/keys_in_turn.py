@@ -41,9 +41,14 @@ class KeysInTurn(App[ReturnType], Generic[ReturnType]):
         else:
             super().simulate_key(key)
 
+    def intercept_key(self, key: str) -> bool:
+        """Return True to keep a key from its widgets and bindings; subclasses override this."""
+        return False
+
     async def _hand_on(self) -> None:
         key = self._typed[0]
-        await super().on_event(key)
+        if not (isinstance(key, Key) and self.intercept_key(key.key)):
+            await super().on_event(key)
         self._queue_behind(key, self._way())
         self.set_timer(MAX_TURN_S, partial(self._end_turn, key))
 

@@ -8,6 +8,7 @@ from fieldcam.session.aim.automatic import Automatic
 from fieldcam.tui.ending import EndableApp
 from fieldcam.tui.keys import key_commands
 from fieldcam.tui.looks import Look
+from fieldcam.tui.navigation_guard import NavigationGuard
 from fieldcam.tui.screens.aim_screen import AimScreen
 from fieldcam.tui.screens.block_screen import BlockScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
@@ -39,6 +40,10 @@ class OpeningApp(EndableApp[None]):
         self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
         self._known: KnownBlocks = {}
         """What the Growth screen has followed so far."""
+        self.navigation_guard = NavigationGuard(self)
+
+    def intercept_key(self, key: str) -> bool:
+        return self.navigation_guard.intercept(key)
 
     def action_route(self) -> None:
         self.open_page(RouteScreen)

@@ -38,6 +38,7 @@ class AimScreen(AtCluster):
     CSS_PATH = "aim_screen.tcss"
     TITLE = "Aim"
     about = "Aim: what the camera sees, and the one thing to do next. READY: take it."
+    DATA_ACTIONS = frozenset({"shoot", "automatic", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         *movable(
             Binding("g", "automatic", "Automatic", tooltip="Automatic firing on or off"),

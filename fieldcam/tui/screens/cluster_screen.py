@@ -56,6 +56,7 @@ class ClusterScreen(ClusterPage):
     CSS_PATH = "cluster_screen.tcss"
     TITLE = "Cluster"
     about = "Cluster: every picture of one cluster with its sizes, and who said what when."
+    DATA_ACTIONS = frozenset({"king", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,v", "back", "Back", tooltip="Back"),
         Binding(

@@ -43,6 +43,7 @@ class DeviceScreen(Page):
     CSS_PATH = "device_screen.tcss"
     TITLE = "Device"
     about = "Device: whether camera, calibration, networks, disk and analysis are well."
+    DATA_ACTIONS = frozenset({"restart", "bring_home"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,i", "app.pop_screen", "Back", tooltip="Back"),
         Binding("r", "restart", "Restart analysis", tooltip="Restart the analysis"),

@@ -39,6 +39,12 @@ class FullScreen(Screen[None]):
     least: ClassVar[tuple[int, int]] = MIN_SIZE
     about: ClassVar[str] = ""
     """What the screen is for, on its help page."""
+    DATA_ACTIONS: ClassVar[frozenset[str]] = frozenset()
+    """Names of the actions that change data without a question of their own."""
+
+    def is_data_action(self, action: str) -> bool:
+        """Return whether a binding's action, such as "match(2)", changes data at once."""
+        return action.partition("(")[0] in self.DATA_ACTIONS
 
     def compose(self) -> ComposeResult:
         yield Words(id="small")

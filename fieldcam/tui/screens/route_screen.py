@@ -60,6 +60,7 @@ class RouteScreen(Page):
     CSS_PATH = "route_screen.tcss"
     TITLE = "Route"
     about = "Route: all trees and clusters. Arrows choose one, Enter goes there."
+    DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,o", "app.pop_screen", "Back to the walk", tooltip="Back to the walk"),
         Binding("u", "undo", "Undo", tooltip="Undo the last decision"),

@@ -26,6 +26,7 @@ class SetUpScreen(FullScreen):
     CSS_PATH = "setup_screen.tcss"
     TITLE = "Set-up"
     about = f"Set-up: {HINT[0].lower()}{HINT[1:]}"
+    DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,e", "app.walk", "To the walk", key_display="Esc", tooltip="To the walk"),
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),

@@ -52,6 +52,7 @@ class TwoDaysScreen(ClusterPage):
         "Two days: a line joins a fruitlet with itself. In a picture that is not decided,\n"
         "F or H says of each missing one what became of it."
     )
+    DATA_ACTIONS = frozenset({"match", "tell", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "back", "Back", tooltip="Back"),
         Binding("t,v", "app.cluster", "Cluster", show=False, tooltip="The Cluster screen"),
@@ -61,7 +62,12 @@ class TwoDaysScreen(ClusterPage):
         Binding("s", "other_views", "Views", tooltip="Other pictures of these days"),
         *CHOOSE,
         Binding("1", "match(1)", "Same", key_display="1-9", tooltip="The chosen (>) is this one"),
-        *(Binding(str(n), f"match({n})", "Same", show=False) for n in range(2, 10)),
+        *(
+            Binding(
+                str(n), f"match({n})", f"Match the chosen fruitlet with fruitlet {n}", show=False
+            )
+            for n in range(2, 10)
+        ),
         Binding("0", "match(0)", "Not there", tooltip="The chosen one is not there"),
         Binding("f", "tell('fallen')", "Fallen", show=False, tooltip="Fallen: the chosen one"),
         Binding("h", "tell('hidden')", "Hidden", show=False, tooltip="Hidden: the chosen one"),

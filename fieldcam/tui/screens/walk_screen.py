@@ -69,6 +69,20 @@ class WalkScreen(AtCluster):
         "Walk: one cluster. Space takes the picture; once it is saved you may walk on.\n"
         "CONFIRM asks why some are missing: fallen or hidden? Two days compares them."
     )
+    DATA_ACTIONS = frozenset(
+        {
+            "shoot",
+            "accept",
+            "retake",
+            "second_view",
+            "fallen",
+            "hidden",
+            "other_target",
+            "strike",
+            "undo",
+            "next_tree",
+        }
+    )
     BINDINGS: ClassVar[list[BindingType]] = [
         *movable(
             Binding("a", "app.aim", "Aim", tooltip="Aim through the camera"),

@@ -1,0 +1,145 @@
+"""No navigation key changes data on the screen that it opens."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from made.tracks import tracked_by_id
+from screens import SMALL, Driven, drive
+from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
+
+from fieldcam.session.set_up.setting_up import SetUp
+from fieldcam.session.viewing import WalkView
+from fieldcam.store.store import Store
+from fieldcam.tui.app import TOGETHER
+from fieldcam.tui.keys import WAYS_OUT
+from fieldcam.tui.looks import Look, PictureStyle
+from fieldcam.tui.own_keys import read_keys
+from fieldcam.tui.questions.asking import AskYes
+from fieldcam.tui.screens.page import FullScreen
+from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.values.commands import Accept, GoTo, MatchFruit, Shoot, Step
+from fieldcam.values.events import Saved
+from fieldcam.values.state import WalkState
+
+NO_PICTURES = Look(PictureStyle.NONE)
+PATHS = ("", "a", "o", "v", "2", "b", "b g", "i", "l", "e")
+"""The keys that lead from the Walk screen to each screen."""
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[Store]:
+    with small_store(tmp_path / "data") as opened:
+        yield opened
+
+
+@pytest.fixture
+def state(store: Store, monkeypatch: pytest.MonkeyPatch) -> WalkState:
+    """Return a second visit that stands at an undecided photo with missing fruitlets."""
+    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", tracked_by_id)
+    made = MadeWalk(store)
+    made.accept(made.visit(), 11)
+    visit = made.visit(2)
+    made.read(made.take(visit, 11).key, 11, 3)
+    view = WalkView(store, visit)
+    return replace(view.state(), tag_id=11, shown=view.shown(11, view.route()))
+
+
+def take_changes(driven: Driven) -> list[object]:
+    """Return and forget the commands sent so far, except those that only move the operator."""
+    commands, driven.walk.asked = driven.walk.asked, []
+    return [each for each in commands if not isinstance(each, GoTo | Step)]
+
+
+def list_keys(screen: FullScreen) -> list[str]:
+    """Return the keys of a screen that it does not declare as changing data."""
+    keys = {}
+    for key, active in screen.active_bindings.items():
+        action = active.binding.action
+        # The app's keys work alike on all screens, so they are tried on the Walk screen only.
+        is_relevant = active.node is screen or key == "enter" or isinstance(screen, WalkScreen)
+        is_skipped = key in WAYS_OUT or action.startswith(("app.focus", "switch_theme"))
+        if is_relevant and not is_skipped and not screen.is_data_action(action):
+            # Keys that differ only in their argument, such as up and down, are tried once.
+            keys[action.partition("(")[0] if "(" in action else key] = key
+    return list(keys.values())
+
+
+@pytest.mark.parametrize("path", PATHS)
+def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) -> None:
+    """Press each key; if it opens a screen, press it again, and otherwise check its action."""
+    setup = SetUp(store, lambda: FIRST_DAY)
+    setup.resume()
+    setup.operator = "Ana"
+
+    async def go_to_screen(driven: Driven) -> FullScreen:
+        driven.app.back_to_walk()
+        await driven.press(*path.split())
+        driven.app.navigation_guard.reset()
+        assert isinstance(driven.app.screen, FullScreen)
+        return driven.app.screen
+
+    async def script(driven: Driven) -> None:
+        await driven.tell(state)
+        screen = await go_to_screen(driven)
+        for key in list_keys(screen):
+            await driven.press(key)
+            if driven.app.screen is not screen and isinstance(driven.app.screen, FullScreen):
+                await driven.press(key)
+            assert take_changes(driven) == [], key
+            if driven.app.screen is not screen:
+                screen = await go_to_screen(driven)
+
+    drive(SMALL, script, NO_PICTURES, setup)
+
+
+def test_the_opening_key_asks_until_it_is_confirmed(state: WalkState) -> None:
+    async def script(driven: Driven) -> None:
+        await driven.tell(state)
+        await driven.press("2", "2", "2", "n", "down", "2")
+        assert isinstance(driven.app.screen, AskYes) and take_changes(driven) == []
+        await driven.press("y", "2")
+        assert [type(each) for each in take_changes(driven)] == [MatchFruit, MatchFruit]
+
+    drive(SMALL, script, NO_PICTURES)
+
+
+def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> None:
+    saved = Saved(store.save(raw_pair()), 11, 10.0)
+
+    async def script(driven: Driven) -> None:
+        await driven.tell(state)
+        await driven.press("o", "enter", "space")
+        await driven.tell(saved)
+        await driven.press("enter", "a", "space")
+        await driven.tell(saved)
+        await driven.press("space")
+        assert isinstance(driven.app.screen, WalkScreen)
+        assert take_changes(driven) == [Shoot(), Accept(), Shoot(), Shoot()]
+
+    drive(SMALL, script, NO_PICTURES)
+
+
+@pytest.mark.parametrize(
+    ("text", "keys"),
+    [
+        ('two_days = "f"\nfallen = "f3"', "f f"),
+        ('route = "u"\nundo = "f3"', "u U"),
+        ('retake = "o"\nroute = "f3"', "f3 o o"),
+        ('capture = "b"\nblock = "f3"', "f3 b b"),
+    ],
+)
+def test_custom_keys_are_guarded_too(
+    state: WalkState, tmp_path: Path, text: str, keys: str
+) -> None:
+    (tmp_path / "keys.toml").write_text(text)
+    custom = read_keys(tmp_path / "keys.toml", TOGETHER)
+    assert not custom.problems
+
+    async def script(driven: Driven) -> None:
+        await driven.tell(state)
+        await driven.press(*keys.split())
+        assert isinstance(driven.app.screen, AskYes) and take_changes(driven) == []
+
+    drive(SMALL, script, NO_PICTURES, own_keymap=custom.keymap)
