@@ -223,6 +223,25 @@ def test_an_implausible_number_is_stored_only_when_confirmed(north: SetUp) -> No
     drive(SMALL, script, setup=north)
 
 
+def test_a_route_that_moves_bloom_counts_is_confirmed_first(north: SetUp, tmp_path: Path) -> None:
+    route = tmp_path / "route.csv"
+    route.write_text("tree,tag\nA,5\nB,6\nC,8\n")
+    north.set_trees(5)
+    for tree in north.state().trees:
+        north.set_number(BLOOM, 80, tree.id)
+
+    async def script(driven: Driven) -> None:
+        await driven.press("e")
+        await choose(driven, Subject.ROUTE)
+        await driven.type(str(route))
+        assert isinstance(driven.app.screen, AskYes) and not north.state().planned
+        await driven.press("y")
+
+    drive(SMALL, script, setup=north)
+    counts = {tree.label: tree.bloom_clusters for tree in north.state().trees}
+    assert counts == {"A": 80, "B": 80, "C": 80}
+
+
 def test_what_a_block_is_can_be_corrected(north: SetUp, store: Store) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
