@@ -32,11 +32,9 @@ from fieldcam.values import (
     RawPair,
     Region,
     Settings,
-    Status,
     TagPose,
-    Verdict,
 )
-from fieldcam.vision.judging.verdicts import fewer_than_before
+from fieldcam.vision.judging.verdicts import combine_findings, judge_count
 
 SMALLER = 4
 """A sketch has one pixel for so many of the camera's, each way."""
@@ -108,7 +106,7 @@ def _sketch(
         tag=_tag(visit.tag_id, tag_mm, tag_turn, small),
         tags_seen=(visit.tag_id,),
         fruitlets=fruitlets,
-        verdict=_verdict(len(fruitlets), before),
+        verdict=combine_findings(judge_count(len(fruitlets), before)),
         window=_window(left, small),
         calibration=small,
         settings=Settings(),
@@ -117,11 +115,6 @@ def _sketch(
     raw = raw_pair((left.picture, right.picture), visit.day, cluster_index, 0)
     fruit = tuple(plan.fruitlets[hung.fruitlets[index].id] for index in read)
     return ClusterSketch(raw, dump_reading(reading), fruit), len(fruitlets)
-
-
-def _verdict(found: int, before: int | None) -> Verdict:
-    finding = fewer_than_before(found, before)
-    return Verdict(Status.ACCEPT) if finding is None else Verdict(finding[0], (finding[1],))
 
 
 def _read(

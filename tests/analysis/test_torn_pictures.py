@@ -208,4 +208,4 @@ def test_a_stored_pair_says_which_eye_is_torn(tmp_path: Path, pipeline: FakePipe
 def test_the_verdict_has_a_reason_of_its_own() -> None:
     assert codes(evidence()) == set()
     assert codes(evidence(torn=("left",))) == {"torn"}
-    assert codes(evidence(torn=("left", "right"), fruitlets=())) == {"torn"}
+    assert codes(evidence(torn=("left", "right"), fruitlets=())) == {"torn", "no_fruitlets"}

@@ -80,10 +80,10 @@ def test_a_place_of_unknown_range_may_belong_to_the_cluster() -> None:
     assert unsure_places(evidence(faint_px=(BESIDE,), window=nothing)) == (BESIDE,)
 
 
-def test_a_spoiled_picture_is_not_asked_about_its_fruit() -> None:
+def test_a_blurred_capture_keeps_the_low_confidence_reason() -> None:
     verdict = judged(evidence(faint_px=(BESIDE, BESIDE), tag_blur_px=9.0))
     assert verdict.status is Status.RETAKE
-    assert ReasonCode.UNSURE_FRUIT not in [r.code for r in verdict.reasons]
+    assert [r.code for r in verdict.reasons] == [ReasonCode.BLURRED, ReasonCode.UNSURE_FRUIT]
 
 
 @pytest.mark.parametrize(

@@ -241,3 +241,19 @@ def test_fruitlets_beside_the_tag_without_depth_ask_for_a_retake(
     blind = (make_fruitlet((800 + 40 * i, 600), (Flag.NO_DEPTH,), False) for i in range(lost))
     found = evidence(fruitlets=(*measured, *blind), expectation=Expectation(17))
     assert codes(found) == wanted
+
+
+@pytest.mark.parametrize(
+    ("changes", "status", "code"),
+    [
+        ({"fruitlets": ()}, Status.RETAKE, "no_fruitlets"),
+        ({"fruitlets": (make_fruitlet(flags=(Flag.NO_DEPTH,)),)}, Status.RETAKE, "no_depth"),
+        ({"faint_px": ((880.0, 610.0), (850.0, 500.0))}, Status.CONFIRM, "unsure_fruit"),
+    ],
+)
+def test_calibration_drift_hides_no_other_reason(
+    changes: dict[str, Any], status: Status, code: str
+) -> None:
+    drifted = evidence(right_tag=in_right(make_tag(), rows_px=1.5), **changes)
+    assert judged(drifted).status is status
+    assert codes(drifted) >= {"calibration_drift", code}

@@ -5,7 +5,7 @@ Thresholds come from good pairs spoiled in image space and from photographs
 simulator's own faults, on which the verdict is measured.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from statistics import median
 
 from fieldcam.values import Flag, Fruitlet, ReasonCode, Status, TagPose, Verdict
@@ -35,29 +35,37 @@ CLUSTER_MM = 65.0
 
 
 def judge(evidence: Evidence, unsure_px: Sequence[Middle]) -> Verdict:
-    """The verdict, with every reason that holds; causes stand before consequences.
+    """Compute the verdict on a capture, with every reason that applies.
 
-    `unsure_px` are the places that `unsure_places` finds in the evidence.
+    No finding hides another. The exception is the stereo alignment, which cannot be
+    measured in a badly exposed or blurred image; such an image is a RETAKE in any case.
+
+    Args:
+        evidence: The measurements of one stereo pair.
+        unsure_px: Possibly unmeasured fruit, as returned by `unsure_places`.
+
+    Returns:
+        The most severe status. Causes are listed before their consequences, so the
+        fruitlet count comes last.
     """
-    light = list(_light(evidence.quality))
-    eyes = list(judge_eyes(evidence, spoiled=bool(light)))
-    torn = list(_torn(evidence))
-    spoiled = [*torn, *light, *eyes]
+    torn, light = list(_torn(evidence)), list(_light(evidence.quality))
+    findings = [*torn, *light, *judge_eyes(evidence, spoiled=bool(light))]
     if evidence.expectation.untagged:
-        return _worst(spoiled or [*_untagged(evidence)])
-    tag = _tag(evidence, spoiled=bool(torn or light))
-    findings = [*spoiled, *tag, *_fruit(evidence, explained=bool(spoiled))]
-    if not spoiled:
-        findings += [*judge_cluster(evidence), *judge_doubt(evidence, unsure_px)]
-    return _worst(findings)
+        findings += _untagged(evidence)
+    else:
+        findings += [*_tag(evidence, spoiled=bool(torn or light)), *_fruit(evidence)]
+    findings += [*judge_cluster(evidence), *judge_doubt(evidence, unsure_px)]
+    if evidence.target:
+        findings += judge_count(len(evidence.target), evidence.expectation.fruitlets)
+    return combine_findings(findings)
 
 
-def _worst(findings: Sequence[Finding]) -> Verdict:
-    """With every reason."""
-    reasons = tuple(reason for _, reason in findings)
-    statuses = {status for status, _ in findings}
+def combine_findings(findings: Iterable[Finding]) -> Verdict:
+    """Combine findings into a verdict that has the most severe status and all reasons."""
+    found = tuple(findings)
+    statuses = {status for status, _ in found}
     worst = (s for s in (Status.RETAKE, Status.CONFIRM) if s in statuses)
-    return Verdict(next(worst, Status.ACCEPT), reasons)
+    return Verdict(next(worst, Status.ACCEPT), tuple(reason for _, reason in found))
 
 
 def _torn(evidence: Evidence) -> Iterator[Finding]:
@@ -124,33 +132,33 @@ def _no_tag(evidence: Evidence, spoiled: bool) -> str:
     return "No tag was read: aim at it, turn it to the camera, clear leaves."
 
 
-def _fruit(evidence: Evidence, explained: bool) -> Iterator[Finding]:
-    """What is wrong with the cluster; `explained`: why nothing was measured is said already."""
-    if evidence.tag is None:
+def _fruit(evidence: Evidence) -> Iterator[Finding]:
+    """Check that the tagged cluster is in the image and has depth."""
+    tag, target = evidence.tag, evidence.target
+    if tag is None:
         return
-    target, before = evidence.target, evidence.expectation.fruitlets
-    at_border = _at_border(evidence, evidence.tag)
-    if at_border:
+    if _at_border(evidence, tag):
         yield retake(
             ReasonCode.CUT_BY_BORDER, "The cluster is cut off by the border: aim at its middle."
         )
-    if not target:
-        if not (explained or at_border):
-            yield _nothing(evidence, evidence.tag)
-        return
-    if not explained and _lost(evidence, evidence.tag) >= len(target):
+    elif not target:
+        yield _nothing(evidence, tag)
+    if target and _lost(evidence, tag) >= len(target):
         yield NO_DEPTH
-    if (fewer := fewer_than_before(len(target), before)) is not None:
-        yield fewer
 
 
-def fewer_than_before(found: int, before: int | None) -> Finding | None:
-    """What only eyes can tell; `before` is the count of the last visit, None where unknown."""
-    if before is None or found >= before:
-        return None
-    seen = number_of(found, "fruitlet")
-    text = f"{seen}, last visit {before}: fallen, or hidden by a leaf?"
-    return confirm(ReasonCode.FEWER_THAN_BEFORE, text)
+def judge_count(found: int, before: int | None) -> Iterator[Finding]:
+    """Ask the operator about a fruitlet count that differs from the last visit's.
+
+    Args:
+        found: Fruitlets of the target cluster in this capture.
+        before: Fruitlets on the last visit, or None if unknown.
+    """
+    if before is None:
+        return
+    counts = f"{number_of(found, 'fruitlet')}, last visit {before}"
+    if found < before:
+        yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}: fallen, or hidden by a leaf?")
 
 
 def _untagged(evidence: Evidence) -> Iterator[Finding]:
