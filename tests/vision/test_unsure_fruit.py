@@ -101,3 +101,17 @@ def test_a_cluster_as_near_to_the_tag_is_asked_about(
     other = replace(other, centroid_mm=(x - other_mm, y, z))
     codes = [r.code for r in judged(evidence(tag=tag, fruitlets=(own, other))).reasons]
     assert (ReasonCode.OTHER_CLUSTER in codes) == asked
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"fruitlets": (make_fruitlet(), *(make_fruitlet(BESIDE, (Flag.HIDDEN,)),) * 3)},
+        {"faint_px": (BESIDE, (850.0, 500.0))},
+    ],
+    ids=["one of four sized", "faint detections"],
+)
+def test_untagged_capture_gets_the_low_confidence_check(changes: dict[str, object]) -> None:
+    verdict = judged(evidence(tag=None, expectation=Expectation(UNTAGGED_FROM), **changes))
+    assert verdict.status is Status.CONFIRM
+    assert [r.code for r in verdict.reasons] == [ReasonCode.UNSURE_FRUIT]

@@ -31,10 +31,11 @@ SURELY_FARTHER = 1.25
 
 
 def judge_doubt(evidence: Evidence, unsure_px: Sequence[Middle]) -> Iterator[Finding]:
-    """A question where too much beside the tag may be fruit that was not found."""
+    """Ask the operator to count if too much of the target cluster may be unmeasured."""
     if len(unsure_px) > MAX_UNSURE * len(evidence.target):
-        more = number_of(len(unsure_px), "place")
-        text = f"{more} beside the tag may be fruit that was not measured: count them."
+        places = number_of(len(unsure_px), "place")
+        where = "in the cluster" if evidence.tag is None else "beside the tag"
+        text = f"{places} {where} may be fruit that was not measured: count them."
         yield confirm(ReasonCode.UNSURE_FRUIT, text)
 
 
@@ -62,15 +63,15 @@ def _distances_mm(evidence: Evidence) -> dict[int, float]:
 
 
 def unsure_places(evidence: Evidence) -> tuple[Middle, ...]:
-    """Middles (x, y) in the image of what may be fruitlets of the target."""
-    target, tag = evidence.target, evidence.tag
-    if tag is None or not target:
+    """Return the (x, y) centers, in pixels, of possibly unmeasured fruit of the target cluster."""
+    target = evidence.target
+    if not target:
         return ()
-    faint = [p for p in evidence.faint_px if _beside(p, _range_at(evidence, p), evidence, tag)]
+    faint = [p for p in evidence.faint_px if _beside(p, _range_at(evidence, p), evidence)]
     unsized = [f.center_px for f in _unsized(target)]
     # Fruit without depth has a reason of its own.
     others = (f for f in evidence.fruitlets if not f.in_target and not lacks_only_depth(f))
-    apart = [f.center_px for f in others if _beside(f.center_px, f.range_mm, evidence, tag)]
+    apart = [f.center_px for f in others if _beside(f.center_px, f.range_mm, evidence)]
     return (*faint, *unsized, *apart)
 
 
@@ -95,11 +96,11 @@ def _range_at(evidence: Evidence, place: Middle) -> float | None:
     return evidence.calibration.range_mm(float(np.median(known))) if known.size else None
 
 
-def _beside(place: Middle, range_mm: float | None, evidence: Evidence, tag: TagPose) -> bool:
+def _beside(place: Middle, range_mm: float | None, evidence: Evidence) -> bool:
     """Whether something at a place of the image can belong to the target."""
     target = evidence.target
     middle = np.median([f.center_px for f in target], axis=0)
-    cluster_mm = _cluster_range_mm(target, tag)
+    cluster_mm = _cluster_range_mm(target, evidence.tag)
     if cluster_mm is None:
         return True
     gap_px = float(np.hypot(*(np.array(place) - middle)))
@@ -108,6 +109,8 @@ def _beside(place: Middle, range_mm: float | None, evidence: Evidence, tag: TagP
     return range_mm is None or abs(range_mm - cluster_mm) < DEPTH_REACH_MM
 
 
-def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose) -> float | None:
+def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose | None) -> float | None:
     ranges = [f.range_mm for f in target if f.range_mm is not None]
-    return float(np.median(ranges)) if ranges else tag.range_mm
+    if ranges:
+        return float(np.median(ranges))
+    return None if tag is None else tag.range_mm
