@@ -115,3 +115,13 @@ def test_untagged_capture_gets_the_low_confidence_check(changes: dict[str, objec
     verdict = judged(evidence(tag=None, expectation=Expectation(UNTAGGED_FROM), **changes))
     assert verdict.status is Status.CONFIRM
     assert [r.code for r in verdict.reasons] == [ReasonCode.UNSURE_FRUIT]
+
+
+@pytest.mark.parametrize(("sized", "without_depth", "in_target"), [(1, 3, True), (3, 2, False)])
+def test_fruit_without_depth_counts_as_unmeasured(
+    sized: int, without_depth: int, in_target: bool
+) -> None:
+    lost = make_fruitlet(BESIDE, (Flag.NO_DEPTH,), in_target)
+    fruitlets = (make_fruitlet(),) * sized + (lost,) * without_depth
+    verdict = judged(evidence(fruitlets=fruitlets, expectation=Expectation(17)))
+    assert [r.code for r in verdict.reasons] == [ReasonCode.UNSURE_FRUIT]

@@ -88,7 +88,7 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
             "fruitlets": (make_fruitlet(flags=(Flag.NO_DEPTH,)),),
             "expectation": Expectation(17),
         },
-        Status.RETAKE, {"no_depth"},
+        Status.RETAKE, {"no_depth", "unsure_fruit"},
     ),
 ]  # fmt: skip
 
@@ -233,7 +233,7 @@ def test_a_distant_fruitlet_without_depth_is_not_the_clusters() -> None:
     assert codes(evidence(fruitlets=(far_off,), depth_share=0.0)) == {"no_fruitlets"}
 
 
-@pytest.mark.parametrize(("lost", "wanted"), [(1, set[str]()), (2, {"no_depth"})])
+@pytest.mark.parametrize(("lost", "wanted"), [(1, set[str]()), (2, {"no_depth", "unsure_fruit"})])
 def test_fruitlets_beside_the_tag_without_depth_ask_for_a_retake(
     lost: int, wanted: set[str]
 ) -> None:

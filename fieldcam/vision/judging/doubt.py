@@ -69,8 +69,7 @@ def unsure_places(evidence: Evidence) -> tuple[Middle, ...]:
         return ()
     faint = [p for p in evidence.faint_px if _beside(p, _range_at(evidence, p), evidence)]
     unsized = [f.center_px for f in _unsized(target)]
-    # Fruit without depth has a reason of its own.
-    others = (f for f in evidence.fruitlets if not f.in_target and not lacks_only_depth(f))
+    others = (f for f in evidence.fruitlets if not f.in_target)
     apart = [f.center_px for f in others if _beside(f.center_px, f.range_mm, evidence)]
     return (*faint, *unsized, *apart)
 
@@ -82,7 +81,7 @@ def lacks_only_depth(fruitlet: Fruitlet) -> bool:
 
 def _unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
     """Hidden ones are usual, until most of a cluster is without a size."""
-    without = [f for f in target if f.diameter_mm is None and not lacks_only_depth(f)]
+    without = [f for f in target if f.diameter_mm is None]
     if len(without) > MAX_UNSURE * len(target):
         return without
     return [f for f in without if Flag.BAD_OUTLINE in f.flags]
