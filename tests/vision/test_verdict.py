@@ -176,6 +176,7 @@ def test_rows_that_grow_with_nearness_mean_another_moment() -> None:
         (spots(disparity_px=-234.0), {"swapped_eyes"}),
         (spots(rows_px=20.0), {"mispaired"}),
         (spots(rows_px=3.0), {"calibration_drift"}),
+        (spots(rows_px=1.5), {"calibration_drift"}),
         (spots(rows_px=0.8), set()),
         (spots(found=3), {"mispaired"}),
         (EyeMatches(2, np.zeros((0, 2))), set()),

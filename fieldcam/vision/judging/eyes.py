@@ -101,6 +101,8 @@ def _eyes_by_spots(evidence: Evidence) -> Iterator[Finding]:
     elif abs(eyes.rows_px) > BAD_DRIFT_ROWS_PX:
         nearer = eyes.nearer_is_farther_off
         yield MISPAIRED if nearer else retake(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
+    elif abs(eyes.rows_px) > DRIFT_ROWS_PX:
+        yield confirm(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
 
 
 def eyes_out_of_order(eyes: EyeMatches) -> Finding | None:
