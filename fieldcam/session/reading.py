@@ -113,9 +113,7 @@ class Keeping:
         # whose acceptance is lost.
         self.store.append(self._made(saved.key, reading, duration_ms), *new, *decided)
         tag_id = new[0].tag_id if new else expectation.tag_id
-        before, now = expectation.fruitlets, len(reading.form.target)
-        more = 0 if before is None else max(0, now - before)
-        return VerdictReady(saved, tag_id, reading.form.verdict, duration_ms, more)
+        return VerdictReady(saved, tag_id, reading.form.verdict, duration_ms)
 
     def _made(self, capture: EntryId, reading: EncodedReading, duration_ms: float) -> Draft:
         """What was said of fruitlets was said of the first reading, so that one goes before."""

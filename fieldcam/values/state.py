@@ -169,13 +169,8 @@ class WalkState:
 
     @property
     def missing(self) -> int:
-        """How many fruitlets CONFIRM asks about: fallen, or hidden?"""
+        """The number of fruitlets to mark as fallen or hidden before accepting the capture."""
         return 0 if self.shown is None else missing(self.shown.record, self.before)
-
-    @property
-    def more(self) -> int:
-        """How many fruitlets the last visit did not know: hidden then, or not of this cluster?"""
-        return 0 if self.shown is None else more(self.shown.record, self.before)
 
     @property
     def told(self) -> int:
@@ -184,17 +179,12 @@ class WalkState:
 
 
 def missing(record: CaptureRecord, before: int | None) -> int:
-    """Fruitlets fewer than last visit, where that is still to be decided on."""
-    return max(0, -_unexpected(record, before))
+    """Return how many fruitlets must be marked fallen or hidden before accepting a capture.
 
-
-def more(record: CaptureRecord, before: int | None) -> int:
-    """Fruitlets more than last visit, where that is still to be decided on."""
-    return max(0, _unexpected(record, before))
-
-
-def _unexpected(record: CaptureRecord, before: int | None) -> int:
+    Unlike the verdict, this follows the operator's corrections. It is zero if the count
+    on the last visit (`before`) is unknown, or the capture is decided or to be retaken.
+    """
     reading, decided = record.reading, record.action is not None
     if before is None or reading is None or decided or reading.status is Status.RETAKE:
         return 0
-    return reading.living - before
+    return max(0, before - reading.living)

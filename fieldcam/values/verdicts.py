@@ -20,6 +20,7 @@ class ReasonCode(StrEnum):
     SEVERAL_TAGS = "several_tags"
     NO_FRUITLETS = "no_fruitlets"
     FEWER_THAN_BEFORE = "fewer_than_before"
+    MORE_THAN_BEFORE = "more_than_before"
     TOO_DARK = "too_dark"
     OVEREXPOSED = "overexposed"
     BLURRED = "blurred"

@@ -14,11 +14,9 @@ from fieldcam.session.over_days.growing import ClusterRows
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.rows.fruit import MissingWord
 from fieldcam.store.rows.judgements import FruitletMark
-from fieldcam.tui.sound import Tune
-from fieldcam.tui.text.news import news
-from fieldcam.values import Answer, EntryId, MarkKind, Place, SavedCapture, Status, Verdict
-from fieldcam.values.commands import Accept, TellMissing, UndoLast
-from fieldcam.values.events import Done, Refused, VerdictReady
+from fieldcam.values import Answer, EntryId, MarkKind, Place
+from fieldcam.values.commands import TellMissing, UndoLast
+from fieldcam.values.events import Done, Refused
 from fieldcam.values.state import WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
@@ -67,7 +65,7 @@ def test_two_days_opens_from_confirm_for_the_picture_that_is_not_decided(
 ) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(asked.state())
-        assert "2 fewer than last visit" in driven.text and "2 compares the days" in driven.text
+        assert "2 missing." in driven.text
         await driven.press("2")
         assert "not decided   2 missing to tell" in driven.text
         assert "D 12.00" in chosen(driven) and "its place looks empty" in chosen(driven)
@@ -169,24 +167,3 @@ def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.M
         assert "C?" in driven.text.split("mm a day")[0]
 
     drive(LARGE, script)
-
-
-@pytest.mark.parametrize(("more", "said"), [(0, "ACCEPT"), (2, "CONFIRM")])
-def test_the_news_ask_too(more: int, said: str) -> None:
-    saved = SavedCapture("picture", Path("l"), Path("r"), Path("d"))
-    told = news(VerdictReady(saved, 11, Verdict(Status.ACCEPT, ()), 400.0, more))
-    assert told is not None and told.sentence == f"Tag 11: {said} (0.4 s)."
-    assert told.tune is (Tune.ASK if more else Tune.GOOD)
-
-
-def test_more_than_last_visit_is_a_question(asked: Asked) -> None:
-    asked.made.read(asked.capture, 11, 7)
-
-    async def script(driven: Driven) -> None:
-        await driven.tell(asked.state())
-        said = " ".join(driven.text.split())
-        assert "2 more than last visit: hidden then, or not of this cluster?" in said
-        assert "Enter keeps all" in said
-        await driven.press("enter")
-
-    assert drive(SMALL, script).walk.asked == [Accept()]

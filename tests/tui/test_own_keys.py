@@ -115,7 +115,7 @@ def test_sentences_name_the_keys_of_the_file(tmp_path: Path) -> None:
 
     async def script(driven: Driven) -> None:
         await driven.tell(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
-        assert "F2 compares the days." in driven.text
+        assert "Press F2 to compare the days." in driven.text
         await driven.tell(Refused("Decide first.", Instead.ANSWER_OR_RETAKE))
         assert "Decide first: F3 fallen, H hidden, or R retake." in driven.text
         await driven.tell(Refused("It was accepted.", Instead.UNDO_DECISION))

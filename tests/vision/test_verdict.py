@@ -75,7 +75,7 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
     ("near", {"tag": make_tag(z_mm=250.0)}, Status.RETAKE, {"too_near"}),
     ("far", {"tag": make_tag(z_mm=700.0)}, Status.RETAKE, {"too_far"}),
     ("fewer", {"expectation": Expectation(17, 5)}, Status.CONFIRM, {"fewer_than_before"}),
-    ("more", {"expectation": Expectation(17, 2)}, Status.ACCEPT, set()),
+    ("more", {"expectation": Expectation(17, 2)}, Status.CONFIRM, {"more_than_before"}),
     ("no fruit", {"fruitlets": (), "fruit_brightness": None}, Status.RETAKE, {"no_fruitlets"}),
     (
         "fruit without depth",

@@ -14,6 +14,7 @@ from fieldcam.store.readings import reading_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.values import Action, EntryId
 from fieldcam.values.state import WalkState
+from fieldcam.vision.judging.verdicts import combine_findings, judge_count
 from walks.stored import MadeWalk, small_store
 
 TAG, GONE, DAYS = 11, 1, 4
@@ -36,7 +37,9 @@ class Revisited:
         capture = self.made.take(visit, TAG, view).key
         reading = made_view("", spheres, pose).reading
         assert reading.tag is not None
-        read = replace(reading, tag=replace(reading.tag, id=TAG))
+        before = VisitView(self.made.store, visit).expectation(TAG).fruitlets
+        verdict = combine_findings(judge_count(len(reading.target), before))
+        read = replace(reading, tag=replace(reading.tag, id=TAG), verdict=verdict)
         (key,) = self.made.store.append(reading_row(capture, encoded(read), 400.0))
         if visit != self.visit:
             self.made.store.append(Decision(capture, Action.ACCEPT))

@@ -42,9 +42,8 @@ def news(event: events.LiveEvent, state: WalkState | None = None) -> News | None
             return News(sentence, bad=True)
         case events.Saved(_, tag_id, duration_ms):
             return News(f"{_name(tag_id)} saved ({duration_ms:.0f} ms).")
-        case events.VerdictReady(capture, tag_id, verdict, duration_ms, more):
-            asks = more > 0 and verdict.status is Status.ACCEPT
-            status = Status.CONFIRM if asks else verdict.status
+        case events.VerdictReady(capture, tag_id, verdict, duration_ms):
+            status = verdict.status
             took = f"{duration_ms / 1000:.1f} s"
             shown = None if state is None else state.shown
             newer = shown is not None and shown.record.tag_id == tag_id and shown.id != capture.key

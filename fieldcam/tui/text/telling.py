@@ -7,7 +7,7 @@ from enum import StrEnum
 from fieldcam.growth.by_sizes.walked import ENOUGH_CLUSTERS
 from fieldcam.session.summary import left_over, named_tags
 from fieldcam.tui.keys import key
-from fieldcam.values import Action, ReasonCode, Status, WalkRoute, cluster_name
+from fieldcam.values import Action, ClusterReading, ReasonCode, Status, WalkRoute, cluster_name
 from fieldcam.values.state import CameraState, Shown, Stage, WalkState, WalkSummary
 from fieldcam.values.status import AnalysisState
 from fieldcam.words import number_of
@@ -52,6 +52,11 @@ LIGHTS = {
     ),
 }
 NOT_SAVED = "NOT SAVED"
+VERDICT_STYLES = {
+    Status.ACCEPT: ("tick", Tone.GOOD),
+    Status.CONFIRM: ("query", Tone.ASK),
+    Status.RETAKE: ("cross", Tone.BAD),
+}
 
 
 def banner(state: WalkState) -> Banner:
@@ -69,8 +74,8 @@ def banner(state: WalkState) -> Banner:
     if state.shown.record.action is Action.RETAKE:
         what = "it" if state.tag_id is None else cluster_name(state.tag_id)
         return Banner("AGAIN", "cross", Tone.BAD, f"Take {what} again: Space.")
-    if state.shown.stage is Stage.READ:
-        return _verdict(state, state.shown)
+    if state.shown.reading is not None:
+        return _verdict(state, state.shown.reading)
     return _without_reading(state, state.shown)
 
 
@@ -214,25 +219,31 @@ def _before_the_picture(state: WalkState) -> Banner:
     return Banner("AIM", "none", Tone.PLAIN, f"{_here(state)}: aim, press Space.{before}")
 
 
-def _verdict(state: WalkState, shown: Shown) -> Banner:
-    reasons = () if shown.reading is None else shown.reading.verdict.reasons
-    sentence = " ".join([reason.text for reason in reasons] + list(state.warnings))
-    if shown.status is Status.RETAKE:
-        return Banner("RETAKE", "cross", Tone.BAD, sentence)
+def _verdict(state: WalkState, reading: ClusterReading) -> Banner:
+    """Show the stored verdict unchanged, followed by what the operator can do about it."""
+    verdict = reading.verdict
+    reasons = (reason.text for reason in verdict.reasons)
+    sentence = " ".join((*reasons, *state.warnings, *_next_steps(state, reading)))
+    shape, tone = VERDICT_STYLES[verdict.status]
+    if not sentence and verdict.status is Status.ACCEPT:
+        sentence = f"A good picture: {key('Enter')} accepts it."
+    return Banner(verdict.status.upper(), shape, tone, sentence)
+
+
+def _next_steps(state: WalkState, reading: ClusterReading) -> Iterator[str]:
+    if reading.verdict.status is Status.RETAKE:
+        return
+    codes = {reason.code for reason in reading.verdict.reasons}
+    count = None if state.shown is None else state.shown.living
+    if count not in (None, len(reading.target)):
+        yield f"Corrected count: {count}."
+    if ReasonCode.OTHER_CLUSTER in codes:
+        yield f"{key('C')} selects the other cluster."
     if state.missing:
-        told = f" {state.told} told." if state.told else ""
-        question = f"{state.missing} fewer than last visit: fallen, or hidden by a leaf?{told}"
-        return Banner("CONFIRM", "query", Tone.ASK, f"{question} {key('2')} compares the days.")
-    if state.more:
-        asked = f"{state.more} more than last visit: hidden then, or not of this cluster?"
-        answers = f"{key('Enter')} keeps all, {key('X')} strikes the chosen one,"
-        answers += f" {key('2')} compares the days."
-        return Banner("CONFIRM", "query", Tone.ASK, f"{asked} {answers}")
-    if shown.status is Status.CONFIRM:
-        return Banner("CONFIRM", "query", Tone.ASK, sentence)
-    return Banner(
-        "ACCEPT", "tick", Tone.GOOD, sentence or f"A good picture: {key('Enter')} accepts it."
-    )
+        marked = f", {state.told} marked" if state.told else ""
+        yield f"{state.missing} missing{marked}. Press {key('2')} to compare the days."
+    elif ReasonCode.MORE_THAN_BEFORE in codes:
+        yield f"{key('Enter')} keeps all, {key('X')} strikes one, {key('2')} compares the days."
 
 
 def _without_reading(state: WalkState, shown: Shown) -> Banner:

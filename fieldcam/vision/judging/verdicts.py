@@ -159,6 +159,8 @@ def judge_count(found: int, before: int | None) -> Iterator[Finding]:
     counts = f"{number_of(found, 'fruitlet')}, last visit {before}"
     if found < before:
         yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}: fallen, or hidden by a leaf?")
+    elif found > before:
+        yield confirm(ReasonCode.MORE_THAN_BEFORE, f"{counts}: hidden then, or of another cluster?")
 
 
 def _untagged(evidence: Evidence) -> Iterator[Finding]:
