@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Self
 import numpy as np
 
 from fieldcam import __version__
+from fieldcam.errors import CalibrationInvalid
+from fieldcam.images.pixels import check_size
 from fieldcam.processor import processor_class
 from fieldcam.values import (
     Calibration,
@@ -108,7 +110,13 @@ class Pipeline:
         expectation: Expectation | None = None,
         settings: Settings | None = None,
     ) -> ClusterReading:
-        """Everything that one pair says about the cluster beside its tag."""
+        """Size the fruitlets of the target cluster in a rectified pair, and judge the capture.
+
+        Raises:
+            PairMismatch: If either image does not have the calibration's size.
+            CalibrationInvalid: If the calibration cannot describe a stereo camera.
+        """
+        _check_calibration(pair, calibration)
         task = Task(pair, calibration, expectation or Expectation(), settings or Settings())
         clock = _Clock()
         with clock.stage("total"):
@@ -186,6 +194,20 @@ class Pipeline:
         if method is Method.PAPER:
             return [size_by_paper(each) for each in observed]
         return [size_fruitlet(each, self.parameters.sizing) for each in observed]
+
+
+def _check_calibration(pair: StereoPair, calibration: Calibration) -> None:
+    for image in (pair.left, pair.right):
+        check_size((image.shape[1], image.shape[0]), calibration.size_px)
+    scales = calibration.focal_px, calibration.baseline_mm
+    if (
+        not all(map(math.isfinite, (*scales, calibration.cx_px, calibration.cy_px)))
+        or min(scales) <= 0
+    ):
+        raise CalibrationInvalid(
+            f"{calibration} does not describe a stereo camera.",
+            "Give finite values, with a positive focal length and baseline.",
+        )
 
 
 def _clustered(

@@ -12,6 +12,7 @@ from drawn_fruit import CAMERA, Drawn, Fruit, draw
 from made.evidence import make_tag
 from ramp_network import RampNetwork
 
+from fieldcam.errors import CalibrationInvalid, PairMismatch
 from fieldcam.values import (
     UNTAGGED_FROM,
     Calibration,
@@ -305,3 +306,32 @@ def test_what_the_network_cannot_outline_joins_no_cluster(
     reading = pipeline.analyse(coordinate_pair(), CAMERA)
     assert sum(each.in_target for each in reading.fruitlets) == in_target
     assert len(reading.unsure_px) == len(NEAR) - in_target
+
+
+@pytest.mark.parametrize("size_px", [(720, 540), (2880, 2160), (1080, 1440), (1440, 1079)])
+def test_calibration_for_another_image_size_is_refused(size_px: tuple[int, int]) -> None:
+    pipeline, _ = opened(draw([]))
+    with pytest.raises(PairMismatch):
+        pipeline.analyse(
+            coordinate_pair(), replace(CAMERA, width_px=size_px[0], height_px=size_px[1])
+        )
+
+
+def test_right_image_of_another_size_is_refused() -> None:
+    pipeline, pair = opened(draw([]))[0], coordinate_pair()
+    with pytest.raises(PairMismatch):
+        pipeline.analyse(replace(pair, right=pair.right[:-8]), CAMERA)
+
+
+@pytest.mark.parametrize(
+    "calibration",
+    [
+        replace(CAMERA, baseline_mm=-60.0),
+        replace(CAMERA, focal_px=0.0),
+        replace(CAMERA, cx_px=float("nan")),
+    ],
+)
+def test_impossible_calibration_is_refused(calibration: Calibration) -> None:
+    pipeline, _ = opened(draw([]))
+    with pytest.raises(CalibrationInvalid):
+        pipeline.analyse(coordinate_pair(), calibration)
