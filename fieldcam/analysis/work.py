@@ -127,6 +127,7 @@ class DirectAnalyst:
         }
         pair = replace(develop(raw), torn=torn_eyes(files))
         camera = self._camera_of(calibration, pair.size_px)
+        pair = replace(pair, other_camera=camera.differs_from(raw.serials))
         settings = self._settings_of(tag_size_mm)
         return self._pipeline.analyse(
             camera.rectify(pair), camera.calibration, expectation, settings

@@ -5,6 +5,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rectification import Rectifier
 from fieldcam.values import Calibration, StereoPair
 
@@ -16,6 +17,12 @@ class Camera:
     calibration: Calibration
     rectifier: Rectifier | None = None
     """None where the pairs are rectified already."""
+    serials: tuple[str, str] | None = None
+    """Of the left and right camera that were calibrated; None if unknown."""
+
+    def differs_from(self, serials: tuple[str, str] | None) -> bool:
+        """Return whether these cameras are known not to be the calibrated ones, in order."""
+        return None not in (serials, self.serials) and serials != self.serials
 
     def rectify(self, pair: StereoPair) -> StereoPair:
         return pair if self.rectifier is None else self.rectifier.rectify(pair)
@@ -23,10 +30,12 @@ class Camera:
 
 def open_camera(source: Calibration | Path, size_px: tuple[int, int] | None = None) -> Camera:
     """`size_px` stands in where a file does not give the image size."""
-    found = load_camera(source, size_px) if isinstance(source, Path) else source
+    if isinstance(source, Calibration):
+        return Camera(source)
+    found, serials = load_camera(source, size_px), read_serials(source)
     if isinstance(found, Calibration):
-        return Camera(found)
-    return Camera(found.rectified, Rectifier(found))
+        return Camera(found, serials=serials)
+    return Camera(found.rectified, Rectifier(found), serials)
 
 
 @lru_cache(maxsize=4)

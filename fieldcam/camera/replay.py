@@ -6,8 +6,7 @@ from fieldcam.camera.aimed import Wanted
 from fieldcam.camera.beside import PictureProcess
 from fieldcam.exchange.capture_folder import CaptureFile
 from fieldcam.values import Calibration, PixelFormat, RawPair
-
-SERIALS = ("replay-left", "replay-right")
+from fieldcam.values.pictures import REPLAY_SERIALS
 
 
 class ReplayProcess(PictureProcess[None]):
@@ -29,7 +28,7 @@ class RecordedDay:
 
     @property
     def serials(self) -> tuple[str, str]:
-        return SERIALS
+        return REPLAY_SERIALS
 
     @property
     def calibration(self) -> Calibration | None:
@@ -61,7 +60,7 @@ def read_recorded(capture: CaptureFile) -> RawPair:
         taken_at=capture.local_time,
         left_timestamp_ns=0,
         right_timestamp_ns=0,
-        left_serial=SERIALS[0],
-        right_serial=SERIALS[1],
+        left_serial=REPLAY_SERIALS[0],
+        right_serial=REPLAY_SERIALS[1],
         trigger_ordinal=capture.view,
     )

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.calibration.formats.sources import open_documents
+from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rectified_file import rectified_file
 from fieldcam.errors import CalibrationInvalid, FieldcamError, StorageError
 from fieldcam.foreign.bounds import CALIBRATION
@@ -97,8 +97,7 @@ class OwnCalibration:
             return Found(problem=MISSING)
         try:
             load_camera(path)
-            named = (document.serials() for document in open_documents(path).values())
-            serials = next((each for each in named if each is not None), None)
+            serials = read_serials(path)
         except CalibrationInvalid as error:
             return Found(problem=_waiting(error))
         return Found(self._store.keep_calibration(content), serials=serials)

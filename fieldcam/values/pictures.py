@@ -47,6 +47,10 @@ class PixelFormat(StrEnum):
     BAYER_BG8 = "bayer_bg8"
 
 
+REPLAY_SERIALS = ("replay-left", "replay-right")
+"""Placeholders for a replayed recording, whose cameras are unknown."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class RawPair:
     """One triggered exposure of both eyes, as the camera gave it."""
@@ -66,6 +70,12 @@ class RawPair:
     """Counts the triggers since the camera was opened; both eyes share it."""
     simulated: bool = False
 
+    @property
+    def serials(self) -> tuple[str, str] | None:
+        """The serial numbers of the left and right camera, or None if they are unknown."""
+        serials = self.left_serial, self.right_serial
+        return serials if all(serials) and serials != REPLAY_SERIALS else None
+
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoPair:
@@ -75,6 +85,8 @@ class StereoPair:
     right: ImageU8
     torn: tuple[str, ...] = ()
     """Eyes, `left` or `right`, whose image lacks a part as it was stored."""
+    other_camera: bool = False
+    """The serial numbers of its cameras differ from those in the calibration file."""
 
     @property
     def size_px(self) -> tuple[int, int]:

@@ -33,6 +33,7 @@ class ReasonCode(StrEnum):
     MISPAIRED = "mispaired"
     TORN = "torn"
     CALIBRATION_DRIFT = "calibration_drift"
+    OTHER_CAMERA = "other_camera"
     UNSURE_FRUIT = "unsure_fruit"
     OTHER_CLUSTER = "other_cluster"
 

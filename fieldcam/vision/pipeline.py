@@ -142,7 +142,7 @@ class Pipeline:
             evidence = Evidence(
                 tag, right_tag, tags, task.expectation, fruitlets, segmented.faint_px, window,
                 calibration, quality, settings.tag_size_mm, pair.torn,
-                "" if tags or untagged else other_family(pair.left),
+                "" if tags or untagged else other_family(pair.left), pair.other_camera,
             )  # fmt: skip
             unsure_px = unsure_places(evidence)
             verdict = judge(evidence, unsure_px)

@@ -10,6 +10,7 @@ import pytest
 from fake_pipeline import FakePipeline
 from made.readings import CAMERA
 from recorded_pairs import save
+from walks.stored import raw_pair, small_store
 
 from fieldcam.analysis.supervisor import Supervisor
 from fieldcam.analysis.work import DirectAnalyst, VisionWork
@@ -17,6 +18,7 @@ from fieldcam.codec.readings import dump_reading
 from fieldcam.errors import CalibrationInvalid
 from fieldcam.models import find_models
 from fieldcam.values import Expectation, Settings, StereoPair
+from fieldcam.values.pictures import REPLAY_SERIALS
 from fieldcam.values.status import Setup
 from fieldcam.vision import self_test
 from fieldcam.vision.pipeline import Pipeline
@@ -64,3 +66,32 @@ def test_a_process_of_its_own_reads_the_same(tmp_path: Path) -> None:
     assert dump_reading(replace(apart.decode(), timing_ms={})) == dump_reading(
         replace(direct, timing_ms={})
     )
+
+
+@pytest.mark.parametrize(
+    ("calibrated", "captured", "differs"),
+    [
+        (("L", "R"), ("L", "R"), False),
+        (("L", "R"), ("R", "L"), True),
+        (("L", "R"), ("L", "other"), True),
+        (("L", "R"), ("", ""), False),
+        (("L", "R"), REPLAY_SERIALS, False),
+        ((), ("L", "R"), False),
+    ],
+)
+def test_serial_numbers_are_compared_with_the_calibration(
+    tmp_path: Path,
+    pipeline: FakePipeline,
+    calibrated: tuple[str, ...],
+    captured: tuple[str, str],
+    differs: bool,
+) -> None:
+    file = tmp_path / "camera.yml"
+    projection = [80.0, 0, 32, -4.8, 0, 80, 24, 0, 0, 0, 1, 0]
+    serials = dict(zip(("left_serial", "right_serial"), calibrated, strict=False))
+    file.write_text(json.dumps({"width": 64, "height": 48, "P": projection, **serials}))
+    raw = replace(raw_pair(shape=(48, 64)), left_serial=captured[0], right_serial=captured[1])
+    with small_store(tmp_path / "data") as store:
+        saved = store.save(raw)
+    VisionWork(Setup(file)).analyse(saved, Expectation(17))
+    assert pipeline.asked[0].pair.other_camera is differs

@@ -335,3 +335,9 @@ def test_impossible_calibration_is_refused(calibration: Calibration) -> None:
     pipeline, _ = opened(draw([]))
     with pytest.raises(CalibrationInvalid):
         pipeline.analyse(coordinate_pair(), calibration)
+
+
+def test_pair_from_another_camera_is_not_accepted() -> None:
+    pipeline, _ = opened(draw(NEAR))
+    reading = pipeline.analyse(replace(coordinate_pair(), other_camera=True), CAMERA)
+    assert [reason.code for reason in reading.verdict.reasons] == [ReasonCode.OTHER_CAMERA]

@@ -72,6 +72,7 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
         "unread, without an edge", UNREAD | {"edge_blur_px": float("inf")},
         Status.RETAKE, {"blurred", "no_tag"},
     ),
+    ("another camera", {"other_camera": True}, Status.CONFIRM, {"other_camera"}),
     ("near", {"tag": make_tag(z_mm=250.0)}, Status.RETAKE, {"too_near"}),
     ("far", {"tag": make_tag(z_mm=700.0)}, Status.RETAKE, {"too_far"}),
     ("fewer", {"expectation": Expectation(17, 5)}, Status.CONFIRM, {"fewer_than_before"}),

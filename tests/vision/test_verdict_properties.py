@@ -67,6 +67,7 @@ IMAGE_FAULTS: dict[str, Fault] = {
     "overexposed": set_quality(clipped_share=0.6),
     "blurred": set_quality(tag_blur_px=4.0),
     "torn": lambda e: replace(e, torn=("left",)),
+    "other camera": lambda e: replace(e, other_camera=True),
     "duplicate tag": lambda e: replace(e, tags_seen=(*e.tags_seen, make_tag(60.0))),
 }
 FAULTS = FRUIT_FAULTS | IMAGE_FAULTS

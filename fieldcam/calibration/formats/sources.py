@@ -58,6 +58,16 @@ def open_documents(path: Path) -> Documents:
     return _parsed(path, content)
 
 
+def read_serials(path: Path) -> tuple[str, str] | None:
+    """Return the left and right serial number in a calibration, or None if it has none.
+
+    Raises:
+        CalibrationInvalid: If the calibration cannot be read.
+    """
+    named = (document.serials() for document in open_documents(path).values())
+    return next((serials for serials in named if serials is not None), None)
+
+
 def read_document(path: Path) -> CalibrationDocument:
     """A file that describes one camera, or one eye."""
     found = tuple(open_documents(path).values())

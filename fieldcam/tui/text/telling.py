@@ -49,6 +49,7 @@ LIGHTS = {
         ReasonCode.SWAPPED_EYES,
         ReasonCode.MISPAIRED,
         ReasonCode.CALIBRATION_DRIFT,
+        ReasonCode.OTHER_CAMERA,
     ),
 }
 NOT_SAVED = "NOT SAVED"

@@ -50,6 +50,8 @@ class Evidence:
     """Eyes whose image lacks a part."""
     other_family: str = ""
     """Of a tag that was seen where none of ours was read; empty where there is none."""
+    other_camera: bool = False
+    """The calibration file names other cameras than those that took the pair."""
 
     @property
     def tag_size_error(self) -> float | None:

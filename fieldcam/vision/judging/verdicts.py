@@ -32,6 +32,9 @@ TAG_BORDER_MM, EMPTY_TAG_BORDER_MM = 20.0, 45.0
 """Of the tag's centre; the second where no fruitlet beside it has a size."""
 CLUSTER_MM = 65.0
 """How far from its tag's centre a fruitlet can hang."""
+OTHER_CAMERA = confirm(
+    ReasonCode.OTHER_CAMERA, "The calibration is for another camera: run `fieldcam calibrate`."
+)
 
 
 def judge(evidence: Evidence, unsure_px: Sequence[Middle]) -> Verdict:
@@ -50,6 +53,8 @@ def judge(evidence: Evidence, unsure_px: Sequence[Middle]) -> Verdict:
     """
     torn, light = list(_torn(evidence)), list(_light(evidence.quality))
     findings = [*torn, *light, *judge_eyes(evidence, spoiled=bool(light))]
+    if evidence.other_camera:
+        findings.append(OTHER_CAMERA)
     if evidence.expectation.untagged:
         findings += _untagged(evidence)
     else:
