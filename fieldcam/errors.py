@@ -222,6 +222,12 @@ class RemoteUnreachable(RemoteError):
     """The other end does not answer, or not any more."""
 
 
+class InternalError(FieldcamError):
+    """An unexpected exception in a background thread; its traceback is in the log file."""
+
+    exit_code = ExitCode.DEFECT
+
+
 class AnalysisFailed(FieldcamError):
     """A saved pair could not be analysed, through no fault of its own; the picture is kept."""
 

@@ -35,7 +35,9 @@ from fieldcam.values.events import (
     LiveEvent,
     Saved,
     StorageTrouble,
+    TaskFailed,
     VerdictReady,
+    WalkCrashed,
 )
 from fieldcam.values.status import AnalysisState, Setup
 
@@ -147,7 +149,12 @@ class _Day:
 
     def _hear(self, event: LiveEvent, then: str = "") -> Iterator[RowReading]:
         match event:
-            case CameraTrouble(error) | StorageTrouble(error):
+            case (
+                CameraTrouble(error)
+                | StorageTrouble(error)
+                | TaskFailed(error)
+                | WalkCrashed(error)
+            ):
                 raise error
             case Doubted():
                 event.insist()

@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 from fieldcam import __version__
+from fieldcam.errors import FieldcamError, InternalError
 from fieldcam.user_folders import UserFolder, temporary_folder, user_folder
 
 
@@ -14,6 +15,22 @@ def recorded(error: Exception) -> str:
         f"a defect of fieldcam itself ({type(error).__name__}); "
         f"please send {_append(error)} to its developers."
     )
+
+
+def as_fieldcam_error(error: Exception) -> FieldcamError:
+    """Return an error that can be shown to the operator.
+
+    A FieldcamError is returned as it is. Any other exception is a bug: its traceback is
+    logged, and an InternalError that names the log file is returned.
+    """
+    if isinstance(error, FieldcamError):
+        return error
+    internal = InternalError(
+        f"Internal error ({type(error).__name__}).",
+        f"Try again, and send {_append(error)} to the developers.",
+    )
+    internal.__cause__ = error
+    return internal
 
 
 def _append(error: Exception) -> Path:

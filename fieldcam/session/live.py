@@ -13,6 +13,7 @@ from functools import partial
 from queue import SimpleQueue
 
 from fieldcam.camera.port import DEADLINE_S, FlashStereoDevice
+from fieldcam.disk.defects import as_fieldcam_error
 from fieldcam.errors import FieldcamError, ReadingDamaged
 from fieldcam.positioning.fixes import Source
 from fieldcam.session.aim.aiming import Aiming
@@ -108,8 +109,9 @@ class LiveWalk:
                 self._inbox.put(partial(self._obey, command))
 
     @property
-    def analysis_answers(self) -> bool:
-        return self._analysis.answers
+    def is_responsive(self) -> bool:
+        """Whether both threads are alive, and the analysis answers or is shown as stopped."""
+        return self._thread.is_alive() and self._shutter.is_alive and self._analysis.answers
 
     def close(self) -> None:
         """Save what was asked for, then end; pictures without a reading wait in the store."""
@@ -185,15 +187,27 @@ class LiveWalk:
             raise NotNow("A picture is being taken here: decide when it is shown.")
 
     def _run(self) -> None:
-        while (task := self._inbox.get()) is not None:
+        """Survive a failed task, but crash if the state cannot be published any more."""
+        try:
+            while (task := self._inbox.get()) is not None:
+                try:
+                    self._attempt(task)
+                except Exception as error:
+                    self._tell(events.TaskFailed(as_fieldcam_error(error)))
+                if self._inbox.empty():
+                    self._attempt(self._publish)
+        except Exception as error:
+            self._tell(events.WalkCrashed(as_fieldcam_error(error)))
+
+    def _attempt(self, task: Callable[[], None]) -> None:
+        """Run a task and report its storage errors, including those of repairing a result."""
+        try:
             try:
                 task()
-                if self._inbox.empty():
-                    self._publish()
             except ReadingDamaged as error:
                 self._leave_out(error)
-            except FieldcamError as error:
-                self._tell(events.StorageTrouble(error))
+        except FieldcamError as error:
+            self._tell(events.StorageTrouble(error))
 
     def _leave_out(self, damage: ReadingDamaged) -> None:
         """A reading that turned out to be damaged, and have its picture read again."""

@@ -166,8 +166,8 @@ class Readings:
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool
     ) -> None:
         started = perf_counter()
-        self.under_way.add(saved.key)
         future = self.analysis.submit(saved, expectation, urgent=urgent, again=again)
+        self.under_way.add(saved.key)
         future.add_done_callback(
             lambda done: self.post(partial(self._keep, saved, expectation, started, done))
         )

@@ -13,6 +13,7 @@ from queue import Empty, SimpleQueue
 from time import perf_counter
 
 from fieldcam.camera.port import FlashStereoDevice
+from fieldcam.disk.defects import as_fieldcam_error
 from fieldcam.errors import FieldcamError, FlashMissing, FrameIncomplete
 from fieldcam.session.aim.aiming import Aiming
 from fieldcam.session.calibrating import CameraCalibration
@@ -28,7 +29,14 @@ from fieldcam.values import (
     SavedCapture,
     cluster_name,
 )
-from fieldcam.values.events import CameraReady, CameraTrouble, Saved, ShutterEvent, StorageTrouble
+from fieldcam.values.events import (
+    CameraReady,
+    CameraTrouble,
+    Saved,
+    ShutterEvent,
+    StorageTrouble,
+    WalkCrashed,
+)
 
 PREVIEW_EVERY_S = 0.5
 PREVIEW_DEADLINE_S = 1.0
@@ -114,6 +122,11 @@ class Shutter:
     def stop_preview(self) -> None:
         self._orders.put(self._stop_looking)
 
+    @property
+    def is_alive(self) -> bool:
+        """Whether the camera thread is running."""
+        return self._thread.is_alive()
+
     def close(self) -> None:
         """Take what was asked for, give the camera back and end."""
         self._orders.put(None)
@@ -121,11 +134,21 @@ class Shutter:
 
     def _run(self) -> None:
         try:
+            self._serve()
+        except Exception as error:
+            self._hear(None, WalkCrashed(as_fieldcam_error(error)))
+
+    def _serve(self) -> None:
+        """Treat any error as a lost camera, which is reported and then reopened."""
+        try:
             self._open()
-        except FieldcamError as error:
-            self._hear(None, CameraTrouble(error))
+        except Exception as error:
+            self._hear(None, CameraTrouble(as_fieldcam_error(error)))
         while (order := self._next()) is not None:
-            order()
+            try:
+                order()
+            except Exception as error:
+                self._lose(as_fieldcam_error(error))
         self._stop_looking()
         self._let_go()
 
@@ -148,7 +171,7 @@ class Shutter:
         camera = self._open_camera()
         try:
             camera.watch_shutter(self._pressed)
-        except FieldcamError:
+        except Exception:
             # Nobody else would give it back, and it could not be opened again.
             camera.close()
             raise
@@ -166,17 +189,13 @@ class Shutter:
         return (problem,) if problem else ()
 
     def _reopen(self) -> None:
-        with suppress(FieldcamError):
+        # The loss was reported already, and the next capture reports why opening fails.
+        with suppress(Exception):
             self._open()
 
     def _attend(self) -> None:
-        if self._camera is None:
-            return
-        try:
+        if self._camera is not None:
             self._camera.attend()
-        except FieldcamError as error:
-            self._lose(error)
-        else:
             self._complaint = ""
 
     def _start_looking(self) -> None:
@@ -190,11 +209,7 @@ class Shutter:
     def _look(self) -> None:
         if self._camera is None:
             return
-        try:
-            preview = self._camera.preview(PREVIEW_DEADLINE_S)
-        except FieldcamError as error:
-            self._lose(error)
-            return
+        preview = self._camera.preview(PREVIEW_DEADLINE_S)
         if preview is not None:
             self._complaint = ""
             self._aiming.show(preview)
@@ -216,8 +231,8 @@ class Shutter:
             return
         try:
             self._store.space.check()
-        except FieldcamError as error:
-            self._hear(shot, StorageTrouble(error))
+        except Exception as error:
+            self._hear(shot, StorageTrouble(as_fieldcam_error(error)))
             return
         try:
             camera = self._camera or self._open()
@@ -228,17 +243,18 @@ class Shutter:
         except (FrameIncomplete, FlashMissing) as error:
             self._hear(shot, CameraTrouble(error, lost=False))
             return
-        except FieldcamError as error:
-            self._missed = error.message
-            self._hear(shot, CameraTrouble(error))
+        except Exception as error:
+            failure = as_fieldcam_error(error)
+            self._missed = failure.message
+            self._hear(shot, CameraTrouble(failure))
             self._let_go()
             return
         self._complaint = ""
         started = perf_counter()
         try:
             saved = self._save(shot, raw, shutter, position)
-        except FieldcamError as error:
-            self._hear(shot, StorageTrouble(error))
+        except Exception as error:
+            self._hear(shot, StorageTrouble(as_fieldcam_error(error)))
             return
         duration_ms = (perf_counter() - started) * 1000
         self._hear(shot, Saved(saved, shot.expectation.tag_id, duration_ms))
@@ -274,6 +290,11 @@ class Shutter:
         return (Event(EventKind.WENT_TO, self._visit, tag_id=tag_id, tree=tree),)
 
     def _let_go(self) -> None:
-        if self._camera is not None:
-            self._camera.close()
-            self._camera = None
+        # Forget the camera first, so that it is reopened even if closing fails.
+        camera, self._camera = self._camera, None
+        if camera is None:
+            return
+        try:
+            camera.close()
+        except Exception as error:
+            self._complain(as_fieldcam_error(error))

@@ -150,6 +150,8 @@ class FieldcamApp(OpeningApp):
             self.simulate_key(event.character.lower())
 
     def _heard(self, event: events.LiveEvent) -> None:
+        if isinstance(event, events.WalkCrashed):
+            raise event.error  # ends the app; the next start resumes the walk
         if isinstance(event, events.Changed):
             self._show(event.state)
         elif isinstance(event, events.Doubted):
@@ -250,7 +252,7 @@ class FieldcamApp(OpeningApp):
             self.set_interval(UNITS_EVERY_S, self._tell_of_units)
 
     def _feed(self) -> None:
-        if self.walk is None or self.walk.analysis_answers:
+        if self.walk is None or self.walk.is_responsive:
             self.manager.tell(Word.ALIVE)
 
     def _tell_of_units(self) -> None:

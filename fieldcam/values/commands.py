@@ -231,8 +231,8 @@ class Walk(Protocol):
         ...
 
     @property
-    def analysis_answers(self) -> bool:
-        """Whether it does, or the screen says that it is off."""
+    def is_responsive(self) -> bool:
+        """Whether its threads are alive, and the analysis answers or is shown as stopped."""
         ...
 
     def close(self) -> None: ...

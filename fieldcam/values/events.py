@@ -134,6 +134,20 @@ class SyncEnded:
 
 
 @dataclass(frozen=True, slots=True)
+class TaskFailed:
+    """A background task raised an unexpected exception; the walk continues."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
+class WalkCrashed:
+    """A thread that the walk needs has ended; the listener must end the program."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
 class Done:
     """A command was carried out."""
 
@@ -179,7 +193,7 @@ class Changed:
     state: WalkState
 
 
-ShutterEvent = CameraReady | CameraTrouble | Saved | StorageTrouble
+ShutterEvent = CameraReady | CameraTrouble | Saved | StorageTrouble | WalkCrashed
 LiveEvent = (
     ShutterEvent
     | Damaged
@@ -187,6 +201,7 @@ LiveEvent = (
     | VerdictReady
     | AnalysisTrouble
     | SyncEnded
+    | TaskFailed
     | Done
     | Refused
     | Doubted

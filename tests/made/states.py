@@ -130,7 +130,7 @@ class NotedWalk:
             case _:
                 self.asked.append(command)
 
-    analysis_answers = True
+    is_responsive = True
 
     def close(self) -> None:
         self.asked.append("close")

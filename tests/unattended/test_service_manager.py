@@ -50,7 +50,7 @@ def test_the_screens_loop_feeds_it_while_the_analysis_answers(
 
     async def run(bound: socket.socket) -> None:
         driven = Driven()
-        driven.walk.analysis_answers = answers
+        driven.walk.is_responsive = answers
         driven.app.manager = ServiceManager(address, feed_every_s=0.01)
         async with driven.app.run_test(size=SMALL) as pilot:
             await pilot.pause(0.1)

@@ -56,7 +56,7 @@ def news(event: events.LiveEvent, state: WalkState | None = None) -> News | None
         case events.CameraReady(missed, notes):
             last = (f"The last picture was not taken: {missed}",) if missed else ()
             return News(" ".join(("The camera is ready.", *last, *notes)))
-        case events.CameraTrouble(error):
+        case events.CameraTrouble(error) | events.TaskFailed(error):
             return News(str(error), bad=True, tune=Tune.BAD)
         case events.StorageTrouble(error):
             return News(f"NOT SAVED: {error}", bad=True, tune=Tune.BAD, unsaved=True)

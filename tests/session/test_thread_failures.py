@@ -1,0 +1,131 @@
+"""An unexpected exception in a thread of the walk is reported, and never stops it silently."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NoReturn
+
+import pytest
+from screens import SMALL, Driven, drive
+from walks.live import Walked, read, walked
+
+from fieldcam.errors import InternalError, ReadingDamaged, StorageError
+from fieldcam.session.viewing import WalkView
+from fieldcam.values import events
+from fieldcam.values.commands import Refresh, RestartAnalysis, Shoot, StartPreview, WriteNote
+
+
+def fail(*args: object, **kwargs: object) -> NoReturn:
+    raise ZeroDivisionError
+
+
+@pytest.fixture
+def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    with walked(tmp_path / "data") as found:
+        yield found
+
+
+def assert_shutter_works(walk: Walked) -> None:
+    walk.analysis.outcomes.append(read(11))
+    walk.live.do(Shoot())
+    walk.heard.next(events.VerdictReady)
+    assert walk.live.is_responsive
+
+
+def test_failed_command_is_reported_and_logged(walk: Walked, tmp_path: Path) -> None:
+    walk.start()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("fieldcam.session.live.decide", fail)
+        failed, _ = walk.after(WriteNote("note"), events.TaskFailed)
+    assert isinstance(failed.error, InternalError)
+    assert "ZeroDivisionError" in (tmp_path / "state/fieldcam/fieldcam.log").read_text()
+    assert_shutter_works(walk)
+
+
+def test_capture_can_be_analyzed_after_a_failed_submission(walk: Walked) -> None:
+    walk.start()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(walk.analysis, "submit", fail)
+        walk.after(Shoot(), events.TaskFailed)
+    walk.analysis.outcomes.append(read(11))
+    walk.after(RestartAnalysis(), events.VerdictReady)
+
+
+def test_storage_error_while_repairing_a_result_is_reported(walk: Walked) -> None:
+    def raise_damaged(*args: object) -> NoReturn:
+        raise ReadingDamaged("Damaged.", reading="reading")
+
+    def raise_storage_error(*args: object, **kwargs: object) -> NoReturn:
+        raise StorageError("The disk is read-only.")
+
+    walk.start()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("fieldcam.session.live.decide", raise_damaged)
+        patch.setattr(walk.store, "undo", raise_storage_error)
+        walk.after(WriteNote("note"), events.StorageTrouble)
+    assert_shutter_works(walk)
+
+
+@pytest.mark.parametrize("methods", [("capture",), ("capture", "close")])
+def test_camera_is_reopened_after_a_failed_capture(walk: Walked, methods: tuple[str, ...]) -> None:
+    walk.start()
+    with pytest.MonkeyPatch.context() as patch:
+        for method in methods:
+            patch.setattr(walk.camera, method, fail)
+        walk.live.do(Shoot())
+        for _ in methods:
+            assert isinstance(walk.heard.next(events.CameraTrouble).error, InternalError)
+    assert_shutter_works(walk)
+    assert walk.camera.opened == 2
+
+
+def test_failed_preview_is_reported(walk: Walked) -> None:
+    walk.start()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(walk.camera, "preview", fail)
+        walk.after(StartPreview(), events.CameraTrouble)
+    assert_shutter_works(walk)
+
+
+def test_failed_first_open_is_reported(walk: Walked) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(walk.camera, "watch_shutter", fail)
+        walk.start()
+        if not any(isinstance(event, events.CameraTrouble) for event in walk.heard.events):
+            walk.heard.next(events.CameraTrouble)
+    assert_shutter_works(walk)
+
+
+def test_failed_save_is_reported_as_not_saved(walk: Walked) -> None:
+    walk.start()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(walk.store, "save", fail)
+        walk.after(Shoot(), events.StorageTrouble)
+    assert_shutter_works(walk)
+
+
+def test_walk_that_cannot_publish_its_state_crashes(
+    walk: Walked, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    walk.start()
+    monkeypatch.setattr(WalkView, "state", fail)
+    walk.live.do(Refresh())
+    assert isinstance(walk.heard.next(events.WalkCrashed).error, InternalError)
+    walk.live.close()
+    assert not walk.live.is_responsive
+
+
+def test_app_shows_a_failed_task() -> None:
+    async def script(driven: Driven) -> None:
+        await driven.tell(events.TaskFailed(InternalError("Marker.")))
+        assert "Marker." in driven.text
+
+    drive(SMALL, script)
+
+
+def test_app_ends_when_the_walk_crashes() -> None:
+    async def script(driven: Driven) -> None:
+        await driven.tell(events.WalkCrashed(InternalError("Marker.")))
+
+    with pytest.raises(InternalError):
+        drive(SMALL, script)
