@@ -8,13 +8,14 @@ import threading
 from contextlib import closing
 from pathlib import Path
 
+from fieldcam.disk.defects import as_fieldcam_error
 from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only
 from fieldcam.store.folder import database_in
 from fieldcam.store.objects import Objects
 from fieldcam.store.recovery.integrity import FileProblem, rehash_old
 from fieldcam.store.recovery.startup import TO_DO
-from fieldcam.values.events import Damaged, Listener
+from fieldcam.values.events import Damaged, Listener, TaskFailed
 
 PAUSE_S = 0.1
 
@@ -48,6 +49,8 @@ def tell_old_damage(
                     tell(Damaged(_sentence(found)))
     except StorageError:
         return  # whoever writes there says what is wrong with the database
+    except Exception as error:
+        tell(TaskFailed(as_fieldcam_error(error)))
 
 
 def _sentence(problem: FileProblem) -> str:

@@ -4,6 +4,7 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
+from queue import SimpleQueue
 
 import numpy as np
 import pytest
@@ -17,6 +18,7 @@ from emulated_head import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Be
 from fieldcam.camera.genapi import CommandFeature, NodeMap, Registers
 from fieldcam.camera.head import eyes
 from fieldcam.camera.head.logs import camera_log
+from fieldcam.camera.head.watching import Rest
 from fieldcam.camera.usb3vision import bootstrap
 from fieldcam.camera.usb3vision.bootstrap import ClockSample
 from fieldcam.camera.usb3vision.channel import ATTEMPTS
@@ -506,3 +508,44 @@ def test_what_was_set_and_went_wrong_is_in_a_log_of_its_own(bench: Bench) -> Non
     ):
         assert words in told
     assert told.count("was set up") == 2
+
+
+def test_shutter_button_survives_a_device_error(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    errors, pressed = [DeviceError("One transfer failed.")], threading.Event()
+
+    def went_down() -> bool:
+        if errors:
+            raise errors.pop()
+        return True
+
+    monkeypatch.setattr("fieldcam.camera.head.watching.by_event", lambda *_: went_down)
+    monkeypatch.setattr("fieldcam.camera.head.watching.RETRY_S", 0.0)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
+        head.watch_shutter(pressed.set)
+        assert pressed.wait(30)
+
+
+def test_internal_error_in_the_button_thread_is_raised(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.camera.head.watching.by_event", lambda *_: lambda: 1 / 0)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
+        head.watch_shutter(lambda: None)
+        for thread in threading.enumerate():
+            if thread.name == "shutter":
+                thread.join(30)
+        with pytest.raises(ZeroDivisionError):
+            head.attend()
+
+
+def test_error_in_the_rest_thread_is_passed_on() -> None:
+    errors: SimpleQueue[Exception] = SimpleQueue()
+
+    def fail() -> None:
+        raise ZeroDivisionError
+
+    rest = Rest(0.0, fail, errors.put)
+    assert isinstance(errors.get(timeout=30), ZeroDivisionError)
+    rest.close()

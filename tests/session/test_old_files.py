@@ -59,3 +59,12 @@ def test_a_walk_ends_in_the_middle_of_it(tmp_path: Path) -> None:
     with walked(tmp_path / "before") as walk:
         walk.start()
     assert "old files" not in {thread.name for thread in threading.enumerate()}
+
+
+def test_internal_error_in_the_scan_is_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setattr("fieldcam.session.old_files.rehash_old", lambda *_: 1 / 0)
+    season(tmp_path / "data")
+    assert [type(event) for event in told_of(tmp_path / "data")] == [events.TaskFailed]

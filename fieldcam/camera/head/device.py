@@ -74,7 +74,8 @@ class UsbStereoHead:
         self._triggers = 0
         self._watch: ShutterWatch | None = None
         self._pool = ThreadPoolExecutor(MAX_EYES, thread_name_prefix="eye")
-        self._rest = Rest(settings.rest_after_s, self._lie_down)
+        self._thread_errors: list[Exception] = []
+        self._rest = Rest(settings.rest_after_s, self._lie_down, self._thread_errors.append)
         self._log_condition("opened")
 
     @property
@@ -100,6 +101,7 @@ class UsbStereoHead:
 
     def preview(self, deadline_s: float) -> Preview | None:
         """None too where the flash cannot be kept from firing, or a line is the trigger."""
+        self._raise_thread_error()
         ends_s = time.monotonic() + deadline_s
         with self._lock:
             head = self._awake()
@@ -120,6 +122,7 @@ class UsbStereoHead:
 
     def attend(self) -> None:
         """A head at rest that was given back is not asked."""
+        self._raise_thread_error()
         with self._lock:
             for eye in () if self._head is None else self._head.eyes:
                 eye.answer()
@@ -131,7 +134,9 @@ class UsbStereoHead:
         self._stop_watching()
         with self._lock:
             leader = self._awake().leader
-            self._watch = ShutterWatch(leader, self._settings.shutter_line, self._lock, pressed)
+            self._watch = ShutterWatch(
+                leader, self._settings.shutter_line, self._lock, pressed, self._thread_errors.append
+            )
 
     def close(self) -> None:
         self._rest.close()
@@ -148,6 +153,11 @@ class UsbStereoHead:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _raise_thread_error(self) -> None:
+        """Pass on a failure of the button or rest thread, so that the camera is reopened."""
+        if self._thread_errors:
+            raise self._thread_errors.pop()
 
     def _awake(self) -> OpenHead:
         self._rest.stir()

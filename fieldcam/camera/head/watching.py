@@ -15,6 +15,7 @@ POLL_EVERY_S = 0.03
 """A button is down for a tenth of a second."""
 BOUNCE_S = 0.3
 """A press within this time of the last one is the same press."""
+RETRY_S = 1.0
 NOTIFICATION = "EventNotification"
 
 log = logging.getLogger(__name__)
@@ -24,13 +25,21 @@ Pressed = Callable[[], bool]
 
 
 class ShutterWatch:
-    """Calls `pressed` whenever the button goes down, until it is closed or the camera is gone."""
+    """Calls `pressed` whenever the button goes down, until it is closed."""
 
     def __init__(
-        self, camera: EyeCamera, line: str, registers: threading.RLock, pressed: Callable[[], None]
+        self,
+        camera: EyeCamera,
+        line: str,
+        registers: threading.RLock,
+        pressed: Callable[[], None],
+        failed: Callable[[Exception], None],
     ) -> None:
-        """`registers` is held by whoever uses the camera's features."""
-        self._pressed = pressed
+        """Start watching; `failed` receives an unexpected exception that ended the thread.
+
+        `registers` must be held while the camera's features are used.
+        """
+        self._pressed, self._failed = pressed, failed
         self._closing = threading.Event()
         with registers:
             self._went_down = by_event(camera, line) or by_level(
@@ -44,15 +53,22 @@ class ShutterWatch:
         self._thread.join()
 
     def _run(self) -> None:
-        last_s = float("-inf")
-        try:
-            while not self._closing.is_set():
+        last_s, failing = float("-inf"), False
+        while not self._closing.is_set():
+            try:
                 if self._went_down() and time.monotonic() - last_s > BOUNCE_S:
                     last_s = time.monotonic()
                     self._pressed()
-        except DeviceError as error:
-            # Whoever takes the next picture finds out what the matter is, and says so.
-            log.warning("the button is not watched any more: %s", error.message)
+                failing = False
+            except DeviceError as error:
+                # A lost camera is reported elsewhere; one bad transfer must not disable the button.
+                if not failing:
+                    log.warning("cannot read the shutter button: %s", error.message)
+                failing = True
+                self._closing.wait(RETRY_S)
+            except Exception as error:
+                self._failed(error)
+                return
 
 
 def by_event(camera: EyeCamera, line: str) -> Pressed | None:
@@ -108,8 +124,11 @@ def _has_event(features: NodeMap, name: str) -> bool:
 class Rest:
     """Calls `rest` once when `stir` was not called for a while."""
 
-    def __init__(self, after_s: float, rest: Callable[[], None]) -> None:
-        self._after_s, self._rest = after_s, rest
+    def __init__(
+        self, after_s: float, rest: Callable[[], None], failed: Callable[[Exception], None]
+    ) -> None:
+        """Start the timer; `failed` receives any exception that `rest` raises."""
+        self._after_s, self._rest, self._failed = after_s, rest, failed
         self._stirred, self._closing = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="rest", daemon=True)
         self._thread.start()
@@ -129,5 +148,8 @@ class Rest:
                 self._stirred.clear()
                 after_s = self._after_s
             else:
-                self._rest()
+                try:
+                    self._rest()
+                except Exception as error:
+                    self._failed(error)
                 after_s = None
