@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import errno
+import re
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
+from time import monotonic
 from typing import TYPE_CHECKING
 
 from fieldcam.errors import ReceiverTrouble
@@ -17,10 +19,9 @@ if TYPE_CHECKING:
 
 SPEEDS = (9_600, 4_800, 38_400, 115_200)
 """In baud; the usual one first. On USB most receivers take any."""
-MAX_SENTENCE_BYTES = 200
-"""Bytes of a sentence, with room for those of receivers that do not keep to 82."""
-FOREIGN_BYTES = 1_000
-"""So much without a sentence, and it is another language or speed."""
+MAX_SENTENCE_BYTES = 256
+"""The standard allows 82, but high-precision receivers send longer sentences."""
+_SENTENCE = re.compile(rb"\$[A-Z][A-Z0-9]+,[^$*\x00-\x1f\x7f-\xff]*\*[0-9A-Fa-f]{2}")
 MAX_OTHER_SENTENCES = 60
 """Between two that tell position and accuracy; four satellite systems send up to 40."""
 _WHY_CLOSED = {
@@ -34,12 +35,18 @@ _MEASURED = (1, 2, 3, 4, 5)
 
 
 def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
-    """A `Source` once it has its line; where one speed does not fit, the next time takes another.
+    """Yield the fixes of a serial port, or None while the receiver has no fix.
 
-    Raises ReceiverTrouble where the line cannot be opened, and for another language.
+    Args:
+        path: The serial port.
+        speeds: Baud rates. The first is used; if it gives no NMEA, the deque is rotated.
+
+    Raises:
+        ReceiverTrouble: If the port cannot be opened or sends no usable sentences.
+        TimeoutError: If the port is silent.
     """
     with _opened(path, speeds[0]) as line:
-        yield from _spoken(line)
+        yield from _decode(read_sentences(_read_chunks(line)))
     speeds.rotate(-1)
     raise ReceiverTrouble(
         f"{path} sends no NMEA sentences at {speeds[-1]} baud; another speed is tried.",
@@ -57,17 +64,35 @@ def _opened(path: Path, speed: int) -> Serial:
         raise ReceiverTrouble(f"{path} {why}.", hint) from error
 
 
-def _spoken(line: Serial) -> Iterator[Fix | None]:
-    """Ends where nothing of it is NMEA."""
-    foreign, others, error_m = 0, 0, None
-    while foreign < FOREIGN_BYTES:
-        if not (said := line.read_until(b"\n", MAX_SENTENCE_BYTES)):
-            raise TimeoutError
-        sentence = _parsed(said)
-        if sentence is None:
-            foreign += len(said)
-            continue
-        foreign, others = 0, 0 if sentence.msgID == "GGA" else others + 1
+def _read_chunks(line: Serial) -> Iterator[bytes]:
+    while chunk := line.read(max(1, line.in_waiting)):
+        yield chunk
+    raise TimeoutError
+
+
+def read_sentences(chunks: Iterable[bytes]) -> Iterator[NMEAMessage]:
+    """Yield the valid NMEA sentences in a byte stream, skipping everything else.
+
+    Binary messages (UBX, RTCM 3, CASIC) contain any byte and end without a newline, so
+    sentences are found by their shape and checksum. The stream ends after `QUIET_S` without
+    a sentence: a limit in bytes would mistake raw measurements for a wrong baud rate.
+    """
+    buffer, deadline_s = b"", monotonic() + QUIET_S
+    for chunk in chunks:
+        buffer, end = buffer + chunk, 0
+        for match in _SENTENCE.finditer(buffer):
+            if (sentence := parse_sentence(match[0])) is not None:
+                end, deadline_s = match.end(), monotonic() + QUIET_S
+                yield sentence
+        buffer = buffer[end:][-MAX_SENTENCE_BYTES:]
+        if monotonic() > deadline_s:
+            return
+
+
+def _decode(sentences: Iterable[NMEAMessage]) -> Iterator[Fix | None]:
+    others, error_m = 0, None
+    for sentence in sentences:
+        others = 0 if sentence.msgID == "GGA" else others + 1
         if others > MAX_OTHER_SENTENCES:
             raise ReceiverTrouble(
                 "The GPS receiver sends no GGA sentences.", "Switch them on in its settings."
@@ -78,13 +103,13 @@ def _spoken(line: Serial) -> Iterator[Fix | None]:
             yield _fix(sentence, error_m)
 
 
-def _parsed(said: bytes) -> NMEAMessage | None:
-    """None for what is no whole sentence; its checksum is looked at."""
+def parse_sentence(text: bytes) -> NMEAMessage | None:
+    """Parse one sentence; return None if it is malformed or its checksum is wrong."""
     from pynmeagps import NMEAReader
     from pynmeagps.exceptions import NMEAMessageError, NMEAParseError, NMEATypeError
 
     try:
-        return NMEAReader.parse(said)
+        return NMEAReader.parse(text)
     except (NMEAMessageError, NMEAParseError, NMEATypeError, ValueError):
         return None
 

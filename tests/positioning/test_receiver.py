@@ -160,7 +160,10 @@ def test_one_that_is_pulled_out_is_missed(monkeypatch: pytest.MonkeyPatch) -> No
     assert gone.position is None and "does not answer" in gone.trouble
 
 
-def test_another_language_is_told_and_the_other_speeds_are_tried() -> None:
+def test_another_language_is_told_and_the_other_speeds_are_tried(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("fieldcam.positioning.nmea.monotonic", count().__next__)
     line, speeds = EmulatedLine(lambda second: b"\xb5\x62\x01\x07\x5c\x00\n" * 9), deque(SPEEDS)
     receiver = Receiver(partial(nmea_fixes, line.path, speeds))
     found = next(each for each in reports(receiver) if each.trouble)
