@@ -12,6 +12,8 @@ RANGE_ERROR_M = 5.0
 """Usual error of a civil receiver's ranges; times the dilution (HDOP) that of a position."""
 WORST_M = 50.0
 """Whoever is further off cannot tell one end of a block from the other."""
+STALE_AFTER = 30
+"""Positions after which a sentence that has stopped arriving is no longer relied on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,6 +21,7 @@ class Fix(GeoPoint):
     """One position, as a receiver gives it."""
 
     accuracy_m: float
+    """Estimated horizontal error; infinite if the receiver gives no basis for one."""
     clock: str
     """The receiver's own time: where it stands still, the fix is an old one. Empty: unknown."""
 
@@ -30,28 +33,50 @@ Raises ReceiverTrouble, OSError or ValueError where it cannot go on.
 """
 
 
-def made_fix(
-    latitude_deg: object, longitude_deg: object, accuracy_m: object, clock: object
-) -> Fix | None:
-    """None where a part is missing, no number, or out of its range."""
-    numbers = latitude_deg, longitude_deg, accuracy_m
-    latitude, longitude, accuracy = (number(each) for each in numbers)
-    if latitude is None or longitude is None or accuracy is None:
-        return None
-    if abs(latitude) > 90 or abs(longitude) > 180 or not 0 < accuracy <= WORST_M:
-        return None
-    return Fix(latitude, longitude, accuracy, str(clock or ""))
+class FixBuilder:
+    """Estimates the accuracy of positions by one rule, for serial ports and gpsd alike.
+
+    The receiver's own standard deviations (GST) are used first, then `RANGE_ERROR_M` times the
+    HDOP. gpsd's estimate comes last: it is usually 19 m times the HDOP, a 95% bound that
+    cannot be compared with the other two.
+
+    Attributes:
+        hdop: The latest horizontal dilution of precision, if known.
+        gpsd_error_m: gpsd's latest estimate, if any.
+    """
+
+    def __init__(self) -> None:
+        self.hdop: float | None = None
+        self.gpsd_error_m: float | None = None
+        self._deviation_m: float | None = None
+        self._deviation_age = 0
+
+    def set_deviations(self, east_m: object, north_m: object) -> None:
+        """Record the standard deviations of a GST message; empty fields clear them."""
+        self._deviation_m, self._deviation_age = joined_m(east_m, north_m), 0
+
+    @property
+    def accuracy_m(self) -> float:
+        """The current estimate of the horizontal error, or infinity if there is none."""
+        estimates = (
+            self._deviation_m if self._deviation_age < STALE_AFTER else None,
+            None if self.hdop is None else self.hdop * RANGE_ERROR_M,
+            self.gpsd_error_m,
+        )
+        return next((each for each in estimates if each is not None and each > 0), math.inf)
+
+    def build(self, latitude_deg: object, longitude_deg: object, clock: object) -> Fix | None:
+        """Return a fix, or None if a coordinate is missing or out of range."""
+        latitude, longitude = number(latitude_deg), number(longitude_deg)
+        if latitude is None or longitude is None or abs(latitude) > 90 or abs(longitude) > 180:
+            return None
+        self._deviation_age += 1
+        return Fix(latitude, longitude, self.accuracy_m, str(clock or ""))
 
 
 def number(value: object) -> float | None:
     """What it says, where it is a finite number."""
     return float(value) if isinstance(value, int | float) and math.isfinite(value) else None
-
-
-def diluted_m(hdop: object) -> float | None:
-    """The error of a position where only its dilution of precision is known."""
-    found = number(hdop)
-    return None if found is None else found * RANGE_ERROR_M
 
 
 def joined_m(east: object, north: object) -> float | None:

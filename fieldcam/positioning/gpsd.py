@@ -1,42 +1,76 @@
-"""A receiver that gpsd looks after; see gpsd_json(5)."""
+"""GPS fixes from gpsd; see gpsd_json(5).
 
-from collections.abc import Iterator, Mapping
+gpsd is asked to relay the receiver's NMEA sentences, which are decoded as on a serial port. Its
+JSON reports alone would not give the same answer: they omit the HDOP unless the receiver also
+lists its satellites. For a binary receiver, gpsd generates the sentences itself.
+"""
+
+import json
+import socket
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from fieldcam.errors import ReceiverTrouble
-from fieldcam.positioning.fixes import QUIET_S, Fix, diluted_m, joined_m, made_fix, number
+from fieldcam.positioning.fixes import QUIET_S, Fix, FixBuilder, joined_m, number
+from fieldcam.positioning.nmea import NmeaDecoder, parse_sentence
 
 HOST, PORT = "127.0.0.1", 2947
+MAX_LINE_BYTES = 1 << 16
+_GREETING = b'{"class":"VERSION"'
+_WATCH = b'?WATCH={"enable":true,"json":true,"nmea":true}\n'
 _HAS_FIX = (2, 3)
-_NOT_MEASURED = (5, 8)
-"""Dead reckoning alone, and simulated."""
+_NOT_MEASURED = (5, 7, 8)
+"""TPV statuses for dead reckoning, a manually entered position, and simulation."""
 
 
 def gpsd_fixes(host: str, port: int) -> Iterator[Fix | None]:
-    """A `Source` once it has its address.
+    """Yield the fixes of a gpsd server, or None while its receiver has no fix.
 
-    Raises ReceiverTrouble where no gpsd answers.
+    Raises:
+        ReceiverTrouble: If no gpsd answers, or its receiver sends no usable sentences.
+        TimeoutError: If gpsd is silent.
+        ValueError: If a report is not valid JSON.
     """
-    from gpsdclient.client import GPSDClient
-
-    hdop = None
     try:
-        with GPSDClient(host, port, timeout=QUIET_S) as client:
-            for said in client.dict_stream(convert_datetime=False, filter=("TPV", "SKY")):
-                if said["class"] == "SKY":
-                    hdop = said.get("hdop", hdop)
-                else:
-                    yield _fix(said, hdop)
+        with socket.create_connection((host, port), QUIET_S) as link, link.makefile("rb") as stream:
+            link.sendall(_WATCH)
+            if not stream.readline(MAX_LINE_BYTES).startswith(_GREETING):
+                raise ConnectionError("The server is not gpsd.")
+            yield from decode_reports(iter(lambda: stream.readline(MAX_LINE_BYTES), b""))
     except TimeoutError:
         raise
     except OSError as error:
         raise ReceiverTrouble(f"No gpsd answers at {host}, port {port}.", "Does it run?") from error
 
 
-def _fix(said: Mapping[str, Any], hdop: object) -> Fix | None:
-    if said.get("mode") not in _HAS_FIX or said.get("status") in _NOT_MEASURED:
+def decode_reports(lines: Iterable[bytes]) -> Iterator[Fix | None]:
+    """Yield the fixes in gpsd's output, using TPV reports only if it relays no sentences."""
+    builder = FixBuilder()
+    decoder, has_nmea = NmeaDecoder(builder), False
+    for line in lines:
+        if line.startswith(b"$") and (sentence := parse_sentence(line)) is not None:
+            has_nmea = True
+            yield from decoder.decode(sentence)
+        elif line.startswith(b"{"):
+            report = json.loads(line)
+            _update_accuracy(builder, report, has_nmea)
+            if report.get("class") == "TPV" and not has_nmea:
+                yield _build_fix(builder, report)
+
+
+def _update_accuracy(builder: FixBuilder, report: Mapping[str, Any], has_nmea: bool) -> None:
+    match report.get("class"):
+        case "TPV":
+            # Older versions of gpsd only estimate each direction.
+            by_direction_m = joined_m(report.get("epx"), report.get("epy"))
+            builder.gpsd_error_m = number(report.get("eph")) or by_direction_m
+        case "SKY" if not has_nmea:
+            builder.hdop = number(report.get("hdop")) or builder.hdop
+        case "GST" if not has_nmea:
+            builder.set_deviations(report.get("lon"), report.get("lat"))
+
+
+def _build_fix(builder: FixBuilder, tpv: Mapping[str, Any]) -> Fix | None:
+    if tpv.get("mode") not in _HAS_FIX or tpv.get("status") in _NOT_MEASURED:
         return None
-    # Earlier versions of gpsd say it for each direction only.
-    by_directions = joined_m(said.get("epx"), said.get("epy"))
-    error_m = number(said.get("eph")) or by_directions or diluted_m(hdop)
-    return made_fix(said.get("lat"), said.get("lon"), error_m, said.get("time"))
+    return builder.build(tpv.get("lat"), tpv.get("lon"), tpv.get("time"))

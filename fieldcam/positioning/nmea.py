@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import math
 import re
 from collections import deque
 from collections.abc import Iterable, Iterator
@@ -11,7 +12,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from fieldcam.errors import ReceiverTrouble
-from fieldcam.positioning.fixes import QUIET_S, Fix, diluted_m, joined_m, made_fix
+from fieldcam.positioning.fixes import QUIET_S, STALE_AFTER, Fix, FixBuilder, number
 
 if TYPE_CHECKING:
     from pynmeagps import NMEAMessage
@@ -32,6 +33,8 @@ _WHY_CLOSED = {
 _NO_LINE = ("is no serial line", "Name that of the receiver.")
 _MEASURED = (1, 2, 3, 4, 5)
 """Qualities of a fix; others are none, reckoned, typed in or simulated."""
+_MEASURED_MODES = frozenset("ADFPR")
+"""The same for the mode indicators of RMC and GNS."""
 
 
 def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
@@ -46,7 +49,9 @@ def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
         TimeoutError: If the port is silent.
     """
     with _opened(path, speeds[0]) as line:
-        yield from _decode(read_sentences(_read_chunks(line)))
+        decoder = NmeaDecoder(FixBuilder())
+        for sentence in read_sentences(_read_chunks(line)):
+            yield from decoder.decode(sentence)
     speeds.rotate(-1)
     raise ReceiverTrouble(
         f"{path} sends no NMEA sentences at {speeds[-1]} baud; another speed is tried.",
@@ -89,18 +94,39 @@ def read_sentences(chunks: Iterable[bytes]) -> Iterator[NMEAMessage]:
             return
 
 
-def _decode(sentences: Iterable[NMEAMessage]) -> Iterator[Fix | None]:
-    others, error_m = 0, None
-    for sentence in sentences:
-        others = 0 if sentence.msgID == "GGA" else others + 1
-        if others > MAX_OTHER_SENTENCES:
+class NmeaDecoder:
+    """Turns one receiver's sentences into fixes, from GGA or, failing that, RMC or GNS."""
+
+    def __init__(self, builder: FixBuilder) -> None:
+        self._builder = builder
+        self._since_fix = 0
+        self._since_gga = STALE_AFTER
+
+    def decode(self, sentence: NMEAMessage) -> Iterator[Fix | None]:
+        """Yield the sentence's fix, None if it reports that there is none, or nothing.
+
+        Raises:
+            ReceiverTrouble: If the receiver never sends a position with its accuracy.
+        """
+        kind = sentence.msgID
+        if kind == "GST":
+            self._builder.set_deviations(*_fields(sentence, "stdLong", "stdLat"))
+        # An empty field keeps the HDOP of another sentence: some receivers fill only one.
+        self._builder.hdop = number(*_fields(sentence, "HDOP")) or self._builder.hdop
+        self._since_gga = 0 if kind == "GGA" else self._since_gga + (kind in ("RMC", "GNS"))
+        self._since_fix += 1
+        if kind == "GGA" or (kind in ("RMC", "GNS") and self._can_fall_back):
+            self._since_fix = 0
+            position = _fields(sentence, "lat", "lon", "time")
+            yield self._builder.build(*position) if _is_measured(sentence) else None
+        elif self._since_fix > MAX_OTHER_SENTENCES:
             raise ReceiverTrouble(
                 "The GPS receiver sends no GGA sentences.", "Switch them on in its settings."
             )
-        if sentence.msgID == "GST":
-            error_m = joined_m(*_fields(sentence, "stdLong", "stdLat"))
-        elif sentence.msgID == "GGA":
-            yield _fix(sentence, error_m)
+
+    @property
+    def _can_fall_back(self) -> bool:
+        return self._since_gga >= STALE_AFTER and math.isfinite(self._builder.accuracy_m)
 
 
 def parse_sentence(text: bytes) -> NMEAMessage | None:
@@ -114,9 +140,13 @@ def parse_sentence(text: bytes) -> NMEAMessage | None:
         return None
 
 
-def _fix(gga: NMEAMessage, error_m: float | None) -> Fix | None:
-    quality, lat, lon, hdop, time = _fields(gga, "quality", "lat", "lon", "HDOP", "time")
-    return made_fix(lat, lon, error_m or diluted_m(hdop), time) if quality in _MEASURED else None
+def _is_measured(sentence: NMEAMessage) -> bool:
+    quality, status, mode = _fields(sentence, "quality", "status", "posMode")
+    if sentence.msgID == "GGA":
+        return quality in _MEASURED
+    if sentence.msgID == "RMC":  # it has no mode indicator before NMEA 2.3
+        return status == "A" and (not mode or mode in _MEASURED_MODES)
+    return not _MEASURED_MODES.isdisjoint(str(mode))
 
 
 def _fields(sentence: NMEAMessage, *names: str) -> list[object]:

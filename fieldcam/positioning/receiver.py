@@ -9,7 +9,7 @@ from threading import Event, Thread
 from time import CLOCK_BOOTTIME, clock_gettime
 
 from fieldcam.errors import ReceiverTrouble
-from fieldcam.positioning.fixes import Fix, Source
+from fieldcam.positioning.fixes import WORST_M, Fix, Source
 from fieldcam.values import GeoPoint, GpsStatus, Position
 
 MAX_AGE_S = 5.0
@@ -29,6 +29,9 @@ NOWHERE = GeoPoint(0.0, 0.0)
 """In the sea; what receivers say that do not know."""
 NOWHERE_M = 10_000.0
 NO_FIX = "The GPS receiver has no fix: it needs to see the sky."
+INACCURATE = (
+    f"The GPS error is unknown or above {WORST_M:g} m: move to where the receiver sees more sky."
+)
 NOT_BELIEVED = "The GPS receiver says 0, 0, which is in the sea: it has no fix."
 STANDS_STILL = "The GPS receiver repeats an old fix: unplug it and plug it in again."
 JUMPED = "The GPS receiver jumped by {:.1f} km: positions are unknown until it is steady."
@@ -59,6 +62,7 @@ class Receiver:
         self._kept_since_s = 0.0
         """When the last jump was."""
         self._doubt = ""
+        self._was_inaccurate = False
         self._told = ("", False)
         """The trouble, and whether there was a position, when `changed` was last called."""
         self._closed = Event()
@@ -115,6 +119,10 @@ class Receiver:
             return NO_FIX
         if fix.distance_m(NOWHERE) < NOWHERE_M:
             return NOT_BELIEVED
+        repeated, self._was_inaccurate = self._was_inaccurate, fix.accuracy_m > WORST_M
+        if self._was_inaccurate:
+            # The sentence with the accuracy may follow the first position.
+            return INACCURATE if repeated else self._doubt
         before = self._last
         if before is not None and fix.clock and fix.clock == before.fix.clock:
             # One moment may be told several times, once for each sentence on it.

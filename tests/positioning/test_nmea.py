@@ -1,4 +1,4 @@
-"""NMEA sentences are found in any byte stream."""
+"""NMEA sentences are found in any byte stream, and mean the same through gpsd."""
 
 from collections import deque
 from itertools import islice
@@ -7,11 +7,12 @@ from random import Random
 from typing import Self
 
 import pytest
-from emulated_gps import TRACK, gga, sentence
+from emulated_gps import TRACK, gga, gst, sentence, tpv
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from fieldcam.positioning.fixes import Fix
+from fieldcam.positioning.fixes import STALE_AFTER, Fix
+from fieldcam.positioning.gpsd import decode_reports
 from fieldcam.positioning.nmea import SPEEDS, nmea_fixes
 
 BINARY = {
@@ -71,3 +72,52 @@ def test_any_talker_is_accepted(talker: str) -> None:
     (fix,) = serial_fixes(BINARY["ubx raw"] + sentence(words), 1)
     assert fix is not None
     assert (fix.latitude_deg, fix.longitude_deg) == pytest.approx((-34.990535, -71.247942))
+
+
+def rmc(second: int, mode: str = "A") -> bytes:
+    return sentence(f"GPRMC,1000{second:02},A,4215.186,N,07221.606,W,0.1,10.0,101126,,,{mode}")
+
+
+def gsa(hdop: float) -> bytes:
+    return sentence(f"GPGSA,A,3,02,05,12,13,15,18,25,,,,,,4.0,{hdop},2.0")
+
+
+@pytest.mark.parametrize("hdop", [0.6, 3.0, 9.9, 25.0])
+@pytest.mark.parametrize("with_gst", [False, True])
+@pytest.mark.parametrize("with_gga", [False, True])
+def test_gpsd_and_serial_port_agree(hdop: float, with_gst: bool, with_gga: bool) -> None:
+    sentences, relayed = [], []
+    for second in range(4):
+        position = [rmc(second), *[gga(TRACK[0], second, hdop=hdop)] * with_gga]
+        accuracy = [gsa(hdop), *[gst(second, 1.2, 1.6)] * with_gst]
+        sentences += position + accuracy
+        # gpsd 3.22 reports this error for these sentences, and sends no SKY report.
+        relayed += [*position, tpv(TRACK[0], second, eph=19 * hdop), *accuracy]
+    through_gpsd = list(decode_reports(relayed))
+    assert through_gpsd == serial_fixes(b"".join(sentences), len(through_gpsd))
+    last = through_gpsd[-1]
+    assert last is not None and last.distance_m(TRACK[0]) < 0.01
+    assert last.accuracy_m == pytest.approx(2.0 if with_gst else 5 * hdop)
+
+
+@pytest.mark.parametrize("quality", [0, 6, 7, 8])
+def test_position_that_was_not_measured_is_no_fix(quality: int) -> None:
+    lines = [rmc(0), gga(TRACK[0], 0, quality), tpv(TRACK[0], 0, eph=3.0), rmc(1)]
+    assert list(decode_reports(lines)) == [None]
+
+
+def test_estimated_rmc_position_is_no_fix() -> None:
+    assert serial_fixes(gsa(1.0) + rmc(0, mode="E"), 1) == [None]
+
+
+def test_gns_gives_a_fix_without_gga() -> None:
+    gns = sentence("GNGNS,100000.00,4215.186,N,07221.606,W,NAN,07,3.0,120.0,14.0,,,V")
+    (fix,) = serial_fixes(gns, 1)
+    assert fix is not None and fix.accuracy_m == 15.0
+
+
+def test_error_estimate_expires_when_gst_stops() -> None:
+    data = gst(0, 1.2, 1.6) + b"".join(gga(TRACK[0], n, hdop=3.0) for n in range(STALE_AFTER))
+    first, *_, last = serial_fixes(data, STALE_AFTER)
+    assert first is not None and last is not None
+    assert (first.accuracy_m, last.accuracy_m) == (2.0, 15.0)

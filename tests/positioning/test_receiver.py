@@ -4,6 +4,7 @@ import socket
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 from itertools import count, islice
 from pathlib import Path
@@ -30,7 +31,7 @@ from fieldcam.positioning.finding import VARIABLE, find_receiver
 from fieldcam.positioning.fixes import Fix, Source
 from fieldcam.positioning.gpsd import gpsd_fixes
 from fieldcam.positioning.nmea import SPEEDS, nmea_fixes
-from fieldcam.positioning.receiver import Receiver
+from fieldcam.positioning.receiver import INACCURATE, Receiver
 from fieldcam.values import GeoPoint, Position
 
 FAR = GeoPoint(42.29, -72.36)
@@ -59,6 +60,7 @@ def place(point: GeoPoint) -> tuple[float, float]:
         (WALK, lambda n: None, "has no fix"),
         (WALK, lambda n: WALK[-1], "repeats an old fix"),
         ([], lambda n: None, "has no fix"),
+        ([], lambda n: replace(lie(FAR, n), accuracy_m=60.0), INACCURATE),
         ([], lambda n: lie(GeoPoint(0.0, 1e-5), n), "says 0, 0"),
         ([], lambda n: lie(FAR, "the same"), "repeats an old fix"),
     ],
@@ -128,10 +130,10 @@ def test_gpsd_says_where_and_how_well() -> None:
     found = next(each.position for each in reports(receiver) if at(each.position) == place(point))
     assert found is not None
     assert (found.accuracy_m, found.age_s < 5) == (2.5, True)
-    for second, error in enumerate(({"epx": 3.0, "epy": 4.0}, {}), start=60):
-        gpsd.say(b'{"class":"SKY","hdop":1.2}\r\n', tpv(point, second, **error))
-        wanted = 5.0 if error else 6.0
-        assert next(e for e in reports(receiver) if e.position and e.position.accuracy_m == wanted)
+    gpsd.say(tpv(point, 60, epx=3.0, epy=4.0))
+    assert next(e for e in reports(receiver) if e.position and e.position.accuracy_m == 5.0)
+    gpsd.say(b'{"class":"SKY","hdop":3.0}\r\n', tpv(point, 61, eph=57.0))
+    assert next(e for e in reports(receiver) if e.position and e.position.accuracy_m == 15.0)
     receiver.close()
     gpsd.close()
 
@@ -205,13 +207,9 @@ def test_one_that_cannot_be_heard_is_told_in_a_sentence(
     assert "Errno" not in found.trouble
 
 
-@pytest.mark.parametrize("module", ["gpsdclient.client", "serial"])
-def test_a_part_that_is_not_installed_is_named(
-    module: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setitem(sys.modules, module, None)
-    sources = {"gpsdclient.client": "gpsd", "serial": "/dev/ttyUSB0"}
-    source = find_receiver({VARIABLE: sources[module]})
+def test_a_part_that_is_not_installed_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "serial", None)
+    source = find_receiver({VARIABLE: "/dev/ttyUSB0"})
     assert source is not None
     receiver = Receiver(source)
     found = next(each for each in reports(receiver) if each.trouble)
