@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from threading import Event, Thread
 from time import CLOCK_BOOTTIME, clock_gettime
 
+from fieldcam.disk.defects import as_fieldcam_error
 from fieldcam.errors import ReceiverTrouble
 from fieldcam.positioning.fixes import WORST_M, Fix, Source
 from fieldcam.values import GeoPoint, GpsStatus, Position
@@ -104,6 +105,8 @@ class Receiver:
             return SILENT
         except (OSError, ValueError):
             return LOST
+        except Exception as error:  # a bug must not end the thread without a message
+            return f"No GPS position. {as_fieldcam_error(error)}"
         return LOST
 
     def _tell(self) -> None:

@@ -308,3 +308,21 @@ def test_a_jump_does_not_become_a_drive(monkeypatch: pytest.MonkeyPatch) -> None
     assert all_said.wait(10)
     receiver.close()
     assert receiver.status().position is None
+
+
+def test_receiver_is_reopened_after_an_internal_error(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setattr("fieldcam.positioning.receiver.REOPEN_EVERY_S", 0.01)
+    attempts = count()
+
+    def source() -> Iterator[Fix | None]:
+        if next(attempts) == 0:
+            raise ZeroDivisionError
+        yield from WALK
+
+    receiver = Receiver(source)
+    assert next(each for each in reports(receiver) if each.position)
+    receiver.close()
+    assert "ZeroDivisionError" in (tmp_path / "fieldcam/fieldcam.log").read_text()
