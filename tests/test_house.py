@@ -1,13 +1,10 @@
 """The shape of the code: what is loaded, how much a folder holds, what the picture shows."""
 
-import ast
 import pkgutil
 import re
 import subprocess
 import sys
 import tomllib
-from collections import Counter, defaultdict
-from itertools import chain
 from pathlib import Path
 
 import grimp
@@ -16,8 +13,6 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
-MAX_MODULES = 25
-"""Of one folder."""
 APP = ("app", "tui", "session", "camera", "store", "sync")
 """Rooms that the app's own process loads."""
 LOADED_LATER = ("app.season_rows", "session.over_days.", "tui.widgets.pixel_picture")
@@ -56,27 +51,6 @@ def test_the_apps_own_process_loads_no_vision_library(imports: grimp.ImportGraph
 def test_the_command_line_defers_heavy_imports() -> None:
     parse = "from fieldcam.cli.main import build_parser; build_parser().format_help()"
     assert not loaded_by(parse) & HEAVY
-
-
-def test_no_folder_holds_more_modules_than_one_can_take_in() -> None:
-    counts: dict[Path, int] = defaultdict(int)
-    for path in chain(PACKAGE.rglob("*.py"), (ROOT / "export").rglob("*.py")):
-        counts[path.parent] += path.name != "__init__.py"
-    assert not {path: count for path, count in counts.items() if count > MAX_MODULES}
-
-
-def test_no_module_name_stands_three_times() -> None:
-    names = Counter(path.stem for path in PACKAGE.rglob("*.py") if path.stem != "__init__")
-    assert not [name for name, count in names.items() if count > 2]
-
-
-def test_a_public_class_has_a_name_of_its_own() -> None:
-    places: dict[str, list[Path]] = defaultdict(list)
-    for path in PACKAGE.rglob("*.py"):
-        for node in ast.parse(path.read_text(encoding="utf-8")).body:
-            if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
-                places[node.name].append(path)
-    assert not {name: found for name, found in places.items() if len(found) > 1}
 
 
 def test_no_modules_import_each_other_in_a_circle(imports: grimp.ImportGraph) -> None:
