@@ -178,7 +178,7 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
     code, _, _ = run(capsys, "growth", "--calipers", table, *plan, "--report", page)
     assert code == ExitCode.OK
     text = words_of(page.read_text())
-    assert "Fruit set of gala" in text and "thin again" in text and "spray 11 May" in text
+    assert "Fruit set of gala" in text and "NO RECOMMENDATION" in text and "spray 11 May" in text
 
 
 @pytest.mark.parametrize(

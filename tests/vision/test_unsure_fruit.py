@@ -54,7 +54,8 @@ def test_a_cluster_is_asked_about_where_most_of_it_has_no_size(
     flag: Flag, sized: int, unsized: int, status: Status
 ) -> None:
     fruitlets = (make_fruitlet(),) * sized + (make_fruitlet(BESIDE, (flag,)),) * unsized
-    assert judged(evidence(fruitlets=fruitlets)).status is status
+    no_earlier_count = Expectation(17)
+    assert judged(evidence(fruitlets=fruitlets, expectation=no_earlier_count)).status is status
 
 
 def test_an_untagged_cluster_without_any_size_is_taken_again() -> None:
