@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from datetime import date
 from io import BytesIO
@@ -829,3 +830,36 @@ def test_sheets_for_visits_or_trees_form_one_block(
     heading, *rows = ONE_SHEET[layout]
     sheets = {titles[0]: [heading, *rows[:split]], titles[1]: [heading, *rows[split:]]}
     assert sizes(read_calipers(workbook(tmp_path / "gala.xlsx", sheets)).record) == EXPECTED
+
+
+@pytest.mark.parametrize(("heading", "is_group"), [("Sorte", True), ("Observer", False)])
+def test_a_column_that_splits_the_clusters_defines_groups(
+    tmp_path: Path, heading: str, is_group: bool
+) -> None:
+    path = tmp_path / "trial.csv"
+    rows = (f"{'AB'[tag // 20]},{tag},{fruit},8,12\n" for tag in range(40) for fruit in (1, 2))
+    path.write_text(f"{heading},cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
+    assert len(read_calipers(path, block="A").record.fruitlets) == 40
+    with pytest.raises(BadInput, match='"A", "B"') if is_group else nullcontext():
+        assert len(read_calipers(path).record.fruitlets) == 80
+
+
+def test_rows_with_only_a_name_start_groups(tmp_path: Path) -> None:
+    path = tmp_path / "trial.csv"
+    path.write_text(WIDE.replace(ROWS, f"Gala\n{ROWS}Fuji\n1,17,1,7.0,9.0\n"))
+    assert sizes(read_calipers(path, block="Gala").record) == EXPECTED
+    with pytest.raises(BadInput, match='"Gala", "Fuji"'):
+        read_calipers(path)
+
+
+def test_a_sheet_title_names_the_tree(tmp_path: Path) -> None:
+    rows: list[tuple[object, ...]] = [("cluster", "fruit", "2026-05-10"), (1, 1, 8), (2, 1, 9)]
+    record = read_calipers(workbook(tmp_path / "a.xlsx", {"Tree 1": rows, "Tree 2": rows})).record
+    assert record.tree_of == {11: "1", 12: "1", 21: "2", 22: "2"}
+
+
+def test_a_date_that_only_one_row_has_is_named(tmp_path: Path) -> None:
+    rows = [f"2026-05-{day},{tag},1,{day}\n" for day in (10, 14) for tag in range(120)]
+    rows[130] = rows[130].replace("-05-", "-06-")
+    with pytest.raises(BadInput, match="line 132"):
+        read(tmp_path, "date,cluster,fruit,diameter_mm\n" + "".join(rows))

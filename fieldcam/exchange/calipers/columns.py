@@ -58,6 +58,12 @@ def authors_fruit(table: Table) -> list[str]:
     return found
 
 
+def is_known_column(name: str) -> bool:
+    """Return True if fieldcam reads clusters, fruitlets, dates, sizes or states from a column."""
+    is_exported = name.startswith((STATE, CERTAINTY)) or name in (MEASURED_BY, DOUBT)
+    return name in (*CLUSTER, *FRUIT, *DATE) or _holds_sizes(name) or is_exported
+
+
 def _is_heading(names: Sequence[str]) -> bool:
     """Two things of a caliper table at least, so that a missing one can be named."""
     kinds = (

@@ -5,22 +5,32 @@ variety with a fast one predicts that most of the slow one will drop, so groups 
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from fieldcam.errors import BadInput
-from fieldcam.exchange.calipers.columns import DATE, visit_columns
+from fieldcam.exchange.calipers.columns import CLUSTER, DATE, is_known_column, visit_columns
 from fieldcam.exchange.tables.dates import is_day, strip_time
-from fieldcam.exchange.tables.headings import Table
+from fieldcam.exchange.tables.headings import Table, TableRow
+from fieldcam.exchange.tables.merged import Repeated, filled_down
 from fieldcam.exchange.tables.sheets import label_of
+from fieldcam.exchange.tables.trees import ROW, TREE
 from fieldcam.words import normalize_name
 
 MAX_LISTED_GROUPS = 30
 _GROUP_COLUMN = re.compile(
     r"(?:(?:apple|orchard|spray|thinning)_)?"
-    r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatment|trt|tmt|treat|group"
+    r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatment|trt|tmt|treat|thinner|group"
     r"|orchard|farm|site|field|plot)\.?(?:_?(?:name|id|code))?"
 )
+_NOT_A_GROUP = re.compile(
+    r"(?:observer|operator|measured_by|recorder|person|crew|initials|side|height|position|zone|rep"
+    r"|replicate|notes?|comments?|remarks?)"
+)
+"""Columns that divide the clusters of one block."""
+MIN_GROUP_CLUSTERS = 20
+"""A column with any other heading defines groups if each of its values has this many clusters."""
 _PART_OF_BLOCK = re.compile(r"(?:tree|row|rep|visit|week|day|date|measurement)\W*\d+", re.I)
 """Sheet titles that divide one block, such as "Tree 3"."""
 _SEPARATOR = " / "
@@ -47,8 +57,9 @@ def select_group(
     Raises:
         BadInput: If `wanted` does not select exactly one group. The message lists the groups.
     """
+    tables = [_with_section_column(table) for table in tables]
     row_groups = [
-        list(_row_groups(table, sheet_group))
+        list(_row_groups(table, sheet_group, wanted))
         for table, sheet_group in zip(tables, _sheet_groups(tables), strict=True)
     ]
     groups = {_key(group): group for each in row_groups for group in each}
@@ -77,7 +88,10 @@ def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Grou
         if matches
         else f'{file_name} has no group "{wanted}". Its groups are:'
     )
-    raise BadInput(f"{message} {names}.", f"Choose one, for example with --block {listed[0]}.")
+    hint = f"Choose one, for example with --block {listed[0]}."
+    if len(matches) > 1 and "sheet" not in headings:
+        hint += " If they are one block, delete that column."
+    raise BadInput(f"{message} {names}.", hint)
 
 
 def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
@@ -87,9 +101,53 @@ def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
     return exact or [group for group in groups if whole in _key(group) or parts <= set(_key(group))]
 
 
-def _row_groups(table: Table, sheet_group: Group) -> Iterator[Group]:
+def _with_section_column(table: Table) -> Table:
+    """Turn rows that hold only a name, such as "Gala" above Gala's rows, into a block column."""
+
+    def title(row: TableRow) -> str:
+        first, *others = row.cells.values()
+        is_name = any(map(str.isalpha, first)) and not is_day(first)
+        return first if is_name and not any(others) and not _PART_OF_BLOCK.fullmatch(first) else ""
+
+    if not table.rows or not title(table.rows[0]) or "block" in table.columns:
+        return table
+    rows, section = [], ""
+    for row in table.rows:
+        if name := title(row):
+            section = name
+        else:
+            rows.append(replace(row, cells=row.cells | {"block": section}))
+    return replace(table, columns=table.columns | {"block": 0}, rows=tuple(rows))
+
+
+def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
+    """Return True if a column's heading, or else its content, shows that it separates blocks."""
+    if _GROUP_COLUMN.fullmatch(name):
+        return True
+    if is_known_column(name) or name in (*ROW, *TREE):
+        return False
+    values = [_fold(row.cells[name]) for row in table.rows]
+    if wanted is not None and _fold(wanted) in values:
+        return True
+    if _NOT_A_GROUP.fullmatch(name) or not all(values):
+        return False
+    keys = [column for column in map(table.column, (ROW, TREE, CLUSTER)) if column]
+    rows, _ = filled_down(table, Repeated(keys))
+    pairs = {
+        (tuple(map(row.cells.get, keys)), value) for row, value in zip(rows, values, strict=True)
+    }
+    clusters = Counter(value for _, value in pairs)
+    is_constant_per_cluster = len(pairs) == len({cluster for cluster, _ in pairs})
+    return (
+        is_constant_per_cluster
+        and len(clusters) > 1
+        and min(clusters.values()) >= MIN_GROUP_CLUSTERS
+    )
+
+
+def _row_groups(table: Table, sheet_group: Group, wanted: str | None) -> Iterator[Group]:
     """Yield the group of each row; an empty cell repeats the one above, as in merged cells."""
-    values = {name: _UNNAMED for name in table.columns if _GROUP_COLUMN.fullmatch(name)}
+    values = {name: _UNNAMED for name in table.columns if _is_group_column(table, name, wanted)}
     for row in table.rows:
         values |= {name: text for name in values if (text := normalize_name(row.cells[name]))}
         yield (*sheet_group, *(item for item in values.items() if item[1] != _UNNAMED))

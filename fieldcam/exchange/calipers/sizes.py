@@ -1,6 +1,6 @@
 """The sizes that a caliper table holds, whatever its shape."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 from statistics import median
@@ -14,7 +14,10 @@ from fieldcam.exchange.tables.sheets import too_large
 from fieldcam.exchange.tables.trees import tree_names
 from fieldcam.foreign.bounds import MAX_FRUITS
 from fieldcam.values import Presence, SizeSource
+from fieldcam.words import number_of
 
+STRAY_FRACTION = 0.01
+"""A date with at most this fraction of the fullest date's sizes is probably mistyped."""
 SIZES_MM = (1.0, 100.0)
 MIN_MEDIAN_MM = 3.5
 """Of a day: below it the sizes are most likely in centimetres."""
@@ -81,11 +84,25 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
         raise BadInput(f"{name} holds no sizes.")
     for day, sized in sorted(by_day.items()):
         problems.add(*_range_errors(name, day, sized))
+    problems.add(*_stray_dates(by_day))
     if len({each.source for each in sizes}) > 1:
         message = f"{name} mixes sizes by camera and by calipers, whose errors differ."
         problems.add(BadInput(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
     return [each for each in sizes if _is_possible(each)]
+
+
+def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[BadInput]:
+    """Yield an error for each size whose date hardly any other size has: it would be a visit."""
+    most = max(map(len, by_day.values()), default=0)
+    for day, sized in by_day.items():
+        has_neighbor = any(abs((day - other).days) == 1 for other in by_day)
+        if len(sized) <= STRAY_FRACTION * most and not has_neighbor:
+            for each in sized:
+                message = (
+                    f"{day} has only {number_of(len(sized), 'size')}; other dates have {most}."
+                )
+                yield BadInput(f"{each.place}: {message}", "Correct the date, or delete the size.")
 
 
 def _is_possible(size: FruitOnDay) -> bool:
@@ -96,7 +113,7 @@ def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator
     median_mm = median(each.diameter_mm or 0.0 for each in sized)
     if median_mm < MIN_MEDIAN_MM:
         yield BadInput(
-            f"{name}: the median size on {day} is {median_mm:.2g}. Are the sizes in centimeters?",
+            f"{name}: the median size on {day} is {median_mm:.2g}. Are the sizes in cm or inches?",
             "fieldcam needs millimeters.",
         )
         return

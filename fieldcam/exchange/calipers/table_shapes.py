@@ -1,7 +1,8 @@
 """Cells out of the shapes that caliper tables have: long, wide, the peers', the authors'."""
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from functools import partial
 
@@ -24,6 +25,7 @@ from fieldcam.exchange.tables.dates import WrittenDate, is_day
 from fieldcam.exchange.tables.headings import Table, TableRow
 from fieldcam.exchange.tables.merged import Repeated, filled_down
 from fieldcam.exchange.tables.problems import Problems
+from fieldcam.exchange.tables.sheets import label_of
 from fieldcam.exchange.tables.trees import ROW, TREE, StandingTree, tree_of
 from fieldcam.values import SizeSource, fruit_name
 from fieldcam.words import number_of
@@ -80,6 +82,7 @@ def cells_of(
     rows, merged = _rows(table, cluster)
     titles = f"Skipped above the heading: {'; '.join(table.titles)}." if table.titles else ""
     columns_of = _layout(table, dates)
+    sheet_tree = re.fullmatch(r"tree\W*(\d+)", table.sheet.title or "", re.IGNORECASE)
     cells = []
     for row in rows:
         # Sizes are parsed even in a row without a valid cluster, to report their problems too.
@@ -90,6 +93,8 @@ def cells_of(
                     sizes.append((column, *_parse_size(row, column)))
         with problems.collect():
             tree, tag = tree_of(table, row), row.whole(cluster, "cluster")
+            if sheet_tree and not tree.tree:
+                tree = replace(tree, tree=label_of(sheet_tree[1]))
             cells += [_cell(row, tree, tag, *size) for size in sizes]
     return cells, [titles, merged]
 
