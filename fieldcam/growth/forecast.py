@@ -47,6 +47,10 @@ class FruitletState(StrEnum):
     visits. It is not among the initial ones."""
 
 
+MAX_IMPUTED_CLUSTERS = 0.05
+"""Clusters that could not be judged are imputed like single missing fruitlets, up to this fraction
+of the fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
+confidence interval upward; then they are left out of it."""
 _JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN)
 
 
@@ -202,6 +206,10 @@ def _forecast(
     rates = np.array([each.rate_mm_per_day for each in growth_of_sure(followed)])
     reference = _reference(block.source, rates, resampled)
     fruitlets = tuple(_judged(each, reference.cutoff_mm_per_day) for each in followed)
+    sampled = {each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED}
+    in_sample = [each for each in followed if each.fruitlet.tag_id in sampled]
+    if len(in_sample) < (1 - MAX_IMPUTED_CLUSTERS) * len(followed) and _any_grew(in_sample):
+        resampled = resample(in_sample, NOISE[block.source])
     return Forecast(
         block,
         before,

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from checked_pages import words_of
 from made.blocks import Measuring, day_date, measured_block
-from made_records import NOT_SEEN, fast_ones, made_block, made_fruitlet, on
+from made_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
 from measuring.growth_coverage import Case, coverage, trial
 
 from fieldcam.cli.over_days.growth_words import growth_lines
@@ -18,7 +18,7 @@ from fieldcam.report.documents.growth_report import growth_report
 from fieldcam.report.growth_page import growth_page
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.tui.text.growth_words import verdict_lines
-from fieldcam.values import BlockRecord, SizeSource
+from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
 
 
 @pytest.mark.parametrize("source", SizeSource)
@@ -181,3 +181,21 @@ def test_nine_of_ten_intervals_hold_the_truth(case: Case) -> None:
     found = coverage([trial(case, seed) for seed in range(8_500_000, 8_500_250)])
     assert 85.0 <= found.tagged_pct <= 95.0
     assert 85.0 <= found.trees_pct <= 95.0
+
+
+@pytest.mark.parametrize("skipped_day", [0, 4])
+def test_skipped_clusters_do_not_shift_the_interval(skipped_day: int) -> None:
+    def cluster(tag: int, skipped: int | None) -> list[FruitletRecord]:
+        series: list[dict[int, Known]] = [{0: 8.0, 4: 12.0, 8: 16.0}] * (1 + tag % 2)
+        series += [{0: 7.0, 4: FALLEN, 8: FALLEN}] * 3
+        return [
+            made_fruitlet(tag, str(n), {day: mm for day, mm in each.items() if day != skipped})
+            for n, each in enumerate(series)
+        ]
+
+    measured = [each for tag in range(40) for each in cluster(tag, None)]
+    skipped = [each for tag in range(40, 70) for each in cluster(tag, skipped_day)]
+    alone, both = (
+        forecast(made_block(each), on(4), on(8)) for each in (measured, measured + skipped)
+    )
+    assert both.interval90_pct == alone.interval90_pct
