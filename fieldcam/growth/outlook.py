@@ -14,14 +14,26 @@ from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
 from fieldcam.growth.forecast import Forecast, forecast, trend
 from fieldcam.growth.influence import ClusterInfluence, influences
-from fieldcam.growth.recommendation import Alternative, Cause, Recommendation, recommend
+from fieldcam.growth.recommendation import Alternative, Cause, Obstacle, Recommendation, recommend
 from fieldcam.growth.size_order import in_size_order
-from fieldcam.growth.typos import SizeKey, find_typos, without_typos
+from fieldcam.growth.typos import (
+    MAX_TYPO_FRACTION,
+    SizeKey,
+    find_suspect_trees,
+    find_typos,
+    with_best_guesses,
+    without_typos,
+)
 from fieldcam.growth.visits import chosen_interval
-from fieldcam.growth.warnings.block import blank_warnings, typo_warnings, warnings_about
+from fieldcam.growth.warnings.block import (
+    blank_warnings,
+    suspect_tree_warning,
+    typo_warnings,
+    warnings_about,
+)
 from fieldcam.growth.warnings.dates import last_spray
 from fieldcam.growth.warnings.warning import Warning
-from fieldcam.values import BlankMeaning, BlockRecord, SprayRecord
+from fieldcam.values import BlankMeaning, BlockRecord, SizeSource, SprayRecord
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -134,8 +146,16 @@ def table_outlook(
         with suppress(BadInput):  # A reading that gives no forecast is not a rival.
             by_blank[meaning] = forecast(without_typos(other, typos), *interval)
     others = [(Cause.AMBIGUOUS_BLANKS, each) for each in by_blank.values()]
-    if (certain := [typo for typo in typos if typo.is_certain]) != list(typos):
-        others.append((Cause.POSSIBLE_TYPOS, forecast(without_typos(block, certain), *interval)))
+    if typos:
+        others.append((Cause.POSSIBLE_TYPOS, forecast(with_best_guesses(block, typos), *interval)))
+    if len(typos) > MAX_TYPO_FRACTION * len(block.fruitlets) and evidence.obstacle is None:
+        evidence = replace(evidence, obstacle=Obstacle(Cause.MANY_TYPOS, len(typos)))
+        others = []
+    trees = find_suspect_trees(found) if block.source is SizeSource.CALIPERS else []
+    for tree in trees:
+        other_tags = {tag for tag in found.by_tag if block.tree_of.get(tag) != tree}
+        with suppress(BadInput):
+            others.append((Cause.SUSPECT_TREE, forecast(cleaned.only(other_tags), *interval)))
     alternatives = [
         *(Alternative(cause, tagged_evidence(each, plan, sprays, today)) for cause, each in others),
         *camera_alternatives(found, found.fruitlets, evidence),
@@ -143,5 +163,10 @@ def table_outlook(
     return replace(
         result,
         recommendation=recommend(evidence, alternatives),
-        warnings=(*blank_warnings(found, by_blank), *typo_warnings(typos, cells), *result.warnings),
+        warnings=(
+            *blank_warnings(found, by_blank),
+            *map(suspect_tree_warning, trees),
+            *typo_warnings(typos, cells),
+            *result.warnings,
+        ),
     )

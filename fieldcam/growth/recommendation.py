@@ -64,6 +64,8 @@ class Cause(StrEnum):
     IMPLAUSIBLE_REFERENCE = "implausible_reference"
     AMBIGUOUS_BLANKS = "ambiguous_blanks"
     POSSIBLE_TYPOS = "possible_typos"
+    MANY_TYPOS = "many_typos"
+    SUSPECT_TREE = "suspect_tree"
     UNSEEN_FRUITLETS = "unseen_fruitlets"
     UNCERTAIN_MATCHES = "uncertain_matches"
     UNUSUAL_TREE = "unusual_tree"

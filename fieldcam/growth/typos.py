@@ -8,6 +8,7 @@ A size is suspect only if it also disagrees with another size of the same fruitl
 alone is not enough: a block has small laterals, and late in the season its sizes are bimodal.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
@@ -16,6 +17,7 @@ from itertools import pairwise
 
 import numpy as np
 
+from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.noise import NOISE
 from fieldcam.growth.reference import FASTEST, PLAUSIBLE_MM_PER_DAY
 from fieldcam.growth.visits import visits_of
@@ -35,6 +37,9 @@ SHRUNK_FRACTION = 0.25
 """An abscising fruitlet may shrivel, but not by this fraction of its diameter..."""
 SHRUNK_MM = 2.0
 """...and this much."""
+NEARLY_ALL = 0.9
+MAX_TYPO_FRACTION = 0.05
+"""If more of the fruitlets have a suspect size, a date or a whole column is probably wrong."""
 
 SizeKey = tuple[int, str, date]
 """Cluster number, fruitlet name and day."""
@@ -64,6 +69,8 @@ class Typo:
     """The same fruitlet's size on the previous or next visit, which it disagrees with."""
     is_certain: bool
     """False if the growth is far above the block's, but within what apples can do."""
+    lost_tens_digit: bool
+    """True if the size would agree with the fruitlet's others if it were 10 mm larger."""
 
 
 def find_typos(block: BlockRecord) -> tuple[Typo, ...]:
@@ -76,11 +83,51 @@ def find_typos(block: BlockRecord) -> tuple[Typo, ...]:
 
 def without_typos(block: BlockRecord, typos: Iterable[Typo]) -> BlockRecord:
     """Return the block with each mistyped size replaced by "seen, but not measured"."""
-    excluded = {typo.size.key for typo in typos}
+    return _replace_sizes(block, {typo.size.key: Sighting(Presence.SEEN) for typo in typos})
 
+
+def with_best_guesses(block: BlockRecord, typos: Iterable[Typo]) -> BlockRecord:
+    """Return the block with lost tens digits restored, and with growth kept that could be real.
+
+    Excluding typos is not neutral: only large fruitlets can lose a tens digit, and they persist.
+    """
+    guesses = {
+        typo.size.key: Sighting(Presence.SIZED, typo.size.diameter_mm + 10)
+        if typo.lost_tens_digit
+        else Sighting(Presence.SEEN)
+        for typo in typos
+        if typo.lost_tens_digit or typo.is_certain
+    }
+    return _replace_sizes(block, guesses)
+
+
+def find_suspect_trees(found: Forecast) -> list[str]:
+    """Return the trees whose sizes all look wrong in the same way.
+
+    A caliper that was not zeroed makes one tree supply the reference. A column that was copied
+    from the previous visit gives a tree no growth at all.
+    """
+    rates = [
+        (each.rate_mm_per_day, tree)
+        for each in found.fruitlets
+        if each.rate_mm_per_day is not None
+        and (tree := found.block.tree_of.get(each.fruitlet.tag_id)) is not None
+    ]
+    counts = Counter(tree for _, tree in rates)
+    fastest = Counter(tree for _, tree in sorted(rates)[-FASTEST:])
+    unchanged = Counter(tree for rate, tree in rates if rate == 0)
+    return [
+        tree
+        for tree, count in counts.items()
+        if MIN_SAMPLE <= count <= len(rates) / 3
+        and (fastest[tree] >= NEARLY_ALL * FASTEST or unchanged[tree] >= NEARLY_ALL * count)
+    ]
+
+
+def _replace_sizes(block: BlockRecord, replacements: Mapping[SizeKey, Sighting]) -> BlockRecord:
     def corrected(each: FruitletRecord) -> FruitletRecord:
         sightings = {
-            day: Sighting(Presence.SEEN) if (each.tag_id, each.fruitlet, day) in excluded else seen
+            day: replacements.get((each.tag_id, each.fruitlet, day), seen)
             for day, seen in each.sightings.items()
         }
         return replace(each, sightings=sightings)
@@ -168,5 +215,7 @@ def _typos(sizes: list[Size], distribution: _Distribution) -> Iterator[Typo]:
     while found := conflicts(sizes):
         before, after, is_certain = found[0]
         neighbor, suspect = sorted((before, after), key=blame)
-        yield Typo(suspect, neighbor, is_certain)
+        restored = replace(suspect, diameter_mm=suspect.diameter_mm + 10)
+        fits = not conflicts([restored if each == suspect else each for each in sizes])
+        yield Typo(suspect, neighbor, is_certain, suspect.diameter_mm < 10 and fits)
         sizes = [each for each in sizes if each != suspect]

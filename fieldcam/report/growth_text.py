@@ -76,6 +76,14 @@ _OBSTACLES = {
         "The advice depends on sizes that look mistyped. Check the cells named in the warnings, or"
         " measure those fruitlets again."
     ),
+    Cause.MANY_TYPOS: (
+        "{value:g} sizes disagree with the same fruitlet's other sizes. Check the dates of the"
+        " visits and the cells named in the warnings."
+    ),
+    Cause.SUSPECT_TREE: (
+        "The advice depends on a tree whose sizes look wrong. Check the tree named in the warnings,"
+        " or delete its rows."
+    ),
     Cause.UNSEEN_FRUITLETS: (
         "The advice changes if the fruitlets that were not seen have fallen ({value:.0f}"
         " fruit/tree). Mark them as fallen, or photograph them from another side."

@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -110,3 +111,43 @@ def test_the_third_visit_is_not_called_the_second(capsys: Capture, tmp_path: Pat
         capsys, "growth", "--calipers", TABLES / "blanks.csv", *sprays, "--report", page
     )
     assert "second visit" not in out + page.read_text()
+
+
+def edited(tmp_path: Path, edit: Callable[[int, list[str]], None]) -> Path:
+    """Return a copy of blanks.csv in which `edit` has changed each row that has a last size."""
+    heading, *rows = (line.split(",") for line in (TABLES / "blanks.csv").read_text().splitlines())
+    for number, row in enumerate(row for row in rows if row[5]):
+        edit(number, row)
+    path = tmp_path / "edited.csv"
+    path.write_text("\n".join(",".join(row) for row in (heading, *rows)))
+    return path
+
+
+def test_excluding_typos_does_not_change_the_advice(capsys: Capture, tmp_path: Path) -> None:
+    def lose_digit(number: int, row: list[str]) -> None:
+        if number < 28 and float(row[5]) > 11:
+            row[5] = row[5][1:]
+
+    found = growth(
+        capsys, edited(tmp_path, lose_digit), "--bloom-clusters", "70", "--target", "115"
+    )
+    assert found["recommendation"]["cause"] == "possible_typos"
+
+
+def test_a_mistyped_heading_date_gives_no_advice(capsys: Capture, tmp_path: Path) -> None:
+    path = tmp_path / "date.csv"
+    path.write_text((TABLES / "blanks.csv").read_text().replace("5/26/26", "5/14/26"))
+    assert growth(capsys, path, *PLAN)["recommendation"]["code"] == "none"
+
+
+@pytest.mark.parametrize("offset_mm", [2.0, None], ids=["caliper not zeroed", "copied"])
+def test_a_tree_with_a_systematic_error_is_named(
+    capsys: Capture, tmp_path: Path, offset_mm: float | None
+) -> None:
+    def spoil(_: int, row: list[str]) -> None:
+        if row[0] == "2":
+            row[5] = row[4] if offset_mm is None else f"{float(row[5]) + offset_mm:.1f}"
+
+    found = growth(capsys, edited(tmp_path, spoil), *PLAN)
+    assert "suspect_tree" in [each["code"] for each in found["warnings"]]
+    assert found["recommendation"]["code"] in ("on_target", "none")

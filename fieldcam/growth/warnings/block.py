@@ -258,6 +258,15 @@ def typo_warnings(typos: Sequence[Typo], cells: Mapping[SizeKey, str]) -> Iterat
         yield Warning("suspected_typo", f"{describe_typo(typo, cells)} It was excluded.")
 
 
+def suspect_tree_warning(tree: str) -> Warning:
+    """Return the warning for a tree that `find_suspect_trees` found."""
+    return Warning(
+        "suspect_tree",
+        f"The fruitlets of tree {tree} grew much faster than all others, or not at all. Was the"
+        " caliper zeroed, or were sizes copied from another visit?",
+    )
+
+
 def describe_typo(typo: Typo, cells: Mapping[SizeKey, str]) -> str:
     """Return a sentence that names a suspect size, its cell, and the size it disagrees with."""
     size, other = typo.size, typo.neighbor
