@@ -846,7 +846,7 @@ def test_a_column_that_splits_the_clusters_defines_groups(
 
 def test_rows_with_only_a_name_start_groups(tmp_path: Path) -> None:
     path = tmp_path / "trial.csv"
-    path.write_text(WIDE.replace(ROWS, f"Gala\n{ROWS}Fuji\n1,17,1,7.0,9.0\n"))
+    path.write_text(WIDE.replace("diam.", "").replace(ROWS, f"Gala\n{ROWS}Fuji\n1,17,1,7.0,9.0\n"))
     assert sizes(read_calipers(path, block="Gala").record) == EXPECTED
     with pytest.raises(BadInput, match='"Gala", "Fuji"'):
         read_calipers(path)

@@ -75,6 +75,7 @@ def test_advice_is_withheld_if_it_depends_on_growth_that_could_be_real() -> None
         fruitlets=(
             *block.fruitlets,
             *(made_fruitlet(n, "slow", {0: 12.0, 7: 14.8}) for n in range(40)),
+            *(made_fruitlet(n, "stalled", {0: 12.0, 7: 12.1}) for n in range(40)),
         ),
     )
     cells = {typo.size.key: "here" for typo in find_typos(block)}

@@ -148,6 +148,8 @@ def _joined(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
     if all(_UNIT.fullmatch(cell.lower()) for cell in below if cell):
         units = [f" ({cell.lower().strip('()[]')})" if cell else "" for cell in below]
         return column_names([one + unit for one, unit in zip(above, units, strict=True)])
+    if len(lower) == 1 and not is_day(lower[0]):  # A section title, such as a variety.
+        return []
     if not any(map(is_day, [*above, *below])) or any(map(_is_number, below)):
         return []
     return column_names(list(_with_dates(above, below)))
