@@ -29,7 +29,7 @@ def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
 
 def give_disks(patch: MonkeyPatch, disk_of: Callable[[Path], str]) -> None:
     """Wherever it is asked on which disk a folder lies."""
-    for module in ("places", "pruning", "standing"):
+    for module in ("places", "standing"):
         patch.setattr(f"fieldcam.sync.{module}.disk_of", disk_of)
 
 

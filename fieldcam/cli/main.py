@@ -27,7 +27,7 @@ from fieldcam.cli.arguments import Parser, folder_name
 from fieldcam.cli.cameras import calibrate
 from fieldcam.cli.cameras import commands as cameras
 from fieldcam.cli.console import flush, narrate
-from fieldcam.cli.keeping import backing_up, pruning, recovering, verifying
+from fieldcam.cli.keeping import backing_up, recovering, verifying
 from fieldcam.cli.office import command_group as office
 from fieldcam.cli.over_days import evaluating, exporting, growth, reprocessing
 from fieldcam.disk.defects import recorded
@@ -45,7 +45,6 @@ GROUPS = (
     demo,
     syncing,
     backing_up,
-    pruning,
     office,
     recovering,
     verifying,

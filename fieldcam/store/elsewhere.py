@@ -1,8 +1,7 @@
-"""Images that were let go here since others hold them: `elsewhere/<id>.json` names them.
+"""Reading the record of images that version 0.1.0 deleted with its `prune` command.
 
-Written before the first of them is deleted and never changed, so that a crash in between
-leaves files that are merely here still. It lies beside the pictures, not in the database: it
-says something of this disk alone, and outlives a lost database.
+fieldcam no longer deletes images. A folder that was pruned has `elsewhere/<id>.json` files that
+name the deleted images and who holds copies, so that they are not reported as lost.
 """
 
 from collections.abc import Iterable, Mapping
@@ -11,9 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from fieldcam.disk.durable import write_durably
 from fieldcam.errors import ImageElsewhere
-from fieldcam.store.rows.row import new_id
 
 FOLDER_NAME = "elsewhere"
 
@@ -24,11 +21,6 @@ class LetGo(msgspec.Struct, frozen=True):
     places: tuple[str, ...]
     """That held each of them, in words, such as `the office packhouse`."""
     images: tuple[str, ...]
-
-
-def note_elsewhere(data: Path, let_go: LetGo) -> None:
-    """Make it durable that these are not missed from now on."""
-    write_durably(data / FOLDER_NAME / f"{new_id()}.json", msgspec.json.encode(let_go))
 
 
 def images_elsewhere(data: Path) -> Mapping[str, tuple[str, ...]]:

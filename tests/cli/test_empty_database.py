@@ -15,7 +15,6 @@ sync --status
 sync {other}
 sync --pull {other}
 backup {other}
-prune
 growth
 export csv {other}/sizes.csv
 export geojson {other}/trees.geojson

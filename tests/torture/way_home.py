@@ -13,12 +13,10 @@ from signal import SIGKILL
 
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
-from pytest import MonkeyPatch
-from synced_folders import Laptop, Office, content, give_each_folder_its_disk, images
+from synced_folders import Laptop, Office, content, images
 
 from fieldcam.errors import RemoteUnreachable, StorageFull
 from fieldcam.sync.folder import FolderTransport
-from fieldcam.sync.pruning import prunable, prune
 from fieldcam.sync.sending import send
 
 TAGS = st.lists(st.sampled_from([11, 12, 21, 22]), min_size=1, max_size=2, unique=True)
@@ -75,18 +73,6 @@ class WayHome(RuleBasedStateMachine):
         clone = self._folder / f"clone {len(self._laptops)}"
         shutil.copytree(self._laptops[which].path, clone)
         self._laptops.append(Laptop(clone))
-
-    @rule(which=WHICH)
-    def prune(self, which: int) -> None:
-        """Only what the office has at this moment."""
-        laptop = self._laptops[which]
-        laptop.send(self._copy)
-        with MonkeyPatch.context() as patch, laptop.opened() as store:
-            give_each_folder_its_disk(patch)
-            found = prunable(store)
-            gone = [each for each, why in prune(store, found.pictures) if why is None]
-        HAPPENED["pruned picture"] += len(gone)
-        assert {name for each in gone for name in each.files} <= images(self._office.path)
 
     @rule(which=WHICH)
     def sync(self, which: int) -> None:

@@ -1,6 +1,5 @@
 """What the rows say of the devices that wrote them, for what goes between machines."""
 
-from collections import Counter
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -117,18 +116,6 @@ def stored_pictures(database: Database) -> tuple[StoredPicture, ...]:
         " FROM capture JOIN entry USING (id) ORDER BY turn"
     )
     return rows_as(database, StoredPicture, sql)
-
-
-def settled_pictures(database: Database) -> frozenset[EntryId]:
-    """Those that were read and decided on."""
-    settled = "SELECT id FROM capture_now WHERE reading IS NOT NULL AND action IS NOT NULL"
-    return frozenset(row["id"] for row in rows(database, settled))
-
-
-def shared_objects(database: Database) -> frozenset[str]:
-    """Files that more than one row rests on, as when two laptops imported the same images."""
-    times = Counter(each.name for each in stored_objects(database))
-    return frozenset(name for name, count in times.items() if count > 1)
 
 
 def stored_objects(database: Database) -> tuple[StoredObject, ...]:

@@ -1,0 +1,138 @@
+"""Data folders from which version 0.1.0 pruned images still open, verify, sync and recover."""
+
+import json
+import re
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from synced_folders import (
+    Laptop,
+    Office,
+    give_disks,
+    images,
+)
+
+from fieldcam.cli.main import main
+from fieldcam.errors import ExitCode, ImageElsewhere
+from fieldcam.store.captures import read_back
+from fieldcam.store.connection import rows
+from fieldcam.store.elsewhere import FOLDER_NAME
+from fieldcam.store.folder import DATABASE_NAME
+from fieldcam.store.queries.resuming import saved_capture
+from fieldcam.store.recovery.lost_rows import check_images
+from fieldcam.store.recovery.mending import recover
+from fieldcam.store.recovery.startup import startup_check
+from fieldcam.store.recovery.verifying import verify
+from fieldcam.store.store import Store
+
+Capture = pytest.CaptureFixture[str]
+
+
+@pytest.fixture(autouse=True)
+def disks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The office keeps its pictures beside its inbox."""
+    beside = ("inbox", "office")
+    give_disks(monkeypatch, lambda folder: "" if folder.name in beside else str(folder))
+
+
+class Home:
+    """A laptop with two pictures that an office has confirmed, and a backup of them."""
+
+    def __init__(self, folder: Path) -> None:
+        self.laptop, self.office = Laptop(folder / "one"), Office(folder / "office")
+        self.inbox, self.copy = folder / "inbox", folder / "copy"
+        self.captures = self.laptop.walk(11, 12)
+        self.laptop.send(self.inbox)
+        self.office.admit(self.laptop)
+        self.office.ingest(self.inbox)
+
+    def run(self, *arguments: str) -> int:
+        return main(["--data", str(self.laptop.path), *arguments])
+
+    def prune(self) -> None:
+        """Delete all images and record that, as `fieldcam prune` did in version 0.1.0."""
+        deleted = sorted(self.laptop.path.glob("objects/*/*.pgm"))
+        record = {
+            "places": ["the office packhouse", str(self.copy)],
+            "images": [image.name for image in deleted],
+        }
+        (self.laptop.path / "elsewhere").mkdir()
+        (self.laptop.path / "elsewhere" / "0123.json").write_text(json.dumps(record))
+        for image in deleted:
+            image.unlink()
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Home:
+    made = Home(tmp_path)
+    assert made.run("backup", str(made.copy)) == ExitCode.OK
+    return made
+
+
+def flip_last_bit(file: Path) -> None:
+    content = file.read_bytes()
+    file.write_bytes(content[:-1] + bytes([content[-1] ^ 1]))
+
+
+def test_whoever_reads_images_says_where_they_are(home: Home, capsys: Capture) -> None:
+    home.prune()
+    check_images(home.laptop.path)
+    with home.laptop.opened() as store:
+        assert not startup_check(store).sentences
+        saved = saved_capture(store.database, home.captures[0])
+        assert saved is not None
+        with pytest.raises(ImageElsewhere, match=r"kept at the office .* and in "):
+            read_back(saved)
+    capsys.readouterr()
+    assert home.run("verify") == ExitCode.OK
+    assert "Kept at the office, and let go here: 4 images" in capsys.readouterr().out
+    assert home.run("backup", str(home.copy.with_name("late"))) == ExitCode.OK
+    assert "4 images kept at the office, and not in this copy" in capsys.readouterr().out
+    assert home.run("sync", str(home.inbox), "--pull") == ExitCode.OK
+    assert not images(home.laptop.path)
+    assert home.run("sync", str(home.copy.with_name("new"))) == ExitCode.OK
+    said = capsys.readouterr().out
+    assert "4 image files not there: kept at the office" in said
+    assert "not whole" not in said
+
+
+@pytest.mark.parametrize("harm", [Path.unlink, flip_last_bit, lambda f: f.write_bytes(b"x")])
+def test_the_office_brings_back_what_a_copy_lost_later(
+    home: Home, harm: Callable[[Path], object], capsys: Capture
+) -> None:
+    before = images(home.copy)
+    home.prune()
+    harm(min(home.copy.glob("objects/*/*.pgm")))
+    for _ in range(2):
+        capsys.readouterr()
+        assert home.run("backup", str(home.copy)) == ExitCode.STORAGE
+        said = capsys.readouterr()
+        assert "pictures that are here: 3 files, each read back" in said.out
+        assert re.search(r"tag 1[12] of 21 May 2026: 1 image, at the office \S+$", said.out, re.M)
+        assert f"`fieldcam --data OFFICE sync {home.copy}`" in said.err
+    assert main(["--data", str(home.office.path), "sync", str(home.copy)]) == ExitCode.OK
+    assert home.run("backup", str(home.copy)) == ExitCode.OK
+    assert images(home.copy) == before
+
+
+def test_a_lost_database_is_made_anew_without_the_images(home: Home) -> None:
+    home.prune()
+    (home.laptop.path / DATABASE_NAME).unlink()
+    assert not verify(home.laptop.path).is_sound
+    assert recover(home.laptop.path).pictures == 2
+    with home.laptop.opened() as store:
+        assert _captures(store) == set(home.captures)
+
+
+def test_images_that_are_copied_back_are_here_again(home: Home) -> None:
+    home.prune()
+    shutil.copytree(home.copy / "objects", home.laptop.path / "objects", dirs_exist_ok=True)
+    found = verify(home.laptop.path)
+    assert found.is_sound and not found.elsewhere
+    assert (home.laptop.path / FOLDER_NAME).is_dir()
+
+
+def _captures(store: Store) -> set[str]:
+    return {row["id"] for row in rows(store.database, "SELECT id FROM capture")}
