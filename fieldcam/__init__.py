@@ -1,13 +1,64 @@
-"""fieldcam: sizes of tagged apple fruitlet clusters from a flash stereo camera."""
+"""Size apple fruitlets with a stereo camera, and predict fruit set for thinning decisions.
+
+The public API has three entry points:
+
+- `size` measures the fruitlets in one stereo pair.
+- `read_calipers` reads a caliper table, from which a forecast can be computed.
+- `open` opens a data folder, read-only, for its measurements and forecasts.
+
+Everything else in this package is internal and may change between versions.
+"""
 
 import os
 from datetime import date
+from importlib import import_module
+from typing import TYPE_CHECKING
 
-# onnxruntime 1.29 and later write a device's id into the home folder and send usage
+from fieldcam.errors import BadInput, FieldcamError
+
+if TYPE_CHECKING:
+    from fieldcam.api import (
+        Block,
+        Calipers,
+        DataFolder,
+        Forecast,
+        Recommendation,
+        SizeResult,
+        open,
+        read_calipers,
+        size,
+    )
+
+# onnxruntime 1.29 and later write a device ID into the home folder and send usage
 # data, unless this is set before it is loaded (microsoft/onnxruntime#27379).
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"
 
 __version__ = "0.1.0"
+__all__ = [
+    "BadInput",
+    "Block",
+    "Calipers",
+    "DataFolder",
+    "FieldcamError",
+    "Forecast",
+    "Recommendation",
+    "SizeResult",
+    "open",
+    "read_calipers",
+    "size",
+]
 
 EARLIEST_DAY = date(2026, 5, 1)
-"""Raised with the version: no clock that is right says an earlier day while this one runs."""
+"""A system clock that shows an earlier day is wrong. This is raised with each release."""
+
+
+def __getattr__(name: str) -> object:
+    """Import the API on first use, so that `import fieldcam` loads no large library."""
+    if name in __all__:
+        return getattr(import_module("fieldcam.api"), name)
+    raise AttributeError(f"module 'fieldcam' has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    """List the public names, for tab completion."""
+    return [*__all__, "__version__"]

@@ -25,6 +25,7 @@ from prerequisites import skip_unless_required
 from processes import stop_inheriting_signal_handling
 from watched_analysis import HERE, PATIENT, Watch, Watched
 
+from fieldcam import api
 from fieldcam.values.status import Limits, Setup
 from fieldcam.vision.pipeline import Pipeline
 
@@ -179,6 +180,12 @@ def data(tmp_path: Path) -> Path:
     }
     (folder / "manifest.json").write_text(json.dumps(manifest))
     return folder.parent
+
+
+@pytest.fixture(autouse=True)
+def fresh_networks() -> None:
+    """Keep the API from reusing networks, real or fake, that an earlier test loaded."""
+    api._loaded_pipeline.clear()  # noqa: SLF001
 
 
 @pytest.fixture

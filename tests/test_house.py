@@ -55,6 +55,7 @@ def test_the_command_line_defers_heavy_imports() -> None:
 
 def test_no_modules_import_each_other_in_a_circle(imports: grimp.ImportGraph) -> None:
     arrows = [(a, b) for a in imports.modules for b in imports.find_modules_directly_imported_by(a)]
+    arrows.remove(("fieldcam", "fieldcam.api"))  # For type checkers; at run time it is lazy.
     assert next(nx.simple_cycles(nx.DiGraph(arrows)), None) is None
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+import fieldcam
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -19,16 +20,10 @@ from fieldcam.cli.arguments import (
 )
 from fieldcam.cli.card_size import WHOSE_CARDS, add_tag_size, tag_size_of
 from fieldcam.cli.console import emit_either, narrate, table
-from fieldcam.cli.networks import checked_models
 from fieldcam.values import (
-    UNTAGGED_FROM,
-    Calibration,
     ClusterReading,
-    Expectation,
     Flag,
     Fruitlet,
-    Settings,
-    StereoPair,
 )
 from fieldcam.words import or_dash
 
@@ -51,9 +46,7 @@ def register(commands: Subparsers[Parser]) -> None:
     which.add_argument("--tag", type=tag_id, metavar="ID", help="the tag that is expected here")
     which.add_argument(
         "--without-tag",
-        dest="tag",
-        action="store_const",
-        const=UNTAGGED_FROM,
+        action="store_true",
         help="none hangs here: the cluster in the middle is meant",
     )
     add_tag_size(size)
@@ -71,43 +64,30 @@ def register(commands: Subparsers[Parser]) -> None:
 
 def _size(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.images import check_png_target, write_png
-    from fieldcam.report.documents.reading_report import reading_report
-    from fieldcam.report.overlay import draw_overlay
-    from fieldcam.vision.pipeline import Pipeline
 
     if arguments.overlay is not None:
         check_png_target(arguments.overlay)
-    pair, calibration = _load(arguments)
-    models = checked_models(arguments.data, arguments.models)
-    settings = Settings(
-        arguments.method, arguments.stereo, arguments.whole_image, tag_size_of(arguments)
+    result = fieldcam.size(
+        arguments.left,
+        arguments.right,
+        arguments.calibration,
+        rectify=arguments.rectify,
+        tag=arguments.tag,
+        untagged=arguments.without_tag,
+        expect=arguments.expect,
+        method=arguments.method,
+        stereo=arguments.stereo,
+        whole_image=arguments.whole_image,
+        tag_size_mm=tag_size_of(arguments),
+        models=arguments.models,
+        data=arguments.data,
     )
-    expectation = Expectation(arguments.tag, arguments.expect)
-    reading = Pipeline.from_models(models).analyse(pair, calibration, expectation, settings)
     if arguments.overlay is not None:
-        write_png(arguments.overlay, draw_overlay(pair.left, reading, models.honesty))
+        write_png(arguments.overlay, result.overlay())
     if arguments.json:
-        narrate(models.honesty)
-    lines = (*reading_lines(reading), "", models.honesty)
-    emit_either(arguments.json, reading_report(reading), lines)
-
-
-def _load(arguments: argparse.Namespace) -> tuple[StereoPair, Calibration]:
-    """The rectified pair and its camera."""
-    from fieldcam.calibration.formats.readers import load_rectified, load_stereo_rig
-    from fieldcam.calibration.rectification import Rectifier
-    from fieldcam.exchange.holes import torn_eyes
-    from fieldcam.exchange.images import check_against, read_pair
-
-    left, right = read_pair(arguments.left, arguments.right)
-    files = {"left": (arguments.left, left), "right": (arguments.right, right)}
-    pair = StereoPair(left, right, torn_eyes(files))
-    if arguments.rectify:
-        rig = load_stereo_rig(arguments.calibration, pair.size_px)
-        return Rectifier(rig).rectify(pair), rig.rectified
-    calibration = load_rectified(arguments.calibration, pair.size_px)
-    check_against(calibration, pair.left)
-    return pair, calibration
+        narrate(result.disclaimer)
+    lines = (*reading_lines(result.analysis), "", result.disclaimer)
+    emit_either(arguments.json, result.to_dict(), lines)
 
 
 def reading_lines(reading: ClusterReading) -> list[str]:

@@ -90,7 +90,7 @@ def test_without_a_name_it_is_the_newest_block_with_two_visits(
         store.block(Block("East", "Home", "Gala", 2026))
     _, out, err = run(capsys, "growth", "--data", field, "--json")
     assert json.loads(out)["block"] == "North"
-    assert 'Of 3 blocks this is "North"; --block names another.' in err
+    assert 'Using "North", one of 3 blocks.' in err
     assert "2 of 2 clusters" in err
     refused = run(capsys, "growth", "--data", field, "--block", "West")
     assert 'Blocks: "East", "North", "South, upper".' in refused[2]

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
 from datetime import date
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
 
+import fieldcam
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -22,24 +19,15 @@ from fieldcam.cli.arguments import (
     warn_if_implausible,
 )
 from fieldcam.cli.console import emit_either, narrate
-from fieldcam.cli.looking import READ_AGAIN, looked_at
+from fieldcam.cli.looking import looked_at
 from fieldcam.cli.over_days.stored_block import stored_block
 from fieldcam.cli.progress import progress
 from fieldcam.errors import BadInput
 from fieldcam.growth.places import Association
 from fieldcam.growth.size_rule import SizeRule
 
-if TYPE_CHECKING:
-    from fieldcam.growth.crop import CropPlan
-    from fieldcam.growth.outlook import Outlook
-    from fieldcam.growth.trees import TreeForecast
-    from fieldcam.session.over_days.block_growth import KnownCluster
-    from fieldcam.store.read_only import ReadOnlyStore
-    from fieldcam.values import BlockSummary
-
 _METHOD = Association.GEOMETRY
 WHY_HTML = "the report is a page"
-SIMULATED = "The captures are simulated."
 
 
 def register(commands: Subparsers[Parser]) -> None:
@@ -107,123 +95,62 @@ def _add_crop(parser: Parser) -> None:
     )
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class _Told:
-    """What is said of a block: for programs, for reading, and as a page to print."""
-
-    document: Mapping[str, Any]
-    lines: Iterable[str]
-    page: Callable[[], str]
-
-
 def _growth(arguments: argparse.Namespace) -> None:
+    from fieldcam.cli.over_days.growth_words import growth_lines, untagged_growth_lines
     from fieldcam.disk.targets import check_target, write_target
+    from fieldcam.growth.outlook import Outlook
 
     if arguments.report is not None:
         check_target(arguments.report, ".html", WHY_HTML)
-    told = _of_stored(arguments) if arguments.calipers is None else _of_table(arguments)
+    compute = _forecast_stored if arguments.calipers is None else _forecast_table
+    forecast = compute(arguments)
     if arguments.report is not None:
-        write_target(arguments.report, told.page().encode())
+        write_target(arguments.report, forecast.to_html().encode())
         narrate(f"Wrote {arguments.report}.")
-    emit_either(arguments.json, told.document, told.lines)
+    report, notes = forecast.details.report, forecast.details.notes
+    if isinstance(report, Outlook):
+        lines = growth_lines(report, notes)
+    else:
+        lines = untagged_growth_lines(report, notes)
+    emit_either(arguments.json, forecast.to_dict(), lines)
 
 
-def _of_table(arguments: argparse.Namespace) -> _Told:
-    from fieldcam.exchange.calipers.caliper_tables import read_calipers
-    from fieldcam.growth.outlook import table_outlook
-    from fieldcam.values import SprayRecord
+def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
+    from fieldcam.session.set_up.trunks import girth_mm
 
     _refuse_picture_options(arguments)
-    plan = _plan(arguments)
+    calipers = fieldcam.read_calipers(
+        arguments.calipers, block=arguments.block, blank=arguments.blank, dates=arguments.dates
+    )
+    forecast = calipers.forecast(
+        bloom_clusters=arguments.bloom_clusters,
+        target=arguments.target,
+        start=arguments.start,
+        end=arguments.end,
+        sprayed=arguments.sprayed,
+        trunk_girth_mm=None if arguments.trunk is None else girth_mm(arguments.trunk),
+        per_cm2=arguments.per_cm2,
+        price=arguments.price,
+    )
+    if arguments.per_cm2 is not None and arguments.target is not None:
+        narrate("--per-cm2 was ignored, because --target takes precedence.")
     _warn_about_implausible_options(arguments)
-    table = read_calipers(
-        arguments.calipers, arguments.dates, block=arguments.block, blank=arguments.blank
-    )
-    between = arguments.start, arguments.end
-    sprays = [SprayRecord(day) for day in arguments.sprayed]
-    growth = table_outlook(
-        table.record, table.alternatives, table.cells, between, plan, sprays, date.today()
-    )
-    return _told(growth, table.notes)
+    return forecast
 
 
-def _of_stored(arguments: argparse.Namespace) -> _Told:
-    from fieldcam.store.queries.blocks import is_without_tags
-    from fieldcam.values import DataKind
-
+def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
     _refuse_table_options(arguments)
     with looked_at(arguments.data) as store:
-        block = stored_block(store.database, arguments.block, visits=2)
-        simulated = store.folder.kind is DataKind.SIMULATED
-        of_block = _of_untagged if is_without_tags(store.database, block.id) else _of_tagged
-        return of_block(arguments, store, block, simulated)
-
-
-def _of_untagged(
-    arguments: argparse.Namespace, store: ReadOnlyStore, block: BlockSummary, simulated: bool
-) -> _Told:
-    from fieldcam.cli.over_days.growth_words import untagged_growth_lines
-    from fieldcam.report.documents.growth_report import untagged_report
-    from fieldcam.report.untagged_page import untagged_page
-    from fieldcam.session.over_days.block_growth import untagged_outlook
-
-    for option, value in (("--associate", arguments.associate), ("--same-day", arguments.same_day)):
-        if value is not None:
-            raise BadInput(f"{option} goes with tagged blocks: without tags nobody is followed.")
-    between, today = (arguments.start, arguments.end), None if simulated else date.today()
-    growth = untagged_outlook(store.database, block.id, between, today)
-    notes = (SIMULATED,) if simulated else ()
-    page = partial(untagged_page, growth, notes, simulated)
-    return _Told(untagged_report(growth, notes), untagged_growth_lines(growth, notes), page)
-
-
-def _of_tagged(
-    arguments: argparse.Namespace, store: ReadOnlyStore, block: BlockSummary, simulated: bool
-) -> _Told:
-    from fieldcam.growth.warnings.warning import Warning
-    from fieldcam.session.over_days.block_growth import COMPARED, block_outlook, known_clusters
-    from fieldcam.session.over_days.growing import block_rows
-    from fieldcam.session.over_days.tree_map import tree_map
-    from fieldcam.store.seals import damage_sentence
-
-    method: Association = arguments.associate or _METHOD
-    methods = tuple(dict.fromkeys((method, *COMPARED)))
-    rows = block_rows(store.database, block.id)
-    followed = known_clusters(store.database, rows, {}, methods, arguments.same_day)
-    known = tuple(progress(followed, len(rows), "cluster"))
-    between, today = (arguments.start, arguments.end), None if simulated else date.today()
-    growth = block_outlook(store.database, block.id, known, method, between, today)
-    if store.damaged:
-        left_out = Warning("damaged_readings", f"{damage_sentence(store.damaged)} {READ_AGAIN}")
-        growth = replace(growth, warnings=(left_out, *growth.warnings))
-    notes = (SIMULATED,) if simulated else ()
-    thumbnails = None if arguments.report is None else _thumbnails(store, known, growth, method)
-    trees = tree_map(store.database, block.id, growth.found, today)
-    return _told(growth, notes, thumbnails, simulated, trees)
-
-
-def _told(
-    growth: Outlook,
-    notes: Sequence[str],
-    thumbnails: Mapping[int, bytes] | None = None,
-    simulated: bool = False,
-    trees: Sequence[TreeForecast] = (),
-) -> _Told:
-    from fieldcam.cli.over_days.growth_words import growth_lines
-    from fieldcam.report.documents.growth_report import growth_report
-    from fieldcam.report.growth_page import growth_page
-
-    page = partial(growth_page, growth, notes, thumbnails, simulated, trees)
-    return _Told(growth_report(growth, notes, trees), growth_lines(growth, notes), page)
-
-
-def _thumbnails(
-    store: ReadOnlyStore, known: tuple[KnownCluster, ...], growth: Outlook, method: Association
-) -> dict[int, bytes]:
-    from fieldcam.session.over_days.cluster_pictures import cluster_pictures
-
-    tracked = ((each, each.tracked[method]) for each in known)
-    return cluster_pictures(store.database, tracked, growth.found.end.days[-1])
+        summary = stored_block(store.database, arguments.block, visits=2)
+        block = fieldcam.Block(fieldcam.DataFolder(store.folder.path, store), summary)
+        return block.forecast(
+            start=arguments.start,
+            end=arguments.end,
+            associate=arguments.associate,
+            same_day=arguments.same_day,
+            photos=arguments.report is not None,
+            progress=lambda clusters, total: progress(clusters, total, "cluster"),
+        )
 
 
 def _refuse_table_options(arguments: argparse.Namespace) -> None:
@@ -252,23 +179,6 @@ def _refuse_picture_options(arguments: argparse.Namespace) -> None:
     for option, value in given.items():
         if value is not None:
             raise BadInput(f"{option} goes with stored pictures, not with --calipers.")
-
-
-def _plan(arguments: argparse.Namespace) -> CropPlan | None:
-    from fieldcam.growth.crop import CropPlan, trunk_cm2
-    from fieldcam.session.set_up.trunks import checked_load, girth_mm
-
-    trunk = None if arguments.trunk is None else trunk_cm2(girth_mm(arguments.trunk))
-    target = arguments.target
-    if arguments.per_cm2 is not None:
-        if trunk is None:
-            raise BadInput("--per-cm2 needs the tree's trunk.", "Name its girth with --trunk.")
-        if target is not None:
-            narrate("--per-cm2 is not used: --target goes first.")
-        target = target or checked_load(arguments.per_cm2) * trunk
-    if arguments.bloom_clusters is None:
-        return None
-    return CropPlan(arguments.bloom_clusters, target, trunk, arguments.price)
 
 
 def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:

@@ -82,6 +82,30 @@ def block_named(database: Database, name: str) -> BlockSummary | None:
     return found[0] if found else None
 
 
+def choose_block(database: Database, name: str | None, min_visits: int = 0) -> BlockSummary:
+    """Return the block with a name, or else the newest one, preferring those with enough visits.
+
+    Raises:
+        BadInput: If there is no such block, or several have the name.
+    """
+    by_id = {block.id: block for block in blocks(database)}
+    if name is None:
+        newest = [by_id[key] for key in newest_blocks(database) if key in by_id]
+        visited = (
+            block
+            for block in newest
+            if sum(visit.accepted > 0 for visit in visits(database, block.id)) >= min_visits
+        )
+        chosen = next(visited, next(iter(newest), None))
+    else:
+        chosen = block_named(database, name)
+    if chosen is None:
+        names = ", ".join(f'"{each.name}"' for each in by_id.values()) or "none"
+        which = "" if name is None else f' "{name}"'
+        raise BadInput(f"There is no block{which} in the data folder.", f"Blocks: {names}.")
+    return chosen
+
+
 def block_name(database: Database, key: EntryId) -> str:
     """As `blocks` has it."""
     for block in blocks(database):

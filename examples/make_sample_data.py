@@ -1,0 +1,43 @@
+"""Write simulated input for the other examples into the current folder.
+
+The files are a stereo pair with its calibration (left.png, right.png, camera.yml), a caliper
+table (gala.csv), and a data folder with three visits of one block (season/).
+"""
+
+from datetime import date, timedelta
+from pathlib import Path
+
+import numpy as np
+
+from fieldcam.app.season_rows import write_season
+from fieldcam.calibration.rectified_file import rectified_file
+from fieldcam.exchange.images import write_png
+from fieldcam.simulator import BlockPlan, capture
+
+DAYS = (0, 4, 8)
+CALIPER_SD_MM = 0.2
+
+block = BlockPlan.plan(1, 70)
+
+shot = capture(block, cluster_index=0, day=4)
+write_png(Path("left.png"), shot.pair.left)
+write_png(Path("right.png"), shot.pair.right)
+Path("camera.yml").write_bytes(rectified_file(shot.calibration))
+
+rng = np.random.default_rng(1)
+dates = [str(date(2026, 5, 18) + timedelta(day)) for day in DAYS]
+rows = [["tree", "cluster", "fruit", *dates]]
+for index, cluster in enumerate(block.clusters):
+    for number, fruitlet in enumerate(cluster.fruitlets, start=1):
+        sizes = [
+            f"{rng.normal(fruitlet.diameter_mm(day), CALIPER_SD_MM):.1f}"
+            if fruitlet.hangs(day)
+            else "fallen"
+            for day in DAYS
+        ]
+        rows.append([str(index // 14 + 1), str(cluster.tag_id), str(number), *sizes])
+Path("gala.csv").write_text("".join(f"{','.join(row)}\n" for row in rows))
+
+if not Path("season").exists():
+    write_season(Path("season"))
+print("Wrote left.png, right.png, camera.yml, gala.csv and season/.")

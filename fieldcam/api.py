@@ -1,0 +1,671 @@
+"""The public Python API. The `size` and `growth` commands are thin layers over it.
+
+The examples use the files that `examples/make_sample_data.py` writes. Large libraries are imported
+inside the functions that need them, so that reading a caliper table does not load OpenCV.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+from base64 import b64encode
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import date, datetime
+from enum import StrEnum
+from html import escape
+from numbers import Integral, Real
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Self, TypeVar
+
+import numpy as np
+
+from fieldcam.errors import BadInput, PairMismatch
+from fieldcam.growth.places import Association
+from fieldcam.growth.size_rule import SizeRule
+from fieldcam.models import Models, find_models, verify_model
+from fieldcam.values import (
+    HIGHEST_TAG_ID,
+    TAG_SIZE_MM,
+    UNTAGGED_FROM,
+    BlankMeaning,
+    BlockSummary,
+    Calibration,
+    ClusterReading,
+    Expectation,
+    Fruitlet,
+    ImageU8,
+    Matcher,
+    Method,
+    Settings,
+    SprayRecord,
+    StereoPair,
+    Verdict,
+)
+
+if TYPE_CHECKING:
+    from fieldcam.exchange.calipers.caliper_tables import CaliperTable
+    from fieldcam.session.over_days.stored_forecast import BlockForecast, Progress
+    from fieldcam.store.read_only import ReadOnlyStore
+    from fieldcam.vision.pipeline import Pipeline
+
+StrPath = str | os.PathLike[str]
+Day = date | str
+"""A date, or its ISO form such as "2026-05-21"."""
+Record = dict[str, Any]
+Choice = TypeVar("Choice", bound=StrEnum)
+
+_loaded_pipeline: list[tuple[Models, Pipeline]] = []
+"""The networks of the last call to `size`, if any; loading them takes about a second."""
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class SizeResult:
+    """The fruitlets of one stereo pair, and whether the pair is good enough to keep."""
+
+    analysis: ClusterReading
+    """The complete internal result, with masks and disparity. Its fields may change."""
+    image: ImageU8
+    """(H, W, 3) uint8 RGB: the rectified left image, which all pixel coordinates refer to."""
+    disclaimer: str
+    """One sentence on what the networks were trained on."""
+
+    @property
+    def verdict(self) -> Verdict:
+        """The `status` ("accept", "confirm" or "retake") and its `reasons` (`code`, `text`)."""
+        return self.analysis.verdict
+
+    @property
+    def fruitlets(self) -> tuple[Fruitlet, ...]:
+        """All detected fruitlets; `in_target` marks those of the tagged cluster.
+
+        `diameter_mm` and `sd_mm` are None if a fruitlet could not be sized, and `flags` says why.
+        """
+        return self.analysis.fruitlets
+
+    def to_dict(self) -> Record:
+        """Return the document that `fieldcam size --json` prints."""
+        from fieldcam.report.documents.reading_report import reading_report
+
+        return _to_plain(reading_report(self.analysis))
+
+    def to_records(self) -> list[Record]:
+        """Return one dict per fruitlet, with the pair's tag and verdict, for a data frame."""
+        tag = self.analysis.tag
+        shared = {"tag": None if tag is None else tag.id, "verdict": self.verdict.status.value}
+        return [shared | each for each in self.to_dict()["fruitlets"]]
+
+    def overlay(self) -> ImageU8:
+        """Draw the outlines, diameters and verdict on the left image, as (H, W, 3) uint8 RGB.
+
+        A small image is enlarged so that the labels are legible.
+        """
+        from fieldcam.report.overlay import draw_overlay
+
+        return draw_overlay(self.image, self.analysis, self.disclaimer)
+
+    def __repr__(self) -> str:
+        tag, target = self.analysis.tag, self.analysis.target
+        sized = sum(each.diameter_mm is not None for each in target)
+        where = "no tag" if tag is None else f"tag {tag.id}"
+        return f"<SizeResult {self.verdict.status}, {where}, {sized} of {len(target)} sized>"
+
+    def _repr_html_(self) -> str:
+        from fieldcam.exchange.images import encode_png
+
+        png = b64encode(encode_png(self.overlay())).decode()
+        return f'<img alt="{escape(repr(self))}" width="720" src="data:image/png;base64,{png}">'
+
+
+def size(
+    left: StrPath | ImageU8,
+    right: StrPath | ImageU8,
+    calibration: StrPath,
+    *,
+    rectify: bool = False,
+    tag: int | None = None,
+    untagged: bool = False,
+    expect: int | None = None,
+    method: str = "default",
+    stereo: str = "raft",
+    whole_image: bool = False,
+    tag_size_mm: float = TAG_SIZE_MM,
+    models: StrPath | None = None,
+    data: StrPath | None = None,
+) -> SizeResult:
+    """Measure the fruitlets of the tagged cluster in one stereo pair.
+
+    The networks are loaded on the first call and reused by later calls.
+
+    Args:
+        left: The left image: a PNG, JPEG, PGM or PPM file, or a uint8 array that is (H, W, 3) RGB
+            or (H, W) gray. OpenCV reads BGR, so reverse the channels of its arrays.
+        right: The right image, of the same size.
+        calibration: A ROS, OpenCV or Kalibr calibration file of the camera.
+        rectify: Whether the images are raw and must be rectified first.
+        tag: The AprilTag ID that should be in the image. By default any tag is accepted.
+        untagged: Measure the cluster at the center of the image instead of looking for a tag.
+        expect: The number of fruitlets on the last visit. Another count gives "confirm".
+        method: "default", or "paper" for the sizing method of Freeman et al.
+        stereo: "raft" for RAFT-Stereo, or "sgbm" for semi-global block matching.
+        whole_image: Search the whole image instead of the region around the tag.
+        tag_size_mm: The side length of the tag's black square.
+        models: A folder with custom networks and their manifest.
+        data: The data folder whose custom networks are used, if it has any. By default it is
+            `FIELDCAM_DATA`, or else the user's data folder.
+
+    Returns:
+        The result, whatever its verdict. Check `verdict.status` before using the sizes.
+
+    Raises:
+        BadInput: If an argument, an image, the calibration or a network cannot be used.
+
+    Examples:
+        >>> import fieldcam
+        >>> result = fieldcam.size("left.png", "right.png", calibration="camera.yml")
+        >>> print(result.verdict.status)
+        accept
+        >>> round(max(each.diameter_mm for each in result.fruitlets if each.in_target))
+        12
+        >>> result.overlay().dtype
+        dtype('uint8')
+    """
+    from fieldcam.store.folder import data_path_if_any
+
+    if untagged and tag is not None:
+        raise BadInput("tag and untagged cannot be used together.", "Pass only one of them.")
+    expectation = Expectation(
+        UNTAGGED_FROM if untagged else _check_count("tag", tag, HIGHEST_TAG_ID),
+        _check_count("expect", expect),
+    )
+    settings = Settings(
+        _check_choice("method", method, Method),
+        _check_choice("stereo", stereo, Matcher),
+        bool(whole_image),
+        _check_positive("tag_size_mm", tag_size_mm),
+    )
+    pair, camera = _load_pair(left, right, _check_path("calibration", calibration), rectify)
+    networks = find_models(
+        data_path_if_any(None if data is None else _check_path("data", data)),
+        named=None if models is None else _check_path("models", models),
+    )
+    analysis = _load_pipeline(networks).analyse(pair, camera, expectation, settings)
+    return SizeResult(analysis, pair.left, networks.honesty)
+
+
+@dataclass(frozen=True, slots=True)
+class Recommendation:
+    """Whether to spray thinner again."""
+
+    code: str
+    """One of "thin_again", "on_target", "do_not_thin" and "none"."""
+    reason: str
+    """What to do, or what would allow a recommendation."""
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Forecast:
+    """The predicted fruit set and crop load of a block, by the Fruitlet Growth Model."""
+
+    details: BlockForecast
+    """The complete internal result. Its fields may change."""
+
+    @property
+    def recommendation(self) -> Recommendation:
+        """The spray advice."""
+        from fieldcam.report.growth_text import format_reason
+
+        advice = self.details.report.recommendation
+        return Recommendation(advice.code.value, format_reason(advice))
+
+    @property
+    def set_pct(self) -> float | None:
+        """The percentage of the first visit's fruitlets that will persist; None if unknown."""
+        value: float | None = self.to_dict()["set_pct_of_initial"]
+        return value
+
+    @property
+    def fruit_per_tree(self) -> float | None:
+        """The predicted crop load; None without a bloom count, or if the set is unknown."""
+        crop = self.details.report.crop
+        return None if crop is None else crop.fruit
+
+    def to_dict(self) -> Record:
+        """Return the document that `fieldcam growth --json` prints."""
+        from fieldcam.growth.outlook import Outlook
+        from fieldcam.report.documents.growth_report import growth_report, untagged_report
+
+        report, notes = self.details.report, self.details.notes
+        if isinstance(report, Outlook):
+            return _to_plain(growth_report(report, notes, self.details.trees))
+        return _to_plain(untagged_report(report, notes))
+
+    def to_records(self) -> list[Record]:
+        """Return one dict per fruitlet for a data frame; an untagged block has none.
+
+        The keys are `tag`, `fruitlet`, `state` ("persist", "abscise", "fallen", "not_seen", "new"
+        or "ignored") and `rate_mm_per_day`, which is None without a size on both visits.
+        """
+        keys = ("tag", "fruitlet", "state", "rate_mm_per_day")
+        return [{key: each[key] for key in keys} for each in self.to_dict()["fruitlets"]]
+
+    def to_html(self) -> str:
+        """Return the printable page of `fieldcam growth --report`; it needs the `report` extra."""
+        from fieldcam.growth.outlook import Outlook
+        from fieldcam.report.growth_page import growth_page
+        from fieldcam.report.untagged_page import untagged_page
+
+        each = self.details
+        if isinstance(each.report, Outlook):
+            return growth_page(each.report, each.notes, each.thumbnails, each.simulated, each.trees)
+        return untagged_page(each.report, each.notes, each.simulated)
+
+    def __repr__(self) -> str:
+        from fieldcam.report.growth_text import format_percent
+
+        fruit = "" if self.fruit_per_tree is None else f", {self.fruit_per_tree:.0f} fruit/tree"
+        return f"<Forecast {self.recommendation.code}, set {format_percent(self.set_pct)}{fruit}>"
+
+    def _repr_html_(self) -> str:
+        from fieldcam.report.growth_text import figure_lines, format_recommendation
+
+        report = self.details.report
+        figures = "<br>".join(map(escape, figure_lines(report)))
+        warnings = "".join(f"<li>{escape(each.text)}</li>" for each in report.warnings)
+        headline = escape(format_recommendation(report.recommendation))
+        return f"<p><strong>{headline}</strong><br>{figures}</p><ul>{warnings}</ul>"
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Calipers:
+    """The caliper measurements of one block, as `read_calipers` returns them."""
+
+    _table: CaliperTable
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """The assumptions that were made in reading the table, one sentence each."""
+        return self._table.notes
+
+    def to_records(self) -> list[Record]:
+        """Return one dict per fruitlet and visit, for a data frame.
+
+        The keys are `tree`, `cluster`, `fruit`, `date`, `state` ("sized", "seen", "fallen" or
+        "not_seen") and `diameter_mm`. Suspected typos are included; only `forecast` excludes them.
+        """
+        block = self._table.record
+        return [
+            {
+                "tree": block.tree_of.get(each.tag_id),
+                "cluster": each.tag_id,
+                "fruit": each.fruitlet,
+                "date": day.isoformat(),
+                "state": seen.presence.value,
+                "diameter_mm": seen.diameter_mm,
+            }
+            for each in block.fruitlets
+            for day, seen in each.seen_on
+        ]
+
+    def forecast(
+        self,
+        *,
+        bloom_clusters: float | None = None,
+        target: float | None = None,
+        start: Day | None = None,
+        end: Day | None = None,
+        sprayed: Iterable[Day] = (),
+        trunk_girth_mm: float | None = None,
+        per_cm2: float | None = None,
+        price: float | None = None,
+    ) -> Forecast:
+        """Predict fruit set from the growth between two visits.
+
+        Args:
+            bloom_clusters: Flower clusters per tree; needed for a crop load and a recommendation.
+            target: The target crop load in fruit per tree; needed for a recommendation.
+            start: The earlier visit. By default, the latest one at least three days before `end`.
+            end: The later visit. By default, the newest.
+            sprayed: The dates of thinning sprays.
+            trunk_girth_mm: The circumference of the average trunk.
+            per_cm2: The target in fruit per cm² of trunk cross-section, if `target` is not given.
+            price: The value of one apple at harvest.
+
+        Raises:
+            BadInput: If an argument is invalid, or no fruitlet has a size on both visits.
+
+        Examples:
+            >>> import fieldcam
+            >>> calipers = fieldcam.read_calipers("gala.csv")
+            >>> forecast = calipers.forecast(bloom_clusters=70, target=110)
+            >>> forecast
+            <Forecast thin_again, set 45%, 147 fruit/tree>
+            >>> forecast.recommendation.code
+            'thin_again'
+        """
+        from fieldcam.growth.crop import CropPlan, trunk_cm2
+        from fieldcam.growth.outlook import table_outlook
+        from fieldcam.session.over_days.stored_forecast import BlockForecast
+        from fieldcam.session.set_up.trunks import checked_load
+
+        bloom = _check_optional("bloom_clusters", bloom_clusters)
+        fruit, density = _check_optional("target", target), _check_optional("per_cm2", per_cm2)
+        girth_mm = _check_optional("trunk_girth_mm", trunk_girth_mm)
+        value = _check_optional("price", price)
+        area_cm2 = None if girth_mm is None else trunk_cm2(girth_mm)
+        if density is not None:
+            if area_cm2 is None:
+                raise BadInput(
+                    "A target per cm\N{SUPERSCRIPT TWO} needs the trunk size.",
+                    "Pass --trunk, or trunk_girth_mm in Python.",
+                )
+            fruit = fruit or checked_load(density) * area_cm2
+        plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2, value)
+        sprays = [SprayRecord(day) for day in _check_days("sprayed", sprayed)]
+        table, between = self._table, _check_interval(start, end)
+        report = table_outlook(
+            table.record, table.alternatives, table.cells, between, plan, sprays, date.today()
+        )
+        return Forecast(BlockForecast(report, table.notes))
+
+    def __repr__(self) -> str:
+        block = self._table.record
+        counts = f"{len(block.fruitlets)} fruitlets, {len(block.visits)} dates"
+        return f"<Calipers {block.name!r}, {counts}>"
+
+
+def read_calipers(
+    path: StrPath, *, block: str | None = None, blank: str | None = None, dates: Iterable[Day] = ()
+) -> Calipers:
+    """Read a caliper table from a CSV, Excel or OpenDocument file.
+
+    The table may have one row per fruitlet with a column for each visit, or one row per size.
+    docs/tables.md describes the layouts.
+
+    Args:
+        path: The file.
+        block: The block, variety or treatment to read, if the file has several.
+        blank: What an empty cell means: "fallen" or "unmeasured". By default it is inferred.
+        dates: The dates of the visits, if the table only numbers them.
+
+    Raises:
+        BadInput: If the file cannot be used. The message lists every problem with its cell.
+
+    Examples:
+        >>> import fieldcam
+        >>> calipers = fieldcam.read_calipers("gala.csv")
+        >>> calipers
+        <Calipers 'gala', 328 fruitlets, 3 dates>
+        >>> list(calipers.to_records()[0])
+        ['tree', 'cluster', 'fruit', 'date', 'state', 'diameter_mm']
+    """
+    from fieldcam.exchange.calipers import caliper_tables
+
+    table = caliper_tables.read_calipers(
+        _check_path("path", path),
+        _check_days("dates", dates),
+        block=None if block is None else str(block),
+        blank=None if blank is None else _check_choice("blank", blank, BlankMeaning),
+    )
+    return Calipers(table)
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Block:
+    """One stored block: one variety of one orchard in one season."""
+
+    _folder: DataFolder
+    _summary: BlockSummary
+
+    @property
+    def name(self) -> str:
+        """The block's name, with its orchard or season if another block has the same one."""
+        return self._summary.name
+
+    def to_records(self) -> list[Record]:
+        """Return the rows of `fieldcam export csv`: one dict per fruitlet and capture.
+
+        Retaken captures and fruitlets of neighboring clusters are included. For the measurements
+        that count, keep the rows with `decision == "accept"` and `in_target`. docs/tables.md
+        describes the columns.
+        """
+        from fieldcam.exchange.block_tables import READING_COLUMNS
+        from fieldcam.session.over_days.exported import captures_of, table_rows
+
+        database = self._folder.store.database
+        captures = captures_of(database, self._summary.id)
+        rows = table_rows(database, self._summary, captures, lambda capture, form: {})
+        return [_to_plain({name: row.get(name) for name in READING_COLUMNS}) for row in rows]
+
+    def forecast(
+        self,
+        *,
+        start: Day | None = None,
+        end: Day | None = None,
+        associate: str | None = None,
+        same_day: str | None = None,
+        photos: bool = False,
+        progress: Progress | None = None,
+    ) -> Forecast:
+        """Predict fruit set, using the bloom counts, target and sprays stored with the block.
+
+        Args:
+            start: The earlier visit. By default, the latest one at least three days before `end`.
+            end: The later visit. By default, the newest.
+            associate: How to match fruitlets between captures: "geometry" (the default), "paper"
+                or "size-order".
+            same_day: Which size counts if two captures of a day show a fruitlet: "better-known"
+                or "larger".
+            photos: Whether `Forecast.to_html` should show a photo of each cluster.
+            progress: A function that takes an iterable of clusters and its length, and yields the
+                same items while it shows progress.
+
+        Raises:
+            BadInput: If an argument is invalid, or no fruitlet has a size on both visits.
+        """
+        from fieldcam.session.over_days.stored_forecast import forecast_stored_block
+
+        details = forecast_stored_block(
+            self._folder.store,
+            self._summary.id,
+            _check_interval(start, end),
+            None if associate is None else _check_choice("associate", associate, Association),
+            None if same_day is None else _check_choice("same_day", same_day, SizeRule),
+            with_thumbnails=photos,
+            progress=progress,
+        )
+        return Forecast(details)
+
+    def __repr__(self) -> str:
+        return f"<Block {self.name!r}>"
+
+
+@dataclass(slots=True, eq=False, repr=False)
+class DataFolder:
+    """A data folder that is open for reading. The app may keep writing to it meanwhile."""
+
+    path: Path
+    _store: ReadOnlyStore | None = field(default=None)
+
+    @property
+    def store(self) -> ReadOnlyStore:
+        """The internal store. Its interface may change."""
+        if self._store is None:
+            raise BadInput(f"{self.path} has been closed.", "Use it inside the `with` block.")
+        return self._store
+
+    @property
+    def blocks(self) -> tuple[Block, ...]:
+        """All blocks in the folder."""
+        from fieldcam.store.queries.blocks import blocks
+
+        return tuple(Block(self, each) for each in blocks(self.store.database))
+
+    def block(self, name: str | None = None) -> Block:
+        """Return the block with this name, or by default the newest one with two visits.
+
+        Raises:
+            BadInput: If no block, or more than one, has the name.
+        """
+        from fieldcam.store.queries.blocks import choose_block
+
+        wanted = None if name is None else str(name)
+        return Block(self, choose_block(self.store.database, wanted, min_visits=2))
+
+    def close(self) -> None:
+        """Close the database. Forecasts and records that were already computed stay usable."""
+        if self._store is not None:
+            self._store.close()
+        self._store = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        state = "closed" if self._store is None else f"blocks {[each.name for each in self.blocks]}"
+        return f"<DataFolder {str(self.path)!r}, {state}>"
+
+
+def open(path: StrPath | None = None) -> DataFolder:
+    """Open a data folder read-only.
+
+    Args:
+        path: The folder. By default it is `FIELDCAM_DATA`, or else the user's data folder.
+
+    Raises:
+        FieldcamError: If the path is not a data folder that this version can read.
+
+    Examples:
+        >>> import fieldcam
+        >>> with fieldcam.open("season") as data:
+        ...     data.blocks
+        ...     data.block("Hollow").forecast()
+        (<Block 'Hollow'>,)
+        <Forecast on_target, set 31%, 110 fruit/tree>
+    """
+    from fieldcam.store.folder import data_path
+    from fieldcam.store.read_only import open_read_only
+
+    folder = data_path(None if path is None else _check_path("path", path))
+    return DataFolder(folder, open_read_only(folder))
+
+
+def _load_pair(
+    left: StrPath | ImageU8, right: StrPath | ImageU8, calibration: Path, rectify: bool
+) -> tuple[StereoPair, Calibration]:
+    """Return the rectified pair and its camera."""
+    from fieldcam.calibration.formats.readers import load_rectified, load_stereo_rig
+    from fieldcam.calibration.rectification import Rectifier
+    from fieldcam.exchange.holes import torn_eyes
+    from fieldcam.exchange.images import check_against
+
+    sides = {"left": _load_image("left", left), "right": _load_image("right", right)}
+    (_, left_image), (_, right_image) = sides.values()
+    if left_image.shape != right_image.shape:
+        sizes = [
+            f"{path.name} is {image.shape[1]} x {image.shape[0]}" for path, image in sides.values()
+        ]
+        raise PairMismatch(f"{' and '.join(sizes)} pixels.", "Pass the two images of one capture.")
+    pair = StereoPair(left_image, right_image, torn_eyes(sides))
+    if rectify:
+        rig = load_stereo_rig(calibration, pair.size_px)
+        return Rectifier(rig).rectify(pair), rig.rectified
+    camera = load_rectified(calibration, pair.size_px)
+    check_against(camera, pair.left)
+    return pair, camera
+
+
+def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
+    """Return the image's file, or its argument name for an array, and its RGB pixels."""
+    from fieldcam.exchange.images import read_image
+    from fieldcam.images.pixels import as_rgb
+
+    if not isinstance(source, np.ndarray):
+        path = _check_path(name, source, "a path or a NumPy array")
+        return path, read_image(path)
+    is_image = source.size > 0 and (source.ndim == 2 or source.shape[2:] == (3,))
+    if source.dtype != np.uint8 or not is_image:
+        raise BadInput(
+            f"{name} has shape {source.shape} and dtype {source.dtype}.",
+            "Pass a uint8 array that is (H, W, 3) RGB or (H, W) gray.",
+        )
+    # A copy, because the caller may reuse the array for the next frame before drawing the overlay.
+    return Path(name), as_rgb(source).copy()
+
+
+def _load_pipeline(networks: Models) -> Pipeline:
+    """Verify and load the networks, unless the previous call loaded the same ones."""
+    from fieldcam.vision.pipeline import Pipeline
+
+    for loaded, pipeline in _loaded_pipeline:
+        if loaded == networks:
+            return pipeline
+    for model in networks.files:
+        verify_model(model)
+    pipeline = Pipeline.from_models(networks)
+    _loaded_pipeline[:] = [(networks, pipeline)]
+    return pipeline
+
+
+def _to_plain(document: Mapping[str, object]) -> Record:
+    """Convert enums, tuples and dates to the types that parsing the JSON output would give."""
+    plain: Record = json.loads(json.dumps(document, default=str))
+    return plain
+
+
+def _check_path(name: str, value: object, expected: str = "a path") -> Path:
+    if not isinstance(value, str | os.PathLike) or "\0" in str(value):
+        raise BadInput(f"{name} must be {expected}, not {type(value).__name__}.")
+    return Path(value)
+
+
+def _check_choice(name: str, value: object, choices: type[Choice]) -> Choice:
+    for choice in choices:
+        if isinstance(value, str) and value == choice:
+            return choice
+    raise BadInput(f"{name} must be one of {[each.value for each in choices]}, not {value!r}.")
+
+
+def _check_count(name: str, value: object, highest: float = math.inf) -> int | None:
+    if value is None:
+        return None
+    if isinstance(value, bool) or not isinstance(value, Integral) or not 0 <= int(value) <= highest:
+        limit = "or more" if highest == math.inf else f"to {highest}"
+        raise BadInput(f"{name} must be a whole number, 0 {limit}, not {value!r}.")
+    return int(value)
+
+
+def _check_positive(name: str, value: object) -> float:
+    if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) < math.inf:
+        raise BadInput(f"{name} must be a positive number, not {value!r}.")
+    return float(value)
+
+
+def _check_optional(name: str, value: object) -> float | None:
+    return None if value is None else _check_positive(name, value)
+
+
+def _check_day(name: str, value: object) -> date:
+    if isinstance(value, date):
+        return value.date() if isinstance(value, datetime) else value
+    try:
+        return date.fromisoformat(str(value))
+    except ValueError:
+        raise BadInput(f'{name} must be a date such as "2026-05-21", not {value!r}.') from None
+
+
+def _check_days(name: str, values: object) -> Sequence[date]:
+    """Return a list of dates; a single date counts as a list of one."""
+    days = values if isinstance(values, Iterable) and not isinstance(values, str) else [values]
+    return [_check_day(name, day) for day in days]
+
+
+def _check_interval(start: object, end: object) -> tuple[date | None, date | None]:
+    return (
+        None if start is None else _check_day("start", start),
+        None if end is None else _check_day("end", end),
+    )

@@ -1,0 +1,161 @@
+"""The public API, its doctests, the example scripts and the README's Python example."""
+
+import doctest
+import json
+import re
+import runpy
+import subprocess
+import sys
+from collections.abc import Callable
+from contextlib import chdir
+from datetime import date, datetime
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from called_commands import Capture, run
+
+import fieldcam
+from fieldcam import api
+from fieldcam.exchange.images import read_image
+from fieldcam.vision.pipeline import Pipeline
+
+ROOT = Path(__file__).parents[1]
+PAIR = ("left.png", "right.png", "camera.yml")
+
+
+@pytest.fixture(scope="module")
+def sample_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("samples")
+    with chdir(folder):
+        runpy.run_path(str(ROOT / "examples" / "make_sample_data.py"))
+    return folder
+
+
+@pytest.fixture
+def samples(sample_folder: Path, monkeypatch: pytest.MonkeyPatch, own_folders: None) -> Path:
+    """The sample folder as the working directory."""
+    monkeypatch.chdir(sample_folder)
+    monkeypatch.setenv("MPLBACKEND", "agg")
+    return sample_folder
+
+
+def test_importing_the_package_loads_no_large_library() -> None:
+    script = "import sys, fieldcam; assert 'size' in dir(fieldcam); print(*sys.modules)"
+    done = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, check=True
+    )
+    assert not {"numpy", "cv2", "scipy", "onnxruntime", "textual"} & set(done.stdout.split())
+
+
+def test_every_public_name_resolves() -> None:
+    assert all(callable(getattr(fieldcam, name)) for name in fieldcam.__all__)
+    assert not hasattr(fieldcam, "no_such_name")
+
+
+@pytest.mark.usefixtures("samples")
+def test_doctests() -> None:
+    failed, attempted = doctest.testmod(api)
+    assert failed == 0 and attempted > 10
+
+
+@pytest.mark.parametrize(
+    ("script", "printed"),
+    [
+        ("size_pair", "Fruitlet"),
+        ("forecast_from_calipers", "fruit/tree"),
+        ("season_data_frame", "2026-05-29"),
+    ],
+)
+@pytest.mark.usefixtures("samples")
+def test_example_script(capsys: Capture, script: str, printed: str) -> None:
+    runpy.run_path(str(ROOT / "examples" / f"{script}.py"))
+    assert printed in capsys.readouterr().out
+
+
+def test_readme_example(samples: Path) -> None:
+    (samples / "growth.png").unlink(missing_ok=True)
+    (code,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
+    exec(code, {})
+    assert (samples / "growth.png").exists()
+
+
+@pytest.mark.usefixtures("samples")
+def test_paths_arrays_and_the_command_give_the_same_sizes(
+    capsys: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    left, right, calibration = PAIR
+    from_paths = fieldcam.size(*PAIR)
+    monkeypatch.delattr(Pipeline, "from_models")  # The networks must not be loaded again.
+    from_arrays = fieldcam.size(read_image(Path(left)), read_image(Path(right)), calibration)
+    printed = run(capsys, "size", left, right, "--calibration", calibration, "--json")[1]
+    documents = [from_paths.to_dict(), from_arrays.to_dict(), json.loads(printed)]
+    first, *others = (each | {"timing_ms": None} for each in documents)
+    assert others == [first, first]
+    assert len(from_paths.to_records()) == len(from_paths.fruitlets) > 0
+    assert "<img" in from_paths._repr_html_()
+
+
+@pytest.mark.usefixtures("samples")
+def test_forecasts_match_the_command(capsys: Capture) -> None:
+    table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)
+    options = ("--calipers", "gala.csv", "--bloom-clusters", 70, "--target", 110, "--json")
+    assert table.to_dict() == json.loads(run(capsys, "growth", *options)[1])
+    with fieldcam.open("season") as data:
+        block = data.block("Hollow")
+        stored = block.forecast()
+    assert stored.to_dict() == json.loads(run(capsys, "--data", "season", "growth", "--json")[1])
+    assert "ON TARGET" in stored._repr_html_()
+    with pytest.raises(fieldcam.BadInput, match="closed"):
+        block.forecast()
+
+
+@pytest.mark.usefixtures("samples")
+def test_dates_and_numbers_may_have_any_usual_type() -> None:
+    calipers = fieldcam.read_calipers(Path("gala.csv"))
+    forecast = calipers.forecast(
+        bloom_clusters=float(np.int64(70)),
+        target=10,
+        start=date(2026, 5, 18),
+        end=datetime(2026, 5, 26, 9),
+        sprayed="2026-05-20",
+    )
+    document = forecast.to_dict()
+    assert (document["days"], document["recommendation"]["cause"]) == (8, "spray_pending")
+
+
+def size_with(**changes: object) -> object:
+    arguments: dict[str, Any] = dict(zip(("left", "right", "calibration"), PAIR, strict=True))
+    return fieldcam.size(**arguments | changes)
+
+
+def forecast_with(**arguments: Any) -> object:  # noqa: ANN401
+    return fieldcam.read_calipers("gala.csv").forecast(**arguments)
+
+
+@pytest.mark.parametrize(
+    ("call", "named"),
+    [
+        (lambda: size_with(left=None), "left"),
+        (lambda: size_with(left="absent.png"), "absent.png"),
+        (lambda: size_with(left=np.zeros((8, 8, 3))), "float64"),
+        (lambda: size_with(right=np.zeros((8, 8, 4), np.uint8)), r"\(8, 8, 4\)"),
+        (lambda: size_with(right=np.zeros((8, 9), np.uint8)), "9 x 8"),
+        (lambda: size_with(calibration={}), "calibration"),
+        (lambda: size_with(stereo="best"), "sgbm"),
+        (lambda: size_with(tag=1.5), "tag"),
+        (lambda: size_with(tag=1, untagged=True), "untagged"),
+        (lambda: size_with(tag_size_mm=float("nan")), "tag_size_mm"),
+        (lambda: fieldcam.read_calipers("gala.csv", blank="gone"), "unmeasured"),
+        (lambda: forecast_with(bloom_clusters=-1), "bloom_clusters"),
+        (lambda: forecast_with(target="110"), "target"),
+        (lambda: forecast_with(start="May"), "start"),
+        (lambda: forecast_with(per_cm2=6), "trunk"),
+        (lambda: fieldcam.open("absent"), "absent"),
+    ],
+)
+@pytest.mark.usefixtures("samples")
+def test_bad_arguments_are_named(call: Callable[[], object], named: str) -> None:
+    with pytest.raises(fieldcam.FieldcamError, match=named):
+        call()
