@@ -151,8 +151,8 @@ def _stored(data: Path) -> Iterator[StoredPair]:
     with closing(open_read_only(data)) as store:
         for block in blocks(store.database):
             for record in accepted_of(store.database, block.id):
-                if record.reading is not None:
-                    yield StoredPair(data, record.id, record.reading.id)
+                if record.result is not None:
+                    yield StoredPair(data, record.id, record.result.id)
 
 
 def _in_folders(data: Path) -> Iterator[FilePair]:

@@ -183,7 +183,7 @@ class _Day:
             self.walk.do(AcceptPicture(key))
         elif is_untagged(event.tag_id or 0):
             self.walk.do(SkipCluster())  # else the next picture would take its place
-        found = row_of(self.store.database, "capture_now", key)["reading"]
+        found = row_of(self.store.database, "current_capture", key)["result"]
         reading = stored_reading(self.store.database, found)
         yield RowReading(picture, reading, event.duration_ms)
 

@@ -27,17 +27,17 @@ READING_COLUMNS = (
     "fruitlet", "fruit", "in_target", "marks", "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
     "flags", "visible_fraction", "score", "range_mm", "red_over_green", "red_over_green_spread",
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
-    "capture", "reading", "left_file", "right_file", "without_tag",
+    "capture", "result", "left_file", "right_file", "without_tag",
 )  # fmt: skip
 """A row for each fruitlet of each picture."""
 WORD_COLUMNS = (
-    "block", "tree", "cluster", "date", "at", "who", "why", "kind", "said", "capture",
+    "block", "tree", "cluster", "date", "at", "operator", "reason", "kind", "text", "capture",
     "other_capture",
 )  # fmt: skip
 """A row for each word that stands: a decision, mark, correction, name, match or note."""
 CAPTURE_COLUMNS = (
     "block", "tree", "cluster", "without_tag", "date", "view", "retake_of", "decision", "taken_at",
-    "who", "tag_expected", "tag_read", "verdict", "reading", "duration_ms", "failure",
+    "operator", "tag_expected", "tag_read", "verdict", "result", "duration_ms", "failure",
     "pixel_format", "left_serial", "right_serial", "left_timestamp_ns", "right_timestamp_ns",
     "trigger_ordinal", "calibration", "left_file", "right_file", "source", "simulated", "capture",
 )  # fmt: skip
@@ -75,25 +75,25 @@ class BlockRows:
         `names` are those of fruit, and `colours` what was looked up, by the ids of fruitlets.
         """
         picture = self._place(record.tag_id, record.day) | _of_capture(record)
-        if record.reading is None or form is None:
+        if record.result is None or form is None:
             yield picture
             return
         read = {each.id: each for each in form.fruitlets}
-        moved = any(seen.in_target != read[seen.id].in_target for seen in record.reading.fruitlets)
+        moved = any(seen.in_target != read[seen.id].in_target for seen in record.result.fruitlets)
         said = [word for word, true in (("tag", record.corrected), ("target", moved)) if true]
         picture |= _of_reading(form) | {"corrected": SEVERAL.join(said)}
-        for seen in record.reading.fruitlets:
+        for seen in record.result.fruitlets:
             fruit = (names or {}).get(seen.id, "")
             yield picture | {
-                "fruitlet": record.reading.letter(seen.id),
+                "fruitlet": record.result.letter(seen.id),
                 "fruit": fruit,
                 "calipers_mm": self.calipers_mm.get((record.tag_id, record.day, fruit)),
                 **_of_fruitlet(seen, read[seen.id]),
                 **_of_colour((colours or {}).get(seen.id)),
             }
-        for size_mm in record.reading.by_hand_mm:
+        for size_mm in record.result.by_hand_mm:
             yield picture | _by_hand(size_mm)
-        if not record.reading.fruitlets and not record.reading.by_hand_mm:
+        if not record.result.fruitlets and not record.result.by_hand_mm:
             yield picture
 
     def of_mark(self, tag_id: int, day: date, mark: ClusterMark) -> Iterator[TableRow]:
@@ -105,10 +105,10 @@ class BlockRows:
         """Of a cluster, or with None of a visit."""
         return self._place(tag_id, word.day) | {
             "at": word.at.isoformat(),
-            "who": word.who,
-            "why": word.why,
+            "operator": word.who,
+            "reason": word.why,
             "kind": word.kind,
-            "said": word.text,
+            "text": word.text,
             "capture": word.capture,
             "other_capture": word.other_capture,
         }
@@ -148,7 +148,7 @@ def _of_capture(record: CaptureRecord) -> TableRow:
         "capture": record.id,
         "left_file": record.left_file,
         "right_file": record.right_file,
-        "reading": None if record.reading is None else record.reading.id,
+        "result": None if record.result is None else record.result.id,
         **_of_position(record.position),
     }
 

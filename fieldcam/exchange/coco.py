@@ -61,7 +61,7 @@ def _of_picture(picture: CheckedPicture) -> Json:
         "simulated": record.simulated,
         "x0_px": region.x0,
         "y0_px": region.y0,
-        "without_mask": 0 if record.reading is None else len(record.reading.by_hand_mm),
+        "without_mask": 0 if record.result is None else len(record.result.by_hand_mm),
     }
     return {
         "width": region.width,

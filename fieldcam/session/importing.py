@@ -133,7 +133,7 @@ def _analysed(
 def _accept_known(store: Store, capture: EntryId | None, accepting: Collection[Status]) -> None:
     """What was read before and waits for a decision."""
     record = None if capture is None else capture_record(store.database, capture)
-    if record is None or record.reading is None or record.action is not None:
+    if record is None or record.result is None or record.action is not None:
         return
-    if record.reading.status in accepting:
+    if record.result.status in accepting:
         store.append(Decision(record.id, Action.ACCEPT))

@@ -15,10 +15,9 @@ from fieldcam.session.deciding.learning import learned
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.queries.imports import failed_alike
 from fieldcam.store.queries.reading_words import may_be_read_elsewhere
-from fieldcam.store.queries.recipes import BESIDE
 from fieldcam.store.readings import reading_row
 from fieldcam.store.rows.judgements import Decision, Undo
-from fieldcam.store.rows.row import FIRST_TURN, Draft, new_id
+from fieldcam.store.rows.row import FIRST_TURN, Draft, EntryReason, new_id
 from fieldcam.store.rows.walk import AnalysisFailure
 from fieldcam.store.store import Store
 from fieldcam.values import Action, EntryId, Expectation, SavedCapture
@@ -119,7 +118,7 @@ class Keeping:
         """What was said of fruitlets was said of the first reading, so that one goes before."""
         late = may_be_read_elsewhere(self.store.database, capture, self.store.identity.device)
         row = reading_row(capture, reading, duration_ms)
-        return Draft(row, new_id(), turn=FIRST_TURN if late else None)
+        return Draft(row, new_id(), logical_time=FIRST_TURN if late else None)
 
     def _fail(self, saved: SavedCapture, error: FieldcamError) -> None:
         cause = type(error).__name__
@@ -135,7 +134,7 @@ def keep_beside(store: Store, capture: EntryId, reading: EncodedReading) -> Entr
     store.space.check()
     row = reading_row(capture, reading, reading.form.timing_ms.get("total", 0.0))
     draft = Draft(row, new_id())
-    store.append(draft, Undo(draft.id), why=BESIDE)
+    store.append(draft, Undo(draft.id), why=EntryReason.COMPARISON)
     return draft.id
 
 
@@ -177,7 +176,7 @@ class Readings:
         shown = self.view.shown(tag_id, self.view.route())
         if shown is None:
             return
-        expected, summary = self.view.expectation(tag_id), shown.record.reading
+        expected, summary = self.view.expectation(tag_id), shown.record.result
         if summary is not None and summary.tag_read is not None:
             # The tag that the picture shows is the right one.
             expected = replace(expected, tag_id=summary.tag_read)

@@ -43,7 +43,7 @@ def walk_summary(database: Database, route: WalkRoute) -> WalkSummary:
 
 
 def _is_doubtful(record: CaptureRecord) -> bool:
-    return record.reading is None or record.reading.status is Status.RETAKE
+    return record.result is None or record.result.status is Status.RETAKE
 
 
 LISTED = 6

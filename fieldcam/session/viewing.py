@@ -77,7 +77,7 @@ class VisitView:
     def state(self) -> WalkState:
         """All that the store says; camera and analysis are the session's to add."""
         database, route, (tag_id, tree) = self.store.database, self.route(), self.place()
-        visit = row_of(database, "visit_now", self.visit)
+        visit = row_of(database, "current_visit", self.visit)
         shown = self.shown(tag_id, route)
         ended = tag_id is None and shown is None and bool(route.stops) and not route.without_tags
         return WalkState(
@@ -137,7 +137,7 @@ class VisitView:
         return tuple(mark for mark in found if mark.visit == on)
 
     def _shown(self, record: CaptureRecord) -> Shown:
-        reading = None if record.reading is None else self._reading(record.reading.id)
+        reading = None if record.result is None else self._reading(record.result.id)
         return shown_picture(self.store.database, record, reading)
 
     def _reading(self, reading: EntryId) -> ClusterReading:

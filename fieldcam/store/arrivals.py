@@ -94,7 +94,7 @@ def add_rows(database: Database, log: RowBatch) -> Arrived:
                 there.add((row.kind, row.id))
         arrived = Arrived(found, tuple(refused))
         if not arrived.left_out:
-            sql = "INSERT INTO taken_log (path) VALUES (?) ON CONFLICT DO NOTHING"
+            sql = "INSERT INTO ingested_log (path) VALUES (?) ON CONFLICT DO NOTHING"
             database.execute(sql, [log.path])
     return arrived
 
@@ -117,7 +117,7 @@ def _named(
     """What the row rests on, as far as it says that in texts."""
     named = [(table, row.row.get(column)) for column, table in parents.get(row.kind, ())]
     own = None if row.id == device else device
-    for table, key in (*named, ("operator", row.who), ("device", own)):
+    for table, key in (*named, ("operator", row.operator), ("device", own)):
         if isinstance(key, str):
             yield table, key
 
@@ -170,15 +170,15 @@ def _add(database: Database, device: EntryId, row: LoggedRow) -> Arrival:
 def _in_known_block(database: Database, row: LoggedRow) -> LoggedRow:
     if "block" not in row.row:
         return row
-    known = rows(database, "SELECT known FROM same_block WHERE block = ?", row.row["block"])
-    return replace(row, row={**row.row, "block": known[0]["known"]}) if known else row
+    known = rows(database, "SELECT canonical FROM block_alias WHERE block = ?", row.row["block"])
+    return replace(row, row={**row.row, "block": known[0]["canonical"]}) if known else row
 
 
 def _find_same_block(database: Database, block: LoggedRow) -> None:
     facts = (block.row[name] for name in ("name", "orchard", "variety", "season"))
     database.execute(
-        "INSERT INTO same_block SELECT ?, id FROM block JOIN standing USING (id)"
-        f" WHERE id <> ? AND {SAME_BLOCK} ORDER BY turn, id LIMIT 1",
+        "INSERT INTO block_alias SELECT ?, id FROM block JOIN active_entry USING (id)"
+        f" WHERE id <> ? AND {SAME_BLOCK} ORDER BY logical_time, id LIMIT 1",
         [block.id, block.id, *facts],
     )
 

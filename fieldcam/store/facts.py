@@ -46,9 +46,9 @@ def facts_of(
     found = rows(
         database,
         "SELECT visit.block, visit.day, block.name, block.orchard, block.variety, block.season,"
-        " (SELECT tree.label FROM cluster_now AS cluster JOIN tree ON tree.id = cluster.tree"
+        " (SELECT tree.label FROM current_cluster AS cluster JOIN tree ON tree.id = cluster.tree"
         " WHERE cluster.block = visit.block AND cluster.tag_id = ?) AS tree"
-        " FROM visit_now AS visit JOIN block_now AS block ON block.id = visit.block"
+        " FROM current_visit AS visit JOIN current_block AS block ON block.id = visit.block"
         " WHERE visit.id = ?",
         capture.tag_expected,
         capture.visit,

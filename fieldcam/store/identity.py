@@ -36,8 +36,8 @@ def identify(database: Database, machine: str | None = None, clock: Clock = now)
     with writing(database):
         known = rows(
             database,
-            "SELECT device.id, device.machine FROM here JOIN device ON device.id = here.device"
-            " ORDER BY here.rowid DESC",
+            "SELECT device.id, device.machine FROM local_device JOIN device ON device.id ="
+            " local_device.device ORDER BY local_device.rowid DESC",
         )
         copied = bool(known) and known[-1]["machine"] != machine
         own = next((row["id"] for row in known if row["machine"] == machine), None)
@@ -45,7 +45,7 @@ def identify(database: Database, machine: str | None = None, clock: Clock = now)
             return Identity(own, copied)
         device = new_id()
         append(database, device, Draft(Device(machine, gethostname()), device), clock=clock)
-        database.execute("INSERT INTO here (device) VALUES (?)", [device])
+        database.execute("INSERT INTO local_device (device) VALUES (?)", [device])
     return Identity(device, copied, lacks_rows=own is not None)
 
 

@@ -36,9 +36,9 @@ def append(
                 "kind": draft.row.table,
                 "device": device,
                 "seq": seq + offset,
-                "turn": turn + offset if draft.turn is None else draft.turn,
-                "who": who,
-                "why": why,
+                "logical_time": turn + offset if draft.logical_time is None else draft.logical_time,
+                "operator": who,
+                "reason": why,
                 **_when(draft.at or written_at),
             }
             insert(database, "entry", entry)
@@ -59,7 +59,7 @@ def changes(database: Database) -> tuple[int, ...]:
 def last_turn(database: Database) -> int:
     """Rows that are written from now on have a larger one."""
     with storage_errors(database_path(database)):
-        (turn,) = database.execute("SELECT max(turn) FROM entry").fetchone()
+        (turn,) = database.execute("SELECT max(logical_time) FROM entry").fetchone()
     return turn or 0
 
 

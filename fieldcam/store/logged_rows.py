@@ -38,9 +38,9 @@ class LoggedRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     id: EntryId
     kind: str
     seq: int
-    turn: int
-    who: EntryId | None
-    why: str | None
+    logical_time: int
+    operator: EntryId | None
+    reason: str | None
     at_utc: str
     utc_offset_min: int
     boot: str
@@ -82,7 +82,7 @@ def is_ours(device: EntryId, row: LoggedRow) -> bool:
         return False
     # The first row of a device is its own.
     is_device = {row.id == device, row.seq == 1, row.kind == "device"}
-    return len(is_device) == 1 and 0 <= row.turn <= HIGHEST_TURN
+    return len(is_device) == 1 and 0 <= row.logical_time <= HIGHEST_TURN
 
 
 def _made(row: LoggedRow) -> Row:
@@ -112,7 +112,7 @@ def _check_values(row: LoggedRow, made: Row) -> None:
     days = (value for value in said.values() if isinstance(value, date))
     if any(each.year not in YEARS for each in (written, *taken, *days)):
         raise ValueError(row.at_utc)
-    texts = (row.why, row.boot, *(said[name] for name in said if name != "document"))
+    texts = (row.reason, row.boot, *(said[name] for name in said if name != "document"))
     if any(len(each) > MAX_TEXT_CHARS for each in texts if isinstance(each, str)):
         raise ValueError(row.kind)
     if isinstance(made, _NAMING) and not _can_be_typed(said):

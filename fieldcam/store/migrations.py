@@ -1,76 +1,96 @@
-"""Brings a database file up to the present schema; never back.
+"""Creating the database schema, and bringing an existing database up to date.
 
-Each file `sql/<n>_<name>.sql` is one step and one transaction, counted by
-`user_version`; after the last one the views are renewed.
+`schema.sql` creates the tables of a new database. `fieldcam.store.upgrade` converts one that
+version 0.1.0 wrote. SQLite's `user_version` holds the schema version.
 """
 
 import sqlite3
 from collections.abc import Iterator
-from functools import cache
+from contextlib import closing
 from importlib.resources import files
 from pathlib import Path
 
 from sqlite_utils import Database
 
-from fieldcam.errors import DatabaseTooNew
+from fieldcam.disk.durable import disk_errors, fsync_folder
+from fieldcam.errors import DatabaseTooNew, StorageError
+from fieldcam.store import upgrade
 from fieldcam.store.connection import APPLICATION_ID, refuse_foreign, storage_errors, writing
 from fieldcam.store.views import renew_views, stale_views
 
-
-@cache
-def steps() -> tuple[str, ...]:
-    """The SQL text of each step, the first one first."""
-    found = [f for f in (files("fieldcam.store") / "sql").iterdir() if f.name.endswith(".sql")]
-    ordered = sorted(found, key=lambda file: int(file.name.split("_")[0]))
-    return tuple(file.read_text(encoding="utf-8") for file in ordered)
+SCHEMA_VERSION = 10
 
 
-def migrate(database: Database, path: Path) -> int:
-    """Apply the steps that are missing; the version that the file has now."""
+def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
+    """Create or upgrade the schema in one transaction, and then update the views.
+
+    Args:
+        database: A connection that may write.
+        path: The database file.
+        keep_copy: Whether to copy a database of version 0.1.0 to `<name>.0.1.0` before upgrading.
+
+    Raises:
+        StorageError: If the file is not a database that this version can use, or the disk is full.
+    """
     check_version(database, path)
-    for version in range(version_of(database) + 1, len(steps()) + 1):
-        _apply(database, version)
+    if version_of(database) < SCHEMA_VERSION:
+        with writing(database):
+            # Another process may have migrated the file while this one waited for the lock.
+            version = version_of(database)
+            if version == upgrade.OLD_SCHEMA_VERSION and keep_copy:
+                _copy_database(path, path.with_name(path.name + upgrade.COPY_SUFFIX))
+            if version < SCHEMA_VERSION:
+                _build_schema(database, is_new=version == 0)
     renew_views(database)
-    return version_of(database)
 
 
 def check_version(database: Database, path: Path) -> None:
-    """Refuse files of other programs and of newer versions of this one."""
+    """Raise `StorageError` if a database is another program's, too new, or older than 0.1.0."""
     with storage_errors(path):
         refuse_foreign(database, path)
         version = version_of(database)
-    if version > len(steps()):
+    if version > SCHEMA_VERSION:
         raise DatabaseTooNew(
-            f"{path} was written by a newer fieldcam (form {version};"
-            f" this one knows forms up to {len(steps())}).",
+            f"{path} was written by a newer fieldcam (schema version {version};"
+            f" this one supports up to {SCHEMA_VERSION}).",
             "Update fieldcam on this machine.",
+        )
+    if 0 < version < upgrade.OLD_SCHEMA_VERSION:
+        raise StorageError(
+            f"{path} was written by a development version of fieldcam (schema version {version}).",
+            "Open it once with fieldcam 0.1.0, and then with this version.",
         )
 
 
 def version_of(database: Database) -> int:
-    """How many steps the file has been through."""
+    """Return the schema version of a database, which is 0 for an empty one."""
     return int(database.execute("PRAGMA user_version").fetchone()[0])
 
 
 def is_present(database: Database) -> bool:
-    """Whether the file is of this version's form, views included."""
-    return version_of(database) >= len(steps()) and not stale_views(database)
+    """Return True if a database has this version's tables and views."""
+    return version_of(database) >= SCHEMA_VERSION and not stale_views(database)
 
 
-def _apply(database: Database, version: int) -> None:
-    with writing(database):
-        # Another process may have done this step while this one waited for the lock.
-        if version_of(database) >= version:
-            return
-        for statement in statements(steps()[version - 1]):
+def _build_schema(database: Database, *, is_new: bool) -> None:
+    script = (files("fieldcam.store") / "schema.sql").read_text(encoding="utf-8")
+    if not is_new:
+        upgrade.upgrade_tables(database)
+    for statement in _split_statements(script):
+        if is_new or statement.lstrip().startswith("CREATE INDEX"):
             database.execute(statement)
-        _forbid_changes(database)
-        database.execute(f"PRAGMA application_id={APPLICATION_ID}")
-        database.execute(f"PRAGMA user_version={version}")
+    for table in database.table_names():
+        for action in ("UPDATE", "DELETE"):
+            database.execute(
+                f"CREATE TRIGGER no_{action.lower()}_of_{table} BEFORE {action} ON {table} BEGIN"
+                f" SELECT RAISE(ABORT, 'rows of {table} are never changed'); END"
+            )
+    database.execute(f"PRAGMA application_id={APPLICATION_ID}")
+    database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
 
 
-def statements(script: str) -> Iterator[str]:
-    """The single statements of a script; `executescript` would end the transaction."""
+def _split_statements(script: str) -> Iterator[str]:
+    """Yield the statements of a script; `executescript` would commit the open transaction."""
     pending = ""
     for line in script.splitlines(keepends=True):
         pending += line
@@ -79,11 +99,15 @@ def statements(script: str) -> Iterator[str]:
             pending = ""
 
 
-def _forbid_changes(database: Database) -> None:
-    for table in database.table_names():
-        for action in ("UPDATE", "DELETE"):
-            database.execute(
-                f"CREATE TRIGGER IF NOT EXISTS no_{action.lower()}_of_{table}"
-                f" BEFORE {action} ON {table} BEGIN"
-                f" SELECT RAISE(ABORT, 'rows of {table} are never changed'); END"
-            )
+def _copy_database(source: Path, target: Path) -> None:
+    """Copy a database atomically, including rows that are only in its write-ahead log."""
+    partial = target.with_name(f".{target.name}.part")
+    with disk_errors(target), storage_errors(target):
+        try:
+            partial.unlink(missing_ok=True)
+            with closing(sqlite3.connect(source)) as old, closing(sqlite3.connect(partial)) as new:
+                old.backup(new)
+            partial.replace(target)
+            fsync_folder(target.parent)
+        finally:
+            partial.unlink(missing_ok=True)

@@ -57,7 +57,7 @@ class PrivateCopy:
                 for name in _FOUND_BESIDE:
                     copy.with_name(name).symlink_to(file.parent.resolve() / name)
             self.database: Database = connect(copy)
-            migrate(self.database, copy)
+            migrate(self.database, copy, keep_copy=False)
         except BaseException:
             self._folder.cleanup()
             raise

@@ -6,16 +6,16 @@ log never holds up the writer.
 
 import os
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from sqlite_utils import Database
 
-from fieldcam.errors import StorageDamaged, StorageError
+from fieldcam.errors import DatabaseTooNew, StorageDamaged, StorageError
 from fieldcam.store.connection import connect_read_only, log_of, rows
 from fieldcam.store.folder import DataFolder, database_in, known_data_folder
-from fieldcam.store.migrations import check_version, is_present
+from fieldcam.store.migrations import check_version, is_present, version_of
 from fieldcam.store.objects import Objects
 from fieldcam.store.private_copy import PrivateCopy
 from fieldcam.store.recovery.lost_rows import check_rows
@@ -87,7 +87,11 @@ def open_read_only(path: Path) -> ReadOnlyStore:
 def reading_rows(file: Path) -> Iterator[Database]:
     """For a short look at a data folder's database, readings left aside; raises as the above."""
     check_rows(file.parent)
-    with closing(connect_read_only(file)) as database:
+    with ExitStack() as stack:
+        if _is_readable(file):
+            database = stack.enter_context(closing(connect_read_only(file)))
+        else:
+            database = stack.enter_context(closing(PrivateCopy(file))).database
         _check_form(database, file)
         yield database
 
@@ -95,20 +99,19 @@ def reading_rows(file: Path) -> Iterator[Database]:
 def _check_form(database: Database, file: Path) -> None:
     check_version(database, file)
     if not is_present(database):
-        raise StorageError(
-            f"{file} is empty, or was written by an older fieldcam.",
-            "Open it with this version's app once.",
-        )
+        raise StorageError(f"{file} is empty.", "Run `fieldcam recover` to rebuild it.")
 
 
 def _is_readable(file: Path) -> bool:
-    """Whether a copy is no help: on a disk that takes no writing an old form stays as it is."""
-    if not file.is_file() or os.access(file.parent, os.W_OK):
+    """Return False if the file can be read only through a temporary, migrated copy."""
+    if not file.is_file():
         return True
     try:
         with closing(connect_read_only(file, BUSY_TIMEOUT_S)) as database:
-            return is_present(database)
-    except StorageDamaged:
+            check_version(database, file)
+            return is_present(database) or version_of(database) == 0
+    except (StorageDamaged, DatabaseTooNew):
         return True
     except StorageError:
-        return False
+        # On a read-only disk, SQLite cannot open a file that still has a write-ahead log.
+        return os.access(file.parent, os.W_OK)

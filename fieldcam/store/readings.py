@@ -42,7 +42,7 @@ def stored_reading(database: Database, key: EntryId) -> ClusterReading:
     try:
         return load_reading(document)
     except ReadingInvalid as error:
-        if row_of(database, "reading", key)["sha256"] is None:
+        if row_of(database, "result", key)["sha256"] is None:
             raise damaged(database, key) from error
         raise
 

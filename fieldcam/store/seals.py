@@ -61,7 +61,7 @@ def damage_sentence(found: Sequence[DamagedReading]) -> str:
 
 def sealed_document(database: Database, key: EntryId) -> str:
     """The document of a reading; raises ReadingDamaged where its row is not what was written."""
-    found = rows(database, f"SELECT {_COLUMNS}, ({_SOUND}) AS sound FROM reading WHERE id = ?", key)
+    found = rows(database, f"SELECT {_COLUMNS}, ({_SOUND}) AS sound FROM result WHERE id = ?", key)
     if not all(_is_sound(row) for row in found):
         raise damaged(database, key)
     # Without a row there is none to be damaged.
@@ -78,7 +78,7 @@ def damaged(database: Database, key: EntryId) -> ReadingDamaged:
 
 
 def _damaged(database: Database) -> Iterator[EntryId]:
-    sql = f"SELECT id, {_COLUMNS}, ({_SOUND}) AS sound FROM reading JOIN standing USING (id)"
+    sql = f"SELECT id, {_COLUMNS}, ({_SOUND}) AS sound FROM result JOIN active_entry USING (id)"
     with storage_errors(database_path(database)):
         for row in database.query(sql):
             if not _is_sound(row):
@@ -96,10 +96,10 @@ def _named(database: Database, key: EntryId) -> DamagedReading:
     sql = (
         "SELECT capture.view, capture.tag_expected, correction.tag_id,"
         " coalesce(visit.day, capture.taken_at) AS day"
-        " FROM reading JOIN capture ON capture.id = reading.capture"
+        " FROM result JOIN capture ON capture.id = result.capture"
         " LEFT JOIN visit ON visit.id = capture.visit"
-        " LEFT JOIN tag_correction_now AS correction ON correction.capture = capture.id"
-        " WHERE reading.id = ?"
+        " LEFT JOIN current_tag_correction AS correction ON correction.capture = capture.id"
+        " WHERE result.id = ?"
     )
     found = rows(database, sql, key)
     if not found:

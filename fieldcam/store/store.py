@@ -217,7 +217,7 @@ class Store:
 
     def visit(self, block: EntryId, day: date) -> EntryId:
         """The block's visit of this day, made when it is new."""
-        where = "id IN (SELECT id FROM visit_now WHERE block = ? AND day = ?)"
+        where = "id IN (SELECT id FROM current_visit WHERE block = ? AND day = ?)"
         return self._known_or_new(Visit(block, day), where, block, day.isoformat())
 
     def close(self) -> None:
@@ -236,8 +236,8 @@ class Store:
     def _known_or_new(self, row: Row, where: str, *parameters: str) -> EntryId:
         """Looked up and written under one lock, so that two processes make only one."""
         sql = (
-            f"SELECT id FROM {row.table} JOIN standing USING (id)"
-            f" WHERE {where} ORDER BY turn, id LIMIT 1"
+            f"SELECT id FROM {row.table} JOIN active_entry USING (id)"
+            f" WHERE {where} ORDER BY logical_time, id LIMIT 1"
         )
 
         def look_up_or_append() -> EntryId:

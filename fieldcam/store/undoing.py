@@ -22,7 +22,7 @@ MATCHES = (AssociationWord,)
 FRUIT = (CaliperSize, CaliperIdentity, FruitletMark)
 """Said on the Cluster screen."""
 _SAME_MOMENT = (
-    "FROM (SELECT here.* FROM standing AS here JOIN entry AS last"
+    "FROM (SELECT here.* FROM active_entry AS here JOIN entry AS last"
     " ON last.device = here.device AND last.boot = here.boot"
     " AND last.boot_ns = here.boot_ns AND last.at_utc = here.at_utc"
     " WHERE last.id = ?) AS written"
@@ -66,12 +66,13 @@ def undo_of_cluster(
 def undo_last_set_up(store: Store, block: EntryId, since: int) -> Undone | None:
     """The last change of how a block is set up, of those after the turn `since`."""
     words = (
-        f"SELECT id, {subject.block} AS block FROM {kind.table} AS word"
+        f"SELECT id, {subject.block} AS block FROM {kind.table} AS item"
         for kind, subject in SET_UP.items()
     )
     sql = (
-        f"SELECT id FROM standing JOIN ({' UNION ALL '.join(words)}) AS word USING (id)"
-        " WHERE word.block = ? AND device = ? AND turn > ? ORDER BY turn DESC LIMIT 1"
+        f"SELECT id FROM active_entry JOIN ({' UNION ALL '.join(words)}) AS item USING (id)"
+        " WHERE item.block = ? AND device = ? AND logical_time > ? ORDER BY logical_time DESC"
+        " LIMIT 1"
     )
     found = rows(store.database, sql, block, store.identity.device, since)
     return Undone(_take_back(store, found[0]["id"])) if found else None
@@ -95,8 +96,9 @@ def _undoable(
     """This device's standing words of these kinds since the visit began, the newest first."""
     places = ", ".join("?" * len(kinds))
     sql = (
-        f"SELECT id, kind FROM standing WHERE device = ? AND kind IN ({places})"
-        " AND turn > (SELECT turn FROM entry WHERE id = ?) ORDER BY turn DESC"
+        f"SELECT id, kind FROM active_entry WHERE device = ? AND kind IN ({places})"
+        " AND logical_time > (SELECT logical_time FROM entry WHERE id = ?) ORDER BY"
+        " logical_time DESC"
     )
     found = rows(database, sql, device, *(kind.table for kind in kinds), visit)
     return tuple(Undoable(row["id"], KIND_OF[row["kind"]]) for row in found)
@@ -108,7 +110,7 @@ def _on_fruit(store: Store, mark: Undoable) -> bool:
 
 
 def _tag_of(database: Database, word: Undoable) -> int | None:
-    sql = f"SELECT {WORDS[word.kind].tag} AS tag_id FROM {word.kind.table} AS word WHERE id = ?"
+    sql = f"SELECT {WORDS[word.kind].tag} AS tag_id FROM {word.kind.table} AS item WHERE id = ?"
     tag_id: int | None = rows(database, sql, word.id)[0]["tag_id"]
     return tag_id
 

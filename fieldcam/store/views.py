@@ -1,8 +1,7 @@
-"""Views of the rows that count now, made of the kinds of rows.
+"""SQL views that apply corrections and undo to the append-only tables.
 
-They hold no rows, so a database that is opened to write gets this version's ones; a step
-of `sql/` only makes tables. For each kind that can be undone or said anew there is
-`<table>_now`, with each row's turn.
+Each table whose rows can be undone or superseded has a view `current_<table>`. Views hold no data,
+so they are not migrated: opening a database for writing replaces any that are out of date.
 """
 
 from functools import cache
@@ -16,7 +15,7 @@ from fieldcam.store.rows.orchard import BlockFacts
 from fieldcam.store.rows.row import Row
 from fieldcam.store.rows.walk import Reading
 
-_LAST = "ORDER BY word.turn DESC, word.at_utc DESC, word.id DESC LIMIT 1"
+_LAST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
 """The largest turn, and where two devices did not know of each other the later clock.
 
 The id only settles ties.
@@ -26,27 +25,27 @@ The id only settles ties.
 def last_word(kind: type[Row], about: str) -> str:
     """Of the rows that were not undone and that the condition on `other` holds for, the id."""
     return (
-        f"SELECT other.id FROM {kind.table} AS other JOIN standing AS word ON word.id = other.id"
-        f" WHERE ({about}) {_LAST}"
+        f"SELECT other.id FROM {kind.table} AS other JOIN active_entry AS item ON item.id ="
+        f" other.id WHERE ({about}) {_LAST}"
     )
 
 
 def _now(kind: type[Row]) -> str:
     if not kind.key:
         return (
-            f"SELECT said.*, standing.turn FROM {kind.table} AS said"
-            " JOIN standing ON standing.id = said.id"
+            f"SELECT own.*, active_entry.logical_time FROM {kind.table} AS own"
+            " JOIN active_entry ON active_entry.id = own.id"
         )
     return (
-        f"SELECT said.*, entry.turn FROM {kind.table} AS said JOIN entry ON entry.id = said.id"
-        f" WHERE said.id = ({last_word(kind, kind.key)})"
+        f"SELECT own.*, entry.logical_time FROM {kind.table} AS own JOIN entry ON entry.id = own.id"
+        f" WHERE own.id = ({last_word(kind, kind.key)})"
     )
 
 
 _STANDING = f"""
 SELECT * FROM entry
 WHERE coalesce((
-    SELECT undo.undone FROM undo JOIN entry AS word ON word.id = undo.id
+    SELECT undo.undone FROM undo JOIN entry AS item ON item.id = undo.id
     WHERE undo.target = entry.id {_LAST}
 ), 0) = 0
 """
@@ -60,30 +59,31 @@ SELECT
     coalesce(facts.variety, block.variety) AS variety,
     coalesce(facts.season, block.season) AS season
 FROM block
-LEFT JOIN block_facts AS facts ON facts.id = ({last_word(BlockFacts, "other.block = block.id")})
+LEFT JOIN block_correction AS facts
+    ON facts.id = ({last_word(BlockFacts, "other.block = block.id")})
 """
 
 _VISIT = """
-SELECT visit.id AS id, visit.block AS block, coalesce(said.day, visit.day) AS day
-FROM visit LEFT JOIN visit_day_now AS said ON said.visit = visit.id
+SELECT visit.id AS id, visit.block AS block, coalesce(own.day, visit.day) AS day
+FROM visit LEFT JOIN current_visit_correction AS own ON own.visit = visit.id
 """
 
 _CAPTURE = f"""
 SELECT
     capture.*,
-    entry.turn AS turn,
-    reading.id AS reading,
+    entry.logical_time AS logical_time,
+    result.id AS result,
     decision.id AS decision,
     decision.action AS action,
     coalesce(
         tag_correction.tag_id,
-        CASE decision.action WHEN 'accept' THEN reading.tag_read END,
+        CASE decision.action WHEN 'accept' THEN result.tag_read END,
         capture.tag_expected,
-        reading.tag_read
+        result.tag_read
     ) AS tag_id
 FROM capture
 JOIN entry ON entry.id = capture.id
-LEFT JOIN reading ON reading.id = ({last_word(Reading, "other.capture = capture.id")})
+LEFT JOIN result ON result.id = ({last_word(Reading, "other.capture = capture.id")})
 LEFT JOIN decision ON decision.id = ({last_word(Decision, "other.capture = capture.id")})
 LEFT JOIN tag_correction
     ON tag_correction.id = ({last_word(TagCorrection, "other.capture = capture.id")})
@@ -96,15 +96,15 @@ asked for: a picture of the wrong tag must not end the search for the right one.
 
 _TAG_CANDIDATE = """
 SELECT tag_expected AS tag_id, id AS capture FROM capture
-UNION ALL SELECT tag_read, capture FROM reading
+UNION ALL SELECT tag_read, capture FROM result
 UNION ALL SELECT tag_id, capture FROM tag_correction
 """
 """The captures that may belong to a tag; looking only at these spares looking at all."""
 
 _FRUITLET = """
 SELECT
-    reading.id AS reading,
-    reading.capture AS capture,
+    result.id AS result,
+    result.capture AS capture,
     json_extract(size.value, '$.id') AS fruitlet,
     json_extract(size.value, '$.cluster') AS cluster,
     json_extract(size.value, '$.diameter_mm') AS diameter_mm,
@@ -112,48 +112,116 @@ SELECT
     coalesce(
         (
             SELECT target.cluster IS json_extract(size.value, '$.cluster')
-            FROM target_correction_now AS target WHERE target.reading = reading.id
+            FROM current_target_correction AS target WHERE target.result = result.id
         ),
         json_extract(size.value, '$.in_target')
     ) AS in_target,
     NOT EXISTS (
-        SELECT 1 FROM fruitlet_mark_now AS mark
-        WHERE mark.reading = reading.id
+        SELECT 1 FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id
             AND mark.fruitlet = json_extract(size.value, '$.id')
             AND mark.mark IN ('fallen', 'not_a_fruitlet')
     ) AS living
-FROM reading_now AS reading, json_each(reading.sizes) AS size
+FROM current_result AS result, json_each(result.sizes) AS size
 """
 """The fruitlets of each capture's last reading, with corrections and marks applied."""
 
 _COUNT = """
 SELECT
-    reading.capture AS capture,
+    result.capture AS capture,
     (
-        SELECT count(*) FROM fruitlet_now AS fruitlet
-        WHERE fruitlet.capture = reading.capture AND fruitlet.in_target AND fruitlet.living
+        SELECT count(*) FROM current_fruitlet AS fruitlet
+        WHERE fruitlet.capture = result.capture AND fruitlet.in_target AND fruitlet.living
     ) + (
-        SELECT coalesce(sum(mark.count), 0) FROM fruitlet_mark_now AS mark
-        WHERE mark.reading = reading.id AND mark.fruitlet IS NULL AND mark.mark = 'added_by_hand'
+        SELECT coalesce(sum(mark.count), 0) FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id AND mark.fruitlet IS NULL AND mark.mark = 'added_by_hand'
     ) AS living
-FROM reading_now AS reading
+FROM current_result AS result
 """
 """Living fruitlets of the target cluster that a capture shows."""
+
+_CAPTURES = """
+SELECT
+    block.name AS block,
+    block.variety AS variety,
+    block.season AS season,
+    visit.day AS date,
+    tree.label AS tree,
+    capture.tag_id AS tag,
+    capture.view AS view,
+    capture.taken_at AS taken_at,
+    capture.action AS decision,
+    result.status AS verdict,
+    (
+        SELECT counted.living FROM current_count AS counted WHERE counted.capture = capture.id
+    ) AS fruitlets,
+    capture.left_file AS left_file,
+    capture.right_file AS right_file,
+    block.id AS block_id,
+    visit.id AS visit_id,
+    capture.id AS capture_id
+FROM current_capture AS capture
+LEFT JOIN current_visit AS visit ON visit.id = capture.visit
+LEFT JOIN current_block AS block ON block.id = visit.block
+LEFT JOIN result ON result.id = capture.result
+LEFT JOIN current_cluster AS cluster ON cluster.block = block.id AND cluster.tag_id = capture.tag_id
+LEFT JOIN tree ON tree.id = cluster.tree
+"""
+"""One row per capture, with names instead of IDs. This and the next two are for researchers."""
+
+_MEASUREMENTS = """
+SELECT
+    captures.block AS block,
+    captures.variety AS variety,
+    captures.season AS season,
+    captures.date AS date,
+    captures.tree AS tree,
+    captures.tag AS tag,
+    captures.view AS view,
+    fruitlet.fruitlet AS fruitlet,
+    fruitlet.diameter_mm AS diameter_mm,
+    fruitlet.sd_mm AS sd_mm,
+    captures.block_id AS block_id,
+    captures.capture_id AS capture_id
+FROM captures JOIN current_fruitlet AS fruitlet ON fruitlet.capture = captures.capture_id
+WHERE captures.decision = 'accept' AND fruitlet.in_target AND fruitlet.living
+"""
+"""One row per detected fruitlet of the tagged cluster in each accepted capture."""
+
+_VISITS = """
+SELECT
+    block.name AS block,
+    block.variety AS variety,
+    block.season AS season,
+    visit.day AS date,
+    count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS clusters,
+    count(capture.id) AS captures,
+    block.id AS block_id,
+    visit.id AS visit_id
+FROM current_visit AS visit
+JOIN current_block AS block ON block.id = visit.block
+LEFT JOIN current_capture AS capture ON capture.visit = visit.id
+GROUP BY block.name, block.variety, block.season, visit.day, block.id, visit.id
+"""
+"""One row per visit, with the number of accepted clusters and of all captures."""
 
 
 @cache
 def views() -> dict[str, str]:
     """What makes each view, by its name."""
-    of_kinds = {f"{kind.table}_now": _now(kind) for kind in KINDS if kind.named or kind.key}
+    of_kinds = {f"current_{kind.table}": _now(kind) for kind in KINDS if kind.named or kind.key}
     selects = {
-        "standing": _STANDING,
+        "active_entry": _STANDING,
         **of_kinds,
-        "block_now": _BLOCK,
-        "visit_now": _VISIT,
-        "capture_now": _CAPTURE,
+        "current_block": _BLOCK,
+        "current_visit": _VISIT,
+        "current_capture": _CAPTURE,
         "tag_candidate": _TAG_CANDIDATE,
-        "fruitlet_now": _FRUITLET,
-        "count_now": _COUNT,
+        "current_fruitlet": _FRUITLET,
+        "current_count": _COUNT,
+        "captures": _CAPTURES,
+        "measurements": _MEASUREMENTS,
+        "visits": _VISITS,
     }
     return {name: f"CREATE VIEW {name} AS {select.strip()}" for name, select in selects.items()}
 

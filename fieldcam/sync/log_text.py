@@ -7,12 +7,14 @@ version knows, never taken from the text.
 from collections.abc import Sequence
 from dataclasses import dataclass
 from hashlib import sha256
+from typing import Any
 
 import msgspec
 
 from fieldcam.store.arrivals import RowBatch
 from fieldcam.store.logged_rows import LoggedRow
-from fieldcam.store.migrations import steps
+from fieldcam.store.migrations import SCHEMA_VERSION
+from fieldcam.store.upgrade import upgrade_row
 from fieldcam.sync.names import LogName, is_object
 from fieldcam.values import DataKind, EntryId
 
@@ -50,7 +52,7 @@ class LogFile:
 def dump_log(device: EntryId, data: DataKind, rows: Sequence[LoggedRow]) -> LogFile:
     """Rows of a device that follow each other."""
     encoder = msgspec.json.Encoder()
-    header = LogHeader(FORM, len(steps()), data, device)
+    header = LogHeader(FORM, SCHEMA_VERSION, data, device)
     content = b"".join(encoder.encode(line) + b"\n" for line in (header, *rows))
     name = LogName(device, rows[0].seq, rows[-1].seq, sha256(content).hexdigest())
     objects = tuple(dict.fromkeys(name for row in rows for name in row.objects))
@@ -63,7 +65,7 @@ def header_of(content: bytes) -> LogHeader:
         header = msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
     except _UNREADABLE as error:
         raise RowsRefused("it is no file of rows") from error
-    if header.form > FORM or header.schema > len(steps()):
+    if header.form > FORM or header.schema > SCHEMA_VERSION:
         raise RowsRefused("a newer fieldcam wrote it: update fieldcam on this machine")
     return header
 
@@ -76,7 +78,7 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
     if header.data is not data:
         raise RowsRefused(f"it holds {header.data} pictures, which are kept apart from {data} ones")
     try:
-        rows = tuple(msgspec.json.Decoder(LoggedRow).decode_lines(content.partition(b"\n")[2]))
+        rows = _decode_rows(content.partition(b"\n")[2], header.schema)
     except _UNREADABLE as error:
         raise RowsRefused("it holds something else than rows") from error
     if header.device != name.device or not _are_counted(name, rows):
@@ -84,6 +86,13 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
     if not all(is_object(each) for row in rows for each in row.objects):
         raise RowsRefused("it names files that no data folder has")
     return RowBatch(name.path, name.device, rows)
+
+
+def _decode_rows(lines: bytes, schema: int) -> tuple[LoggedRow, ...]:
+    if schema == SCHEMA_VERSION:
+        return tuple(msgspec.json.Decoder(LoggedRow).decode_lines(lines))
+    old_rows = msgspec.json.Decoder(dict[str, Any]).decode_lines(lines)
+    return tuple(msgspec.convert(upgrade_row(row), LoggedRow) for row in old_rows)
 
 
 def _are_counted(name: LogName, rows: Sequence[LoggedRow]) -> bool:

@@ -81,7 +81,7 @@ class CaptureRecord:
     left_file: str
     right_file: str
     pixel_format: PixelFormat
-    reading: ReadingSummary | None
+    result: ReadingSummary | None
     failure: str
     """Why its last analysis gave none; empty where none failed."""
     corrected: bool
@@ -116,7 +116,7 @@ class CheckedPicture:
 
     def letter(self, fruitlet: int) -> str:
         """What every screen calls it."""
-        read = self.record.reading
+        read = self.record.result
         return letter_of(fruitlet) if read is None else read.letter(fruitlet)
 
 

@@ -71,17 +71,17 @@ class Shown:
     @property
     def target(self) -> tuple[FruitletSeen, ...]:
         """Fruitlets of the target cluster, with corrections and marks applied."""
-        return () if self.record.reading is None else self.record.reading.target
+        return () if self.record.result is None else self.record.result.target
 
     @property
     def living(self) -> int | None:
         """Fruitlets of the target cluster that count."""
-        return None if self.record.reading is None else self.record.reading.living
+        return None if self.record.result is None else self.record.result.living
 
     @property
     def wrong_tag(self) -> int | None:
         """The tag that was read where another one was due and nobody said which it is."""
-        read = None if self.record.reading is None else self.record.reading.tag_read
+        read = None if self.record.result is None else self.record.result.tag_read
         return None if self.record.corrected or read in (None, self.record.tag_id) else read
 
 
@@ -184,7 +184,7 @@ def missing(record: CaptureRecord, before: int | None) -> int:
     Unlike the verdict, this follows the operator's corrections. It is zero if the count
     on the last visit (`before`) is unknown, or the capture is decided or to be retaken.
     """
-    reading, decided = record.reading, record.action is not None
+    reading, decided = record.result, record.action is not None
     if before is None or reading is None or decided or reading.status is Status.RETAKE:
         return 0
     return max(0, before - reading.living)

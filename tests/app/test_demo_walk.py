@@ -204,7 +204,7 @@ def test_what_was_not_read_is_tried_again(
     out, err = capsys.readouterr()
     assert f"captures 4 stored, {read} read, sizes" in out
     assert err.count("took longer than 10 s.") == told
-    kept = rows(connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM capture_now")
+    kept = rows(connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture")
     assert sum(row["action"] == "accept" for row in kept) == read
 
 
@@ -235,7 +235,7 @@ def test_a_camera_that_goes_ends_the_walk_after_what_it_gave(
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.DEVICE
     out, err = capsys.readouterr()
     assert "day 0: ACCEPT" in out and "No pair came." in err
-    kept = rows(connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM capture_now")
+    kept = rows(connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture")
     assert [row["action"] for row in kept] == ["accept"]
 
 
@@ -258,8 +258,8 @@ def test_a_row_that_was_walked_is_walked_again(
         assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
         assert "captures 4 stored, 4 read" in capsys.readouterr().out
         database = connect_read_only(tmp_path / DATABASE_NAME)
-        assert len(rows(database, "SELECT id FROM reading")) == 4 * times
-        assert len(rows(database, "SELECT id FROM route_now")) == 1
+        assert len(rows(database, "SELECT id FROM result")) == 4 * times
+        assert len(rows(database, "SELECT id FROM current_route")) == 1
 
 
 def test_people_are_told_that_nothing_here_is_real(
@@ -277,8 +277,8 @@ def test_every_picture_is_kept_and_marked_as_simulated(tmp_path: Path, pipeline:
     database = connect_read_only(tmp_path / DATABASE_NAME)
     kept = rows(
         database,
-        "SELECT simulated, left_file, status FROM capture JOIN reading"
-        " ON reading.capture = capture.id",
+        "SELECT simulated, left_file, status FROM capture JOIN result"
+        " ON result.capture = capture.id",
     )
     assert len(kept) == 4
     assert all(row["simulated"] == 1 for row in kept)

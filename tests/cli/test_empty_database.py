@@ -55,4 +55,4 @@ def test_so_it_is_before_the_first_picture(
         pass
     (tmp_path / DATABASE_NAME).write_bytes(b"")
     assert main(["--data", str(tmp_path), *command.split()]) == ExitCode.STORAGE
-    assert "fieldcam.db is empty, or was written by an older" in capsys.readouterr().err
+    assert "fieldcam.db is empty" in capsys.readouterr().err

@@ -37,9 +37,9 @@ def test_what_was_said_and_taken_stands_in_tables_of_its_own(
     assert code == ExitCode.OK and all(str(file) in err for file in files)
     readings, said, taken = map(table, files)
     assert {row["capture"] for row in taken} == {row["capture"] for row in readings}
-    assert {row["kind"] for row in said} == {"decision", "caliper_identity", "note"}
+    assert {row["kind"] for row in said} == {"decision", "fruitlet_name", "note"}
     (note,) = [row for row in said if row["kind"] == "note"]
-    assert (note["said"], note["who"], note["why"]) == (
+    assert (note["text"], note["operator"], note["reason"]) == (
         "note: Hail in the night.",
         "Ana",
         "seen on the leaves",
@@ -65,7 +65,7 @@ def test_nothing_is_followed_without_tags(
 
 
 def test_no_table_takes_another_ones_place(capsys: Capture, field: Path, tmp_path: Path) -> None:
-    there = tmp_path / "said.csv"
+    there = tmp_path / "annotations.csv"
     there.write_text("precious")
     done = run(capsys, "export", "csv", tmp_path / "all.csv", "--data", field, "--words", there)
     assert_one_sentence(*done, ExitCode.BAD_INPUT)

@@ -27,7 +27,7 @@ def field(tmp_path_factory: pytest.TempPathFactory) -> Path:
         (block,) = rows(store.database, "SELECT id FROM block")
         store.append(BlockSetting(block["id"], Setting.BLOOM_CLUSTERS_PER_TREE, 70))
         store.append(BlockSetting(block["id"], Setting.TARGET_FRUIT_PER_TREE, 10))
-        for row in rows(store.database, "SELECT id, tag_id FROM capture_now"):
+        for row in rows(store.database, "SELECT id, tag_id FROM current_capture"):
             at = GATE.moved(0.0, APART_M * (row["tag_id"] - 11))
             position = PicturePosition(row["id"], at.latitude_deg, at.longitude_deg, 2.5, 0.4)
             store.append(position)

@@ -208,7 +208,7 @@ def test_with_the_operators_word_questions_are_accepted(
 
 def accepted(tmp_path: Path) -> int:
     with closing(connect_read_only(tmp_path / "data/fieldcam.db")) as database:
-        return len(rows(database, "SELECT 1 FROM decision_now WHERE action = 'accept'"))
+        return len(rows(database, "SELECT 1 FROM current_decision WHERE action = 'accept'"))
 
 
 def test_what_would_have_to_be_taken_again_is_listed(
@@ -346,7 +346,7 @@ def test_the_real_analysis_reads_a_png(capsys: Capture, tmp_path: Path) -> None:
     assert code == ExitCode.OK
     assert json.loads(out)["analysed"] == 1
     database = connect_read_only(data / "fieldcam.db")
-    (reading,) = rows(database, "SELECT tag_read FROM reading")
+    (reading,) = rows(database, "SELECT tag_read FROM result")
     assert reading["tag_read"] == self_test.TAG_ID
 
 

@@ -53,7 +53,7 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
                 (key,) = (
                     row["id"]
                     for row in opened.database.query(
-                        "SELECT id FROM reading WHERE capture = ?", [saved.key]
+                        "SELECT id FROM result WHERE capture = ?", [saved.key]
                     )
                 )
                 return another_reading(rereading_of(opened, key))

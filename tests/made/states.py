@@ -85,7 +85,7 @@ def shown_with(
         left_file=left.name,
         right_file=left.name,
         pixel_format=pixel_format,
-        reading=None if reading is None else _summary(reading, struck),
+        result=None if reading is None else _summary(reading, struck),
         failure=failure,
         corrected=False,
         notes=(),

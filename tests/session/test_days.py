@@ -58,33 +58,33 @@ def test_of_equal_pictures_the_last_two_count(walk: MadeWalk) -> None:
 def test_what_is_struck_has_no_size_and_what_is_added_has_one(walk: MadeWalk) -> None:
     capture = walk.accept(walk.visit(), 11, 3)
     record = capture_record(walk.store.database, capture)
-    assert record is not None and record.reading is not None
-    reading = record.reading.id
+    assert record is not None and record.result is not None
+    reading = record.result.id
     by_hand = MarkKind.ADDED_BY_HAND
     walk.store.append(
         FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, 0),
-        FruitletMark(by_hand, reading=reading, diameter_mm=9.5),
-        FruitletMark(by_hand, reading=reading, count=2),
+        FruitletMark(by_hand, result=reading, diameter_mm=9.5),
+        FruitletMark(by_hand, result=reading, count=2),
     )
     (day,) = cluster_days(walk.store.database, walk.block, 11)
     assert day.sizes_mm == (9.5, 10.0, 11.0)
     (picture,) = day.counted
-    assert picture.reading is not None
-    assert picture.reading.by_hand_mm == (9.5, None, None)
-    assert picture.reading.living == day.fruitlets == 5
+    assert picture.result is not None
+    assert picture.result.by_hand_mm == (9.5, None, None)
+    assert picture.result.living == day.fruitlets == 5
 
 
 def test_the_last_king_is_the_king_until_it_is_undone(walk: MadeWalk) -> None:
     capture = walk.accept(walk.visit(), 11, 3)
     record = capture_record(walk.store.database, capture)
-    assert record is not None and record.reading is not None
+    assert record is not None and record.result is not None
 
     def kings() -> list[int]:
         now = capture_record(walk.store.database, capture)
-        assert now is not None and now.reading is not None
-        return [f.id for f in now.reading.fruitlets if MarkKind.KING in f.marks]
+        assert now is not None and now.result is not None
+        return [f.id for f in now.result.fruitlets if MarkKind.KING in f.marks]
 
-    marks = [FruitletMark.on_fruitlet(MarkKind.KING, record.reading.id, n) for n in (2, 1)]
+    marks = [FruitletMark.on_fruitlet(MarkKind.KING, record.result.id, n) for n in (2, 1)]
     ids = [walk.store.append(mark)[0] for mark in marks]
     assert kings() == [1]
     walk.store.undo(ids[1])

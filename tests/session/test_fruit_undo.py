@@ -43,14 +43,14 @@ class Cluster:
         self.do(MatchFruit(MatchWord(Place(one, fruitlet), Place(other, fruitlet))))
 
     def standing(self) -> list[str]:
-        kinds = "'decision', 'association_word', 'caliper_size', 'caliper_identity'"
+        kinds = "'decision', 'fruitlet_match', 'caliper_size', 'fruitlet_name'"
         marks = f"{kinds}, 'fruitlet_mark'"
-        sql = f"SELECT kind FROM standing WHERE kind IN ({marks}) ORDER BY turn"
+        sql = f"SELECT kind FROM active_entry WHERE kind IN ({marks}) ORDER BY logical_time"
         return [row["kind"] for row in rows(self.store.database, sql)]
 
     def _reading(self, capture: EntryId) -> EntryId:
-        sql = "SELECT reading FROM capture_now WHERE id = ?"
-        reading: EntryId = rows(self.store.database, sql, capture)[0]["reading"]
+        sql = "SELECT result FROM current_capture WHERE id = ?"
+        reading: EntryId = rows(self.store.database, sql, capture)[0]["result"]
         return reading
 
 
@@ -71,7 +71,7 @@ def test_only_matches_of_this_cluster_are_taken_back(cluster: Cluster) -> None:
     assert told == ["Undone: the match on tag 11."] * 2
     with pytest.raises(NotNow, match="No match of tag 11 is left to undo here"):
         cluster.do(UndoMatch(11))
-    left = ["association_word", "caliper_identity", "caliper_size"]
+    left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
     assert cluster.standing() == [*before, *left]
 
 
@@ -96,4 +96,4 @@ def test_names_sizes_and_the_king_are_taken_back_and_no_decision(cluster: Cluste
     ]
     with pytest.raises(NotNow, match="No size, name or king of tag 11 is left"):
         cluster.do(UndoFruit(11))
-    assert cluster.standing() == [*before, "caliper_identity", "fruitlet_mark"]
+    assert cluster.standing() == [*before, "fruitlet_name", "fruitlet_mark"]

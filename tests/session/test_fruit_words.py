@@ -26,15 +26,15 @@ def walk(tmp_path: Path) -> Iterator[Walked]:
 def shoot(walk: Walked, tag_id: int = 11) -> tuple[Shown, EntryId]:
     """A picture of three fruitlets, with its reading."""
     shown = walk.shoot(read(tag_id, 3)).shown
-    assert shown is not None and shown.record.reading is not None
-    return shown, shown.record.reading.id
+    assert shown is not None and shown.record.result is not None
+    return shown, shown.record.result.id
 
 
 def second_view(walk: Walked) -> tuple[Shown, EntryId]:
     walk.analysis.outcomes.append(read(11, 3))
     shown = walk.after(SecondView(), VerdictReady)[1].shown
-    assert shown is not None and shown.record.reading is not None
-    return shown, shown.record.reading.id
+    assert shown is not None and shown.record.result is not None
+    return shown, shown.record.result.id
 
 
 def sizes(walk: Walked) -> list[tuple[int, str, float]]:
@@ -107,7 +107,7 @@ def test_a_size_far_from_the_cameras_is_asked_about_once(
     walk: Walked, off_mm: float, doubtful: bool
 ) -> None:
     shown, _ = shoot(walk)
-    summary = shown.record.reading
+    summary = shown.record.result
     assert summary is not None
     camera_mm = summary.target[0].diameter_mm
     assert camera_mm is not None

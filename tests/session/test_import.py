@@ -114,7 +114,7 @@ def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path
         assert saved.left.read_bytes() == outcome.file.left.read_bytes()
         assert saved.right.read_bytes() == outcome.file.right.read_bytes()
         assert saved.calibration.read_bytes() == cast(Path, outcome.file.calibration).read_bytes()
-    sql = "SELECT calibration FROM capture JOIN entry USING (id) ORDER BY turn"
+    sql = "SELECT calibration FROM capture JOIN entry USING (id) ORDER BY logical_time"
     newest = rows(store.database, sql)[-1]["calibration"]
     assert store.objects.path(newest).read_bytes() == day_own.read_bytes()
     full_check(store.database)
@@ -123,7 +123,7 @@ def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path
 
 
 def captures(store: Store) -> list[str]:
-    sql = "SELECT id FROM capture JOIN entry USING (id) ORDER BY turn"
+    sql = "SELECT id FROM capture JOIN entry USING (id) ORDER BY logical_time"
     return [row["id"] for row in rows(store.database, sql)]
 
 
@@ -156,7 +156,7 @@ def test_an_analysis_that_is_off_ends_the_run(store: Store, folder: Path) -> Non
 def test_what_needs_a_retake_is_kept_and_not_accepted(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst(status=Status.RETAKE))
     assert rows(store.database, "SELECT * FROM decision") == []
-    assert len(rows(store.database, "SELECT id FROM reading")) == 3
+    assert len(rows(store.database, "SELECT id FROM result")) == 3
 
 
 def test_an_imported_visit_is_over_and_a_walked_one_goes_on(store: Store, folder: Path) -> None:
@@ -327,8 +327,8 @@ def test_a_run_that_is_killed_is_gone_on_with(tmp_path: Path) -> None:
         run(store, folder, FakeAnalyst())
         counted = rows(
             store.database,
-            "SELECT count(*) AS pairs, count(DISTINCT left_file) AS files FROM capture_now"
-            " WHERE action = 'accept' AND reading IS NOT NULL",
+            "SELECT count(*) AS pairs, count(DISTINCT left_file) AS files FROM current_capture"
+            " WHERE action = 'accept' AND result IS NOT NULL",
         )
         assert counted == [{"pairs": 24, "files": 24}]
         assert fates(run(store, folder, FakeAnalyst())) == {"known": 24}

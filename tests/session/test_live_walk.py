@@ -377,8 +377,8 @@ def test_pictures_of_earlier_visits_are_decided_on(later: Walked) -> None:
 def earlier_reading(walk: Walked) -> EntryId:
     block = walk.made.block
     first, *_ = cluster_history(walk.store.database, block, 11)
-    assert first.reading is not None
-    return first.reading.id
+    assert first.result is not None
+    return first.result.id
 
 
 def test_a_fruitlet_is_struck_out_once(walk: Walked) -> None:
@@ -542,7 +542,7 @@ def test_every_decision_can_be_undone(walk: Walked, name: str) -> None:
 def test_marks_of_the_history_can_be_undone(walk: Walked) -> None:
     walk.start()
     before = walk.shoot(read(11, 3))
-    assert before.shown is not None and before.shown.record.reading is not None
+    assert before.shown is not None and before.shown.record.result is not None
     capture = before.shown.id
     _, crowned = walk.after(CrownKing(capture, 1), Done)
     _, added = walk.after(AddByHand(capture, 9.5), Done)

@@ -59,7 +59,7 @@ def sizes(store: Store) -> dict[int, list[float]]:
 def seen(store: Store, tag_id: int) -> tuple[FruitletSeen, ...]:
     """What screens show of the first day's picture."""
     (block,) = blocks(store.database)
-    reading = cluster_history(store.database, block.id, tag_id)[0].reading
+    reading = cluster_history(store.database, block.id, tag_id)[0].result
     assert reading is not None
     return reading.fruitlets
 
@@ -73,7 +73,7 @@ def test_new_readings_stand_beside_those_that_count(store: Store) -> None:
     outcomes = read_all(store)
     assert [each.problem for each in outcomes] == [""] * 4
     assert (sizes(store), seen(store, 11)) == before
-    assert len(rows(store.database, "SELECT id FROM reading")) == 8
+    assert len(rows(store.database, "SELECT id FROM result")) == 8
 
 
 def test_they_count_for_growth_and_screens_once_that_is_said(store: Store) -> None:
@@ -96,12 +96,12 @@ def test_the_earlier_ones_count_again_as_they_were(store: Store) -> None:
 
 def test_words_on_fruitlets_go_along(store: Store) -> None:
     first, *_, last = pictures_by(store.database, NEW)
-    assert first.reading is not None and last.reading is not None
+    assert first.result is not None and last.result is not None
     store.append(
-        FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, first.reading, 1),
-        FruitletMark(MarkKind.ADDED_BY_HAND, first.reading, diameter_mm=6.0),
-        AssociationWord(first.reading, 2, last.reading, 0),
-        AssociationWord(first.reading, 2, last.reading),
+        FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, first.result, 1),
+        FruitletMark(MarkKind.ADDED_BY_HAND, first.result, diameter_mm=6.0),
+        AssociationWord(first.result, 2, last.result, 0),
+        AssociationWord(first.result, 2, last.result),
     )
     read_all(store)
     chosen = let_count(store, pictures_by(store.database, NEW))
@@ -111,17 +111,19 @@ def test_words_on_fruitlets_go_along(store: Store) -> None:
         f"tag {tag_id} on {day:%d %b %Y}, view 1" for tag_id in START for day in DAYS
     }
     assert [each.living for each in seen(store, 11)] == [True, False, True]
-    now = first_picture(store).reading
+    now = first_picture(store).result
     (block,) = blocks(store.database)
     named = {
-        n.fruitlet: n.fruit for n in named_fruitlets(store.database, block.id) if n.reading == now
+        n.fruitlet: n.fruit for n in named_fruitlets(store.database, block.id) if n.result == now
     }
     assert named == {3: "1", 1: "3"}
-    words = rows(store.database, "SELECT * FROM association_word_now WHERE one_reading = ?", now)
+    words = rows(store.database, "SELECT * FROM current_fruitlet_match WHERE one_result = ?", now)
     assert [(word["one_fruitlet"], word["other_fruitlet"]) for word in words] == [(1, None)]
     let_count(store, pictures_as_first_read(store.database))
     let_count(store, pictures_by(store.database, NEW))
-    added = "SELECT sum(count) AS n FROM fruitlet_mark_now WHERE reading = ? AND fruitlet IS NULL"
+    added = (
+        "SELECT sum(count) AS n FROM current_fruitlet_mark WHERE result = ? AND fruitlet IS NULL"
+    )
     assert rows(store.database, added, now)[0]["n"] == 1
 
 
@@ -176,7 +178,7 @@ def test_the_room_for_pictures_is_left_to_them(
     with pytest.raises(StorageFull):
         read_all(store)
     assert store.space.reserve_bytes > 0
-    assert len(rows(store.database, "SELECT id FROM reading")) == 4
+    assert len(rows(store.database, "SELECT id FROM result")) == 4
 
 
 def test_an_answer_that_is_no_reading_is_a_problem(store: Store) -> None:
@@ -216,7 +218,7 @@ def test_a_block_that_was_read_in_two_ways_is_warned_of(store: Store) -> None:
 def test_readings_are_compared_as_a_whole(store: Store) -> None:
     read_all(store)
     pictures = pictures_by(store.database, NEW)
-    before = totals(store.database, [each.reading for each in pictures if each.reading])
+    before = totals(store.database, [each.result for each in pictures if each.result])
     after = totals(store.database, [each.made for each in pictures if each.made])
     assert (before.accept, before.sized, after.accept, after.sized) == (4, 16, 4, 12)
     assert before.mean_mm is not None and after.mean_mm is not None

@@ -54,9 +54,9 @@ def test_a_reading_keeps_it_for_the_screens(walk: MadeWalk) -> None:
     sizes = ((9.0, 0.11), (8.0, None), (None, None))
     capture, reading = read(walk, walk.visit(), sizes)
     record = capture_record(walk.store.database, capture)
-    assert record is not None and record.reading is not None
-    assert tuple((each.diameter_mm, each.sd_mm) for each in record.reading.target) == sizes
-    sql = "SELECT diameter_mm, sd_mm FROM fruitlet_now WHERE reading = ? ORDER BY fruitlet"
+    assert record is not None and record.result is not None
+    assert tuple((each.diameter_mm, each.sd_mm) for each in record.result.target) == sizes
+    sql = "SELECT diameter_mm, sd_mm FROM current_fruitlet WHERE result = ? ORDER BY fruitlet"
     assert tuple(tuple(row.values()) for row in rows(walk.store.database, sql, reading)) == sizes
 
 
@@ -85,9 +85,9 @@ def test_a_file_that_knew_no_errors_has_unknown_ones(
     with monkeypatch.context() as patch:
         patch.setattr("fieldcam.store.readings._size", without)
         capture, _ = read(walk, walk.visit(), [(9.0, 0.1), (9.0, 0.2)])
-    found = rows(walk.store.database, "SELECT diameter_mm, sd_mm FROM fruitlet_now")
+    found = rows(walk.store.database, "SELECT diameter_mm, sd_mm FROM current_fruitlet")
     assert found == [{"diameter_mm": 9.0, "sd_mm": None}] * 2
-    (count,) = rows(walk.store.database, "SELECT * FROM count_now")
+    (count,) = rows(walk.store.database, "SELECT * FROM current_count")
     assert count == {"capture": capture, "living": 2}
 
 

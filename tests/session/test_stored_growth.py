@@ -108,7 +108,7 @@ def test_of_several_blocks_of_one_name_a_fuller_name_says_which(
             store.block(Block("North"))
         assert store.block(Block(full)) == known
     _, out, err = run(capsys, "growth", "--data", field, "--json")
-    assert f'Of 3 blocks this is "{full}"' in err
+    assert f'Using "{full}"' in err
     assert json.loads(out)["block"] == full
     assert run(capsys, "growth", "--data", field, "--json", "--block", full)[1] == out
     refused = run(capsys, "growth", "--data", field, "--block", "North, Fuji")

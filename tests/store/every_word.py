@@ -25,8 +25,8 @@ HOSTILE = "'; DROP TABLE entry; --\0\t\\N \N{GREEN APPLE}"
 
 
 def reading_of(walk: MadeWalk, capture: EntryId) -> EntryId:
-    found = rows(walk.store.database, "SELECT reading FROM capture_now WHERE id = ?", capture)
-    return str(found[0]["reading"])
+    found = rows(walk.store.database, "SELECT result FROM current_capture WHERE id = ?", capture)
+    return str(found[0]["result"])
 
 
 def say_everything(walk: MadeWalk) -> None:

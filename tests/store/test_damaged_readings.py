@@ -33,17 +33,17 @@ Capture = pytest.CaptureFixture[str]
 def damage(folder: Path, change: str, which: str = "") -> None:
     """Change columns of the first readings, as a bad disk does behind the database's back."""
     with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
-        database.execute("DROP TRIGGER IF EXISTS no_update_of_reading")
+        database.execute("DROP TRIGGER IF EXISTS no_update_of_result")
         database.execute("PRAGMA ignore_check_constraints=ON")
-        first = "SELECT id FROM entry WHERE kind = 'reading' ORDER BY turn LIMIT 1"
-        database.execute(f"UPDATE reading SET {change} WHERE id IN ({which or first})")
+        first = "SELECT id FROM entry WHERE kind = 'result' ORDER BY logical_time LIMIT 1"
+        database.execute(f"UPDATE result SET {change} WHERE id IN ({which or first})")
         database.commit()
 
 
 def sealed_anew(folder: Path) -> None:
     with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
-        database.execute("DROP TRIGGER IF EXISTS no_update_of_reading")
-        database.execute("UPDATE reading SET sha256 = NULL")
+        database.execute("DROP TRIGGER IF EXISTS no_update_of_result")
+        database.execute("UPDATE result SET sha256 = NULL")
         database.commit()
 
 
@@ -87,7 +87,7 @@ def test_an_unsealed_reading_is_named_where_it_cannot_be_read(tmp_path: Path) ->
     sealed_anew(folder)
     with small_store(folder) as store:
         assert damaged_readings(store.database) == ()
-        (first, *_) = rows(store.database, "SELECT id FROM reading")
+        (first, *_) = rows(store.database, "SELECT id FROM result")
         stored_reading(store.database, first["id"])
     damage(folder, "document = '{}'", f"'{first['id']}'")
     with small_store(folder) as store, pytest.raises(ReadingDamaged, match="view 1"):

@@ -10,7 +10,7 @@ import pytest
 from called_commands import Capture, assert_one_sentence, run
 from every_word import say_everything
 from postgres_server import postgres
-from walks.stored import MadeWalk, small_store
+from walks.stored import MadeWalk, small_store, unpack_old_version
 
 from fieldcam.errors import BadInput, ExitCode, RemoteError, RemoteUnreachable
 from fieldcam.store.connection import rows
@@ -21,7 +21,7 @@ from fieldcam.store.views import views
 from fieldcam.values import DataKind
 
 SECRET = "hunter2"
-KEYS = ("id", "reading", "capture", "fruitlet", "tag_id")
+KEYS = ("id", "result", "capture", "fruitlet", "tag_id", "capture_id", "visit_id")
 """Which row of a view it is."""
 
 
@@ -153,12 +153,12 @@ def test_a_mirror_of_a_newer_version_is_left_alone(walk: MadeWalk, address: str)
 def test_views_of_an_earlier_version_are_made_anew(walk: MadeWalk, address: str) -> None:
     bring(walk, address)
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        connection.execute("DROP VIEW count_now")
-        connection.execute("CREATE VIEW count_now AS SELECT 1 AS other")
-        connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS '1 field x'".encode())
+        connection.execute("DROP VIEW current_count CASCADE")
+        connection.execute("CREATE VIEW current_count AS SELECT 1 AS other")
+        connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS '10 field x'".encode())
     bring(walk, address)
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        assert connection.execute("SELECT capture, living FROM count_now").fetchall() == []
+        assert connection.execute("SELECT capture, living FROM current_count").fetchall() == []
 
 
 def test_somebody_who_may_not_write_is_told(walk: MadeWalk, address: str) -> None:
@@ -183,3 +183,14 @@ def test_the_command_never_repeats_a_password(capsys: Capture, tmp_path: Path) -
     found = run(capsys, "office", "mirror", address, "--db", tmp_path / "none.db")
     assert_one_sentence(*found, ExitCode.BAD_INPUT)
     assert SECRET not in found[2]
+
+
+def test_a_mirror_made_by_version_0_1_0_is_upgraded(tmp_path: Path, address: str) -> None:
+    folder = unpack_old_version(tmp_path) / "laptop"
+    with psycopg.connect(address, autocommit=True) as connection:
+        connection.execute((tmp_path / "mirror.sql").read_bytes())
+    with small_store(folder) as store:
+        mirror(store.database, DataKind.FIELD, address)
+    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
+        assert connection.execute("SELECT count(*) FROM measurements").fetchone() == (72,)
+        assert connection.execute("SELECT to_regclass('reading')").fetchone() == (None,)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from read_only_folders import read_only
 from walks.grown import grown_field
-from walks.stored import MadeWalk, old_capture, small_store
+from walks.stored import MadeWalk, small_store, unpack_old_version
 
 from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only, rows
@@ -42,8 +42,5 @@ def test_the_log_of_a_crash_is_looked_at_too(tmp_path: Path) -> None:
 
 
 def test_an_older_form_is_looked_at(tmp_path: Path) -> None:
-    old_capture(tmp_path / "data")
-    with pytest.raises(StorageError, match="older fieldcam"):
-        pictures(tmp_path / "data")
-    with read_only(tmp_path / "data") as place:
-        assert pictures(place) == 1
+    with read_only(unpack_old_version(tmp_path) / "laptop") as place:
+        assert pictures(place) == 12

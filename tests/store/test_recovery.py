@@ -42,7 +42,7 @@ KNOWN = (
     " block.name, tree.label, shutter.at_utc, capture.taken_at, capture.left_serial,"
     " position.latitude_deg, position.longitude_deg, position.accuracy_m, position.age_s"
     " FROM capture JOIN visit ON visit.id = capture.visit JOIN block ON block.id = visit.block"
-    " LEFT JOIN cluster_now AS cluster ON cluster.block = block.id"
+    " LEFT JOIN current_cluster AS cluster ON cluster.block = block.id"
     " AND cluster.tag_id = capture.tag_expected LEFT JOIN tree ON tree.id = cluster.tree"
     " LEFT JOIN event ON event.capture = capture.id AND event.event = 'shutter'"
     " LEFT JOIN entry AS shutter ON shutter.id = event.id"
@@ -143,7 +143,7 @@ def test_a_copy_without_the_log_is_told_and_left_alone(
         log = tmp_path / "data" / f"{DATABASE_NAME}-wal"
         shutil.copyfile(log, card / log.name)
         with closing(open_read_only(card)) as store:
-            assert len(rows(store.database, "SELECT * FROM reading_now")) == 4
+            assert len(rows(store.database, "SELECT * FROM current_result")) == 4
 
 
 def test_a_copy_without_the_log_is_recovered_and_the_old_file_kept(tmp_path: Path) -> None:
@@ -237,7 +237,7 @@ def test_what_can_be_read_of_a_damaged_database_is_kept(
     assert len(after) == 22
     assert [after[row["id"]]["day"] for row in before] == [row["day"] for row in before]
     with small_store(tmp_path) as store:
-        assert len(rows(store.database, "SELECT * FROM decision_now")) >= 5
+        assert len(rows(store.database, "SELECT * FROM current_decision")) >= 5
 
 
 def test_the_header_may_be_gone(tmp_path: Path) -> None:
@@ -282,7 +282,7 @@ def test_pictures_without_a_reading_are_read_and_not_decided_on(
         list(import_pairs(store, Block("North"), AtOnce(analyst), captures))
         decided = (
             "SELECT decision.action, operator.name FROM decision JOIN entry USING (id)"
-            " JOIN operator ON operator.id = entry.who"
+            " JOIN operator ON operator.id = entry.operator"
         )
         assert rows(store.database, decided) == [{"action": "accept", "name": "import"}] * 2
 

@@ -70,7 +70,7 @@ def test_no_word_on_a_reading_is_left_behind(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         for kind in KINDS:
             keys = rows(store.database, f"PRAGMA foreign_key_list({kind.table})")
-            columns_on = {key["from"] for key in keys if key["table"] == "reading"}
+            columns_on = {key["from"] for key in keys if key["table"] == "result"}
             assert columns_on == set(ON_READINGS.get(kind, ())), kind.table
 
 
@@ -79,13 +79,13 @@ def test_views_of_another_version_are_replaced(tmp_path: Path) -> None:
         walk = MadeWalk(store)
         walk.accept(walk.visit(), 11)
     database = connect(tmp_path / "fieldcam.db")
-    database.execute("DROP VIEW capture_now")
-    database.execute("CREATE VIEW capture_now AS SELECT 1 AS another")
-    database.execute("DROP VIEW note_now")
+    database.execute("DROP VIEW current_capture")
+    database.execute("CREATE VIEW current_capture AS SELECT 1 AS another")
+    database.execute("DROP VIEW current_note")
     migrate(database, tmp_path / "fieldcam.db")
     found = rows(database, "SELECT name, sql FROM sqlite_schema WHERE type = 'view'")
     assert {row["name"]: row["sql"] for row in found} == views()
-    assert [row["action"] for row in rows(database, "SELECT * FROM capture_now")] == ["accept"]
+    assert [row["action"] for row in rows(database, "SELECT * FROM current_capture")] == ["accept"]
     changed = database.conn.total_changes
     migrate(database, tmp_path / "fieldcam.db")
     assert database.conn.total_changes == changed

@@ -71,7 +71,7 @@ def test_the_last_decision_that_was_not_undone_counts(
             walk.store.append(Undo(target, undone=back))
             (undone.add if back else undone.discard)(target)
     standing = [action for entry, action in made if entry not in undone]
-    found = rows(walk.store.database, "SELECT action FROM capture_now WHERE id = ?", capture)
+    found = rows(walk.store.database, "SELECT action FROM current_capture WHERE id = ?", capture)
     assert found == [{"action": standing[-1] if standing else None}]
     assert numbers(walk.store) == list(range(1, len(numbers(walk.store)) + 1))
 
@@ -110,8 +110,8 @@ def test_who_when_and_why_go_with_each_row(tmp_path: Path) -> None:
         (after,) = store.append(Note("known"), why="asked")
         assert store.sign_in("Ann") == ann
         found = {row["id"]: row for row in rows(store.database, "SELECT * FROM entry")}
-        assert (found[before]["who"], found[before]["why"]) == (None, None)
-        assert (found[after]["who"], found[after]["why"]) == (ann, "asked")
+        assert (found[before]["operator"], found[before]["reason"]) == (None, None)
+        assert (found[after]["operator"], found[after]["reason"]) == (ann, "asked")
         assert found[after]["at_utc"] == "2026-05-21T09:00:40.000000+00:00"
         assert (found[after]["utc_offset_min"], found[after]["boot"]) == (120, "boot")
 
@@ -133,7 +133,7 @@ def test_the_last_word_does_not_depend_on_the_clock(tmp_path: Path) -> None:
     walk.store.append(Decision(capture, Action.RETAKE))
     clock.wall -= timedelta(days=365)
     walk.store.append(Decision(capture, Action.ACCEPT))
-    found = rows(walk.store.database, "SELECT action FROM capture_now")
+    found = rows(walk.store.database, "SELECT action FROM current_capture")
     assert found == [{"action": "accept"}]
 
 

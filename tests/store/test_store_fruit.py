@@ -2,7 +2,6 @@
 
 import sqlite3
 from collections.abc import Iterator
-from contextlib import closing
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
@@ -11,14 +10,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from made.readings import TAG, disc_mask, encoded, made_fruitlet, made_reading
-from walks.stored import FIRST_DAY, MadeWalk, old_capture, small_store
+from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.session.over_days.growing import block_rows, cluster_rows, visits_read
 from fieldcam.store.clock import machine_id
 from fieldcam.store.connection import rows
 from fieldcam.store.identity import identify
 from fieldcam.store.journal import insert
-from fieldcam.store.migrations import steps, version_of
 from fieldcam.store.queries.calipers import (
     MeasuredTwice,
     caliper_sizes,
@@ -42,8 +40,8 @@ def walk(tmp_path: Path) -> Iterator[MadeWalk]:
 
 
 def reading_of(walk: MadeWalk, capture: EntryId) -> EntryId:
-    sql = "SELECT reading FROM capture_now WHERE id = ?"
-    reading: EntryId = rows(walk.store.database, sql, capture)[0]["reading"]
+    sql = "SELECT result FROM current_capture WHERE id = ?"
+    reading: EntryId = rows(walk.store.database, sql, capture)[0]["result"]
     return reading
 
 
@@ -193,11 +191,16 @@ def test_of_two_devices_that_did_not_know_of_each_other_the_later_clock_counts(
     (entry,) = rows(database, "SELECT * FROM entry WHERE id = ?", known)
     other = identify(database, f"not {machine_id()}").device
     for device, hour, name in ((other, 12, "late"), (walk.store.identity.device, 10, "early")):
-        new = {"id": name, "device": device, "seq": 1_000, "turn": entry["turn"] + 1}
+        new = {
+            "id": name,
+            "device": device,
+            "seq": 1_000,
+            "logical_time": entry["logical_time"] + 1,
+        }
         at = {"at_utc": f"2026-05-21T{hour}:00:00.000000+00:00"}
         insert(database, "entry", {**entry, **new, **at})
-        row = {"id": name, "reading": reading, "fruitlet": 0, "fruit": name}
-        insert(database, "caliper_identity", row)
+        row = {"id": name, "result": reading, "fruitlet": 0, "fruit": name}
+        insert(database, "fruitlet_name", row)
     assert names_in(database, reading) == {0: "late"}
 
 
@@ -214,7 +217,7 @@ def test_what_counts_of_a_cluster_on_each_visit(walk: MadeWalk) -> None:
         FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, 2),
         FruitletMark.on_fruitlet(MarkKind.FALLEN, reading, 3),
         FruitletMark.on_fruitlet(MarkKind.KING, reading, 0),
-        FruitletMark(MarkKind.ADDED_BY_HAND, reading=reading, diameter_mm=9.0),
+        FruitletMark(MarkKind.ADDED_BY_HAND, result=reading, diameter_mm=9.0),
         FruitletMark.on_cluster(MarkKind.HIDDEN, second, 11, 2),
         FruitletMark.on_cluster(MarkKind.FALLEN, third, 11, 3),
     )
@@ -301,29 +304,3 @@ def test_words_on_fruit_are_among_what_was_said(walk: MadeWalk) -> None:
     assert [word.capture for word in words] == [None, a, b]
     assert [word.other_capture for word in words] == [None, None, a]
     assert [f"{word.day:%d}" for word in words] == ["21", "21", "23"]
-
-
-def test_a_file_of_the_form_before_is_brought_up_to_date(tmp_path: Path) -> None:
-    """What it held is there still, and takes the new rows."""
-    capture = old_capture(tmp_path)
-    with closing(sqlite3.connect(capture.record)) as old:
-        before = dump(old)
-        assert old.execute("PRAGMA user_version").fetchone() == (3,)
-    with small_store(tmp_path) as store:
-        assert version_of(store.database) == len(steps())
-        assert dump(store.database.conn)[: len(before)] == before
-        walk = MadeWalk(store)
-        store.append(CaliperIdentity(walk.read(capture.key, 11), 0, "fl1"))
-        assert [each.fruit for each in named_fruitlets(store.database, walk.block)] == ["fl1"]
-        for action in ("DELETE FROM caliper_identity", "UPDATE caliper_identity SET fruit = 'x'"):
-            with pytest.raises(sqlite3.IntegrityError, match="never changed"):
-                store.database.execute(action)
-
-
-def dump(database: sqlite3.Connection) -> list[object]:
-    """All rows that the file's entries name, in the order they were written."""
-    entries = database.execute("SELECT id, kind, * FROM entry ORDER BY turn").fetchall()
-    return [
-        (entry, database.execute(f"SELECT * FROM {entry[1]} WHERE id = ?", entry[:1]).fetchone())
-        for entry in entries
-    ]

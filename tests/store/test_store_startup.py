@@ -5,6 +5,7 @@ import os
 import sqlite3
 import stat
 from collections.abc import Callable
+from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
 from threading import Thread
@@ -14,9 +15,9 @@ from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_sto
 
 from fieldcam.errors import DatabaseTooNew, StorageDamaged, StorageError, StorageFull
 from fieldcam.store.captures import load_raw
-from fieldcam.store.connection import connect, connect_read_only, rows
+from fieldcam.store.connection import connect_read_only, rows
 from fieldcam.store.identity import identify
-from fieldcam.store.migrations import migrate, steps, version_of
+from fieldcam.store.migrations import SCHEMA_VERSION
 from fieldcam.store.queries.resuming import saved_capture, waiting_for_analysis
 from fieldcam.store.recovery.integrity import FileFault, full_check, rehash
 from fieldcam.store.recovery.startup import startup_check
@@ -190,7 +191,7 @@ def test_a_damaged_page_is_one_sentence(tmp_path: Path) -> None:
 def test_a_database_of_a_newer_version_is_refused(tmp_path: Path) -> None:
     small_store(tmp_path).close()
     with sqlite3.connect(tmp_path / "fieldcam.db") as connection:
-        connection.execute(f"PRAGMA user_version={len(steps()) + 1}")
+        connection.execute(f"PRAGMA user_version={SCHEMA_VERSION + 1}")
     connection.close()
     with pytest.raises(DatabaseTooNew, match="newer fieldcam"):
         small_store(tmp_path)
@@ -204,29 +205,12 @@ def test_a_database_of_another_program_is_refused(tmp_path: Path) -> None:
         small_store(tmp_path)
 
 
-def test_an_older_database_is_brought_up_to_date(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    path = tmp_path / "fieldcam.db"
-    database = connect(path)
-    with monkeypatch.context() as patch:
-        patch.setattr("fieldcam.store.migrations.steps", lambda: steps()[:1])
-        assert migrate(database, path) == 1
-    database.close()
-    with small_store(tmp_path) as store:
-        assert version_of(store.database) == len(steps())
-        store.append(Note("written"))
-
-
-def test_a_step_that_fails_changes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    path = tmp_path / "fieldcam.db"
-    database = connect(path)
-    broken = ("CREATE TABLE first (x) STRICT;\nCREATE TABLE second (x INTEGER) STRICT;\n",)
-    monkeypatch.setattr("fieldcam.store.migrations.steps", lambda: broken)
-    with pytest.raises(sqlite3.OperationalError):
-        migrate(database, path)
-    assert version_of(database) == 0
-    assert database.table_names() == []
+def test_a_database_older_than_0_1_0_is_refused(tmp_path: Path) -> None:
+    small_store(tmp_path).close()
+    with closing(sqlite3.connect(tmp_path / "fieldcam.db")) as connection:
+        connection.execute("PRAGMA user_version=3")
+    with pytest.raises(StorageError, match="development version"):
+        small_store(tmp_path)
 
 
 def test_every_connection_is_durable(tmp_path: Path) -> None:
@@ -299,7 +283,7 @@ def test_another_process_only_looks(tmp_path: Path) -> None:
         store.append(Note("seen at once"))
         assert rows(follower, "SELECT text FROM note") == [{"text": "seen at once"}]
         with pytest.raises(StorageError, match="cannot be written"), follower.conn:
-            rows(follower, "INSERT INTO here (device) VALUES ('x') RETURNING device")
+            rows(follower, "INSERT INTO local_device (device) VALUES ('x') RETURNING device")
         follower.close()
 
 

@@ -168,7 +168,7 @@ MARKS: list[tuple[str, Callable[[str, str], FruitletMark | TargetCorrection], in
     ("fallen", lambda r, v: FruitletMark.on_fruitlet(MarkKind.FALLEN, r, 1), 4),
     ("king", lambda r, v: FruitletMark.on_fruitlet(MarkKind.KING, r, 1), 5),
     ("not of the target", lambda r, v: FruitletMark.on_fruitlet(MarkKind.FALLEN, r, 6), 5),
-    ("added", lambda r, v: FruitletMark(MarkKind.ADDED_BY_HAND, reading=r, x_px=1.0, y_px=1.0), 6),
+    ("added", lambda r, v: FruitletMark(MarkKind.ADDED_BY_HAND, result=r, x_px=1.0, y_px=1.0), 6),
     ("hidden behind a leaf", lambda r, v: FruitletMark.on_cluster(MarkKind.HIDDEN, v, 11, 2), 7),
     ("missing, so fallen", lambda r, v: FruitletMark.on_cluster(MarkKind.FALLEN, v, 11), 5),
     ("other cluster", lambda r, v: TargetCorrection(r, 1), 3),
@@ -186,8 +186,8 @@ def test_what_to_expect_of_a_cluster(
     first, second = walk.visit(), walk.visit(3)
     record = capture_record(walk.store.database, walk.accept(first, 11))
     assert record is not None
-    assert record.reading is not None
-    (entry,) = walk.store.append(mark(record.reading.id, first))
+    assert record.result is not None
+    (entry,) = walk.store.append(mark(record.result.id, first))
     assert expectation(walk.store.database, second, 11) == Expectation(11, expected)
     walk.store.undo(entry)
     assert expectation(walk.store.database, second, 11) == Expectation(11, 5)
@@ -216,7 +216,7 @@ def test_a_clusters_history(walk: MadeWalk) -> None:
     assert [(r.id, r.action) for r in records] == [(early, Action.ACCEPT), (late, None)]
     assert records[0].day == FIRST_DAY
     assert records[1].notes == ("leaf",)
-    summary = records[1].reading
+    summary = records[1].result
     assert summary is not None
     assert summary.living == 4
     assert [f.marks for f in summary.fruitlets if f.marks] == [(MarkKind.KING,)]
@@ -232,8 +232,8 @@ def test_the_last_reading_of_a_picture_counts(walk: MadeWalk) -> None:
     again = walk.read(capture, 11, fruitlets=3)
     record = capture_record(walk.store.database, capture)
     assert record is not None
-    assert record.reading is not None
-    assert (record.reading.id, record.reading.living) == (again, 3)
+    assert record.result is not None
+    assert (record.result.id, record.result.living) == (again, 3)
 
 
 def test_going_on_where_the_walk_stopped(walk: MadeWalk, tmp_path: Path) -> None:

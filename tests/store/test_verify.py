@@ -63,7 +63,7 @@ def run(folder: Path, *statements: str) -> None:
         database.execute("PRAGMA journal_mode=DELETE")
 
 
-LAST = "SELECT id FROM entry WHERE kind = '{}' ORDER BY turn DESC LIMIT 1"
+LAST = "SELECT id FROM entry WHERE kind = '{}' ORDER BY logical_time DESC LIMIT 1"
 LAST_PICTURE = LAST.format("capture")
 FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     "an image is gone": (lambda f: file_of(f, ".pgm").unlink(), "missing: .*pgm, of tag 22"),
@@ -90,7 +90,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     ),
     "facts are changed": (lambda f: spoil(file_of(f, FACTS_SUFFIX)), "changed: .*json"),
     "a size is another one": (
-        lambda f: run(f, f"UPDATE reading SET sizes = '[]' WHERE id = ({LAST.format('reading')})"),
+        lambda f: run(f, f"UPDATE result SET sizes = '[]' WHERE id = ({LAST.format('result')})"),
         "The reading of tag 21 on .*, view 1 is not what was written",
     ),
     "a picture is of another tag": (

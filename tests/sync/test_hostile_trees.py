@@ -53,12 +53,12 @@ ROW: dict[str, Callable[[Lines], object]] = {
     "a name that cannot be typed": said("block", name="Hollow "),
     "a variety of two lines": said("block", variety="Ga\nla"),
     "an operator who rings": said("operator", name="Ann\a"),
-    "the last turn": changed(-1, turn=2**62),
+    "the last turn": changed(-1, logical_time=2**62),
     "more than SQLite counts": said("capture", left_bytes=2**63),
     "what a table forbids": said("decision", action="delete"),
-    "a reading that was changed": said("reading", target_count=99),
-    "a reading of nothing": said("reading", document="{}", sha256=None),
-    "sizes of nothing": said("reading", sizes='[{"id": 0}]', sha256=None),
+    "a reading that was changed": said("result", target_count=99),
+    "a reading of nothing": said("result", document="{}", sha256=None),
+    "sizes of nothing": said("result", sizes='[{"id": 0}]', sha256=None),
 }
 
 
@@ -120,7 +120,7 @@ def test_a_row_that_fieldcam_does_not_write_holds_back_only_what_rests_on_it(
     assert bad not in came
     resting = {bad}
     for line in harmed[1:]:
-        if resting & {line["who"], *map(str, line["row"].values())}:
+        if resting & {line["operator"], *map(str, line["row"].values())}:
             resting.add(line["id"])
     assert came.keys() >= written.keys() - resting
     laptop.send(inbox)

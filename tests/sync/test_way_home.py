@@ -210,7 +210,7 @@ def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inb
 
     def counting(folder: Laptop) -> list[dict[str, str]]:
         with folder.opened() as store:
-            return rows(store.database, "SELECT id, reading FROM capture_now ORDER BY id")
+            return rows(store.database, "SELECT id, result FROM current_capture ORDER BY id")
 
     laptop, spare, office = (Laptop(tmp_path / name) for name in ("one", "spare", "home"))
     laptop.walk(11, 12)
@@ -222,7 +222,7 @@ def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inb
         for picture in waiting_for_analysis(store.database):
             expected = Expectation(tag_id=picture.tag_expected)
             Keeping(store, None).read(AtOnce(FakeAnalyst()), picture.saved, expected)
-    assert all(row["reading"] for row in counting(laptop)) and counting(laptop) != before
+    assert all(row["result"] for row in counting(laptop)) and counting(laptop) != before
     laptop.send(tmp_path / "late")
     spare.pull(tmp_path / "late")
     for each, places in ((laptop, [inbox]), (spare, [inbox]), (office, [inbox, tmp_path / "late"])):

@@ -43,7 +43,7 @@ def at_tag(tmp_path: Path) -> Iterator[AtTag]:
         capture = made.accept(visit, 11)
         view = WalkView(store, visit)
         state = replace(view.state(), tag_id=11, shown=view.shown(11, view.route()))
-        found = next(store.database.query("SELECT id FROM reading WHERE capture = ?", [capture]))
+        found = next(store.database.query("SELECT id FROM result WHERE capture = ?", [capture]))
         yield AtTag(made, state, capture, found["id"])
 
 

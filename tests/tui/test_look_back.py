@@ -176,12 +176,12 @@ def test_what_was_marked_is_shown(past: Past) -> None:
         await driven.tell(past.state)
         await driven.press("v")
         record = past.made.store.database.query(
-            "SELECT id FROM reading WHERE capture = ?", [past.pictures[2]]
+            "SELECT id FROM result WHERE capture = ?", [past.pictures[2]]
         )
         reading = next(record)["id"]
         past.made.store.append(
             FruitletMark.on_fruitlet(MarkKind.KING, reading, 3),
-            FruitletMark(MarkKind.ADDED_BY_HAND, reading=reading, diameter_mm=9.5),
+            FruitletMark(MarkKind.ADDED_BY_HAND, result=reading, diameter_mm=9.5),
         )
         await driven.tell(past.state)
         assert "D  12.00 mm king" in driven.text

@@ -254,8 +254,8 @@ def test_what_a_block_is_can_be_corrected(north: SetUp, store: Store) -> None:
         assert "season    Home, Gala, 2026" in driven.text
 
     drive(SMALL, script, setup=north)
-    sql = "SELECT variety, why, name FROM block_facts JOIN entry USING (id) JOIN operator"
-    (row,) = rows(store.database, f"{sql} ON operator.id = entry.who")
+    sql = "SELECT variety, reason, name FROM block_correction JOIN entry USING (id) JOIN operator"
+    (row,) = rows(store.database, f"{sql} ON operator.id = entry.operator")
     assert row == {"variety": "Fuji", "why": "misread", "name": "Ana"}
 
 

@@ -59,8 +59,8 @@ def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
         made.accept(first, 12)
         view = WalkView(store, second)
         state = replace(view.state(), tag_id=11, shown=view.shown(11, view.route()))
-        sql = "SELECT reading FROM capture_now WHERE tag_id = 11 ORDER BY turn"
-        one, other = (row["reading"] for row in store.database.query(sql))
+        sql = "SELECT result FROM current_capture WHERE tag_id = 11 ORDER BY logical_time"
+        one, other = (row["result"] for row in store.database.query(sql))
         yield Walked(made, state, one, other)
 
 
@@ -188,10 +188,10 @@ def test_what_changes_on_other_days_is_told_too(tmp_path: Path) -> None:
         )
 
     shown = shown_with(tmp_path, read(5))
-    summary = shown.record.reading
+    summary = shown.record.result
     assert summary is not None
     pair = tuple(
-        replace(shown, record=replace(shown.record, reading=replace(summary, id=id)))
+        replace(shown, record=replace(shown.record, result=replace(summary, id=id)))
         for id in ("0", "1")
     )
     before = [track(1, Place("2", 0), Place("3", 0)), track(2, Place("2", 1), Place("3", 1))]
@@ -305,10 +305,10 @@ def test_growth_that_no_fruitlet_has_is_marked(
 
 def test_what_a_key_says(tmp_path: Path, walked: Walked) -> None:
     shown = walked.state.shown
-    assert shown is not None and shown.record.reading is not None
-    summary = shown.record.reading
+    assert shown is not None and shown.record.result is not None
+    summary = shown.record.result
     one, other = (
-        replace(shown, record=replace(shown.record, reading=replace(summary, id=reading)))
+        replace(shown, record=replace(shown.record, result=replace(summary, id=reading)))
         for reading in ("one", "other")
     )
 

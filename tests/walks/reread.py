@@ -37,7 +37,7 @@ def calibrated_field(folder: Path) -> Path:
 def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> str:
     """As the first reading, in another order and without its last fruitlet."""
     with closing(open_read_only(saved.record.parent)) as opened:
-        sql = "SELECT id FROM reading WHERE capture = ? ORDER BY rowid LIMIT 1"
+        sql = "SELECT id FROM result WHERE capture = ? ORDER BY rowid LIMIT 1"
         (key,) = (row["id"] for row in opened.database.query(sql, [saved.key]))
         before = stored_reading(opened.database, key)
     found = [

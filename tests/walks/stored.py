@@ -1,22 +1,21 @@
 """A store with a made-up block, for tests of what is written to it and read from it."""
 
+import shutil
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 
 import numpy as np
-import pytest
 from made.readings import TAG, encoded, made_fruitlet, made_reading
 from sqlite_utils import Database
 
 from fieldcam.store.clock import Moment
 from fieldcam.store.facts import CaptureFacts
-from fieldcam.store.migrations import steps
 from fieldcam.store.readings import reading_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.rows.walk import Capture, Visit
+from fieldcam.store.rows.walk import Capture
 from fieldcam.store.space import Space
 from fieldcam.store.store import Store, open_store
 from fieldcam.values import Action, DataKind, EntryId, PixelFormat, RawPair, SavedCapture
@@ -59,16 +58,11 @@ def small_store(path: Path, clock: SteppingClock | None = None) -> Store:
     return open_store(path, DataKind.FIELD, clock or SteppingClock(), space)
 
 
-def old_capture(path: Path, version: int = 3) -> SavedCapture:
-    """A picture in a data folder that an earlier version wrote, whose database has this form."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("fieldcam.store.migrations.steps", lambda: steps()[:version])
-        patch.setattr("fieldcam.store.store.block_named", lambda *_: None)
-        with small_store(path) as store:
-            walk = MadeWalk(store)
-            # Its pictures had no facts beside them, and its visits no day said anew.
-            patch.setattr("fieldcam.store.store.facts_of", _facts_without_rows)
-            return walk.take(store.append(Visit(walk.block, FIRST_DAY))[0], 11)
+def unpack_old_version(folder: Path) -> Path:
+    """Unpack the data that version 0.1.0 wrote (see store/test_upgrade.py), and return `folder`."""
+    archive = Path(__file__).parents[1] / "foreign_samples" / "written_by_0.1.0.tar.xz"
+    shutil.unpack_archive(archive, folder)
+    return folder
 
 
 class MadeWalk:

@@ -145,7 +145,7 @@ def _run(
     unread = [each for each in pictures_by(store.database, recipe, block) if each.made is None]
     outcomes = tuple(_outcomes(arguments, store, recipe.settings, unread)) if unread else ()
     pictures = pictures_by(store.database, recipe, block)
-    both = [(each.reading, each.made) for each in pictures if each.reading and each.made]
+    both = [(each.result, each.made) for each in pictures if each.result and each.made]
     problems = tuple(each for each in outcomes if each.problem)
     return _Done(
         pictures=len(pictures),

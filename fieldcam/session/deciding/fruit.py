@@ -58,10 +58,10 @@ def name_fruit(view: WalkView, said: NameFruit, insist: bool) -> str:
 def match_fruit(view: WalkView, word: MatchWord) -> str:
     """Both pictures must still have the readings that the word is about."""
     row = AssociationWord.of(word)
-    if row.one_reading == row.other_reading:
+    if row.one_result == row.other_result:
         raise NotNow("A match is one of two pictures.")
-    _check_read(view, row.one_reading, row.one_fruitlet)
-    _check_read(view, row.other_reading, row.other_fruitlet)
+    _check_read(view, row.one_result, row.one_fruitlet)
+    _check_read(view, row.other_result, row.other_fruitlet)
     view.store.append(row)
     return "Matched by hand." if word.other is not None else "Unmatched by hand."
 
@@ -82,7 +82,7 @@ def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, insist: bo
     if not insist and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
         raise Doubtful(f"{warning} Continue?")
     view.store.append(
-        FruitletMark(MarkKind.ADDED_BY_HAND, reading=reading.id, diameter_mm=diameter_mm)
+        FruitletMark(MarkKind.ADDED_BY_HAND, result=reading.id, diameter_mm=diameter_mm)
     )
     return f"Added by hand: {diameter_mm:.2f} mm."
 

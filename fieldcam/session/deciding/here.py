@@ -38,9 +38,9 @@ def shown_here(view: WalkView) -> Shown:
 def read_picture(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, ReadingSummary]:
     """A picture of any visit; raises NotNow where it has no reading."""
     record = capture_record(view.store.database, capture)
-    if record is None or record.reading is None:
+    if record is None or record.result is None:
         raise NotNow("This picture has no reading.")
-    return record, record.reading
+    return record, record.result
 
 
 def missing_here(view: WalkView, shown: Shown) -> int:

@@ -50,7 +50,7 @@ def tell_missing(view: WalkView, told: TellMissing) -> str:
     record, visit, tag_id = _open_question(view, told.capture)
     place, mark = told.place, MARKS[told.answer]
     words = missing_words(view.store.database, visit, tag_id)
-    if place in {Place(word.reading, word.fruitlet) for word in words}:
+    if place in {Place(word.result, word.fruitlet) for word in words}:
         raise NotNow("That was told already.", Instead.UNDO_ANSWER)
     marks = view.marks(tag_id, visit)
     left = left_to_tell(view.store.database, view.route().block, record) - 1
@@ -70,7 +70,7 @@ def tell_missing(view: WalkView, told: TellMissing) -> str:
 def accept_picture(view: WalkView, capture: EntryId) -> str:
     """Where nothing is left to tell of it."""
     record, visit, tag_id = _open_question(view, capture)
-    if record.reading is None or record.reading.status is Status.RETAKE:
+    if record.result is None or record.result.status is Status.RETAKE:
         raise NotNow("There are no sizes to accept: the verdict is RETAKE, or there is none.")
     if left := left_to_tell(view.store.database, view.route().block, record):
         raise NotNow(f"{number_of(left, 'fruitlet')} missing.", Instead.COMPARE_DAYS)

@@ -74,7 +74,7 @@ def correct_tag(view: WalkView, tag_id: int, insist: bool) -> str:
 def other_target(view: WalkView) -> str:
     """They take turns in the order of their numbers."""
     shown = shown_here(view)
-    if shown.reading is None or shown.record.reading is None:
+    if shown.reading is None or shown.record.result is None:
         raise NotNow("There is no reading to choose a cluster in.")
     found = sorted({f.cluster for f in shown.reading.fruitlets if f.cluster is not None})
     if len(found) < 2:
@@ -82,7 +82,7 @@ def other_target(view: WalkView) -> str:
     ids = {fruitlet.id for fruitlet in shown.target}
     now = next((f.cluster for f in shown.reading.fruitlets if f.id in ids), None)
     chosen = found[(found.index(now) + 1) % len(found)] if now in found else found[0]
-    view.store.append(TargetCorrection(shown.record.reading.id, chosen))
+    view.store.append(TargetCorrection(shown.record.result.id, chosen))
     return f"Target is cluster {found.index(chosen) + 1} of {len(found)}."
 
 
@@ -90,12 +90,12 @@ def strike(view: WalkView, fruitlet: int) -> str:
     """One of the target's, of the last reading."""
     shown = shown_here(view)
     seen = next((s for s in shown.target if s.id == fruitlet), None)
-    if shown.record.reading is None or seen is None:
+    if shown.record.result is None or seen is None:
         raise NotNow("Choose a fruitlet of the list first.")
     if not seen.living:
         gone = "marked fallen" if MarkKind.FALLEN in seen.marks else "struck out"
         raise NotNow(f"Already {gone}.")
-    reading = shown.record.reading.id
+    reading = shown.record.result.id
     view.store.append(FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, fruitlet))
     return "Struck out: no fruitlet."
 

@@ -122,7 +122,7 @@ def named_clusters(database: Database, block: EntryId) -> Iterator[NamedCluster]
     """All clusters of a block, one at a time, with the names given on the Cluster screen."""
     names: dict[int, dict[Place, str]] = {}
     for each in named_fruitlets(database, block):
-        names.setdefault(each.tag_id, {})[Place(each.reading, each.fruitlet)] = each.fruit
+        names.setdefault(each.tag_id, {})[Place(each.result, each.fruitlet)] = each.fruit
     for rows in block_rows(database, block):
         found = names.get(rows.tag_id, {})
         yield NamedCluster(rows.tag_id, visits_read(database, rows), found, rows.words)

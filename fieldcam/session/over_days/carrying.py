@@ -71,12 +71,12 @@ class _Carrier:
                     self.moves.get(other, other),
                     None if other_fruitlet is None else self._place(other, other_fruitlet)[1],
                 )
-            case FruitletMark(reading=str(reading), fruitlet=None):
-                return replace(word, reading=self.moves[reading])
+            case FruitletMark(result=str(reading), fruitlet=None):
+                return replace(word, result=self.moves[reading])
             case _:
                 said = columns(word)
-                reading, fruitlet = self._place(said["reading"], said["fruitlet"])
-                return replace(word, **{"reading": reading, "fruitlet": fruitlet})
+                reading, fruitlet = self._place(said["result"], said["fruitlet"])
+                return replace(word, **{"result": reading, "fruitlet": fruitlet})
 
     def _place(self, reading: EntryId, fruitlet: int) -> tuple[EntryId, int]:
         """Of a reading that stays, the same."""

@@ -40,17 +40,17 @@ def let_count(store: Store, pictures: Sequence[ReadPicture]) -> Chosen:
 
 
 def _choose(store: Store, pictures: Sequence[ReadPicture]) -> Chosen:
-    changed = {p.made: p for p in pictures if p.made is not None and p.made != p.reading}
-    moves = {p.reading: made for made, p in changed.items() if p.reading is not None}
+    changed = {p.made: p for p in pictures if p.made is not None and p.made != p.result}
+    moves = {p.result: made for made, p in changed.items() if p.result is not None}
     carried = carried_words(store.database, moves)
     chosen = {p.id: made for made, p in changed.items()}
     store.append(*_undoing(store.database, chosen), *carried.words, why=WHY)
     for made, picture in changed.items():
-        if picture.reading is None and picture.visit is not None:
+        if picture.result is None and picture.visit is not None:
             # A picture's first reading may show a tag that nobody knew.
             reading = parse_reading(sealed_document(store.database, made))
             store.append(*learned(WalkView(store, picture.visit), picture.id, reading))
-    left = tuple(p for p in changed.values() if p.reading in carried.left)
+    left = tuple(p for p in changed.values() if p.result in carried.left)
     return Chosen(len(changed), len(carried.words), left)
 
 

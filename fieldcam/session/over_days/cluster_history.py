@@ -61,7 +61,7 @@ def history_of(
     days = cluster_days(database, block, tag_id)
     shown = _shown(database, days, picture)
     sizes, named = caliper_sizes(database, block), named_fruitlets(database, block)
-    reading = None if shown is None else shown.record.reading
+    reading = None if shown is None else shown.record.result
     pairs = measured_twice(sizes, named)
     return ClusterHistory(
         tag_id,
@@ -96,7 +96,7 @@ def _shown(
     if not pictures:
         return None
     record = next((picture for picture in pictures if picture.id == chosen), pictures[-1])
-    reading = None if record.reading is None else stored_reading(database, record.reading.id)
+    reading = None if record.result is None else stored_reading(database, record.result.id)
     return shown_picture(database, record, reading)
 
 
@@ -108,5 +108,5 @@ def _called(
     return {
         seen.fruitlet: Called(seen.fruit, measured.get((seen.tag_id, seen.day, seen.fruit)))
         for seen in named
-        if seen.reading == reading
+        if seen.result == reading
     }

@@ -40,7 +40,7 @@ def _last_picture(known: KnownCluster, until: date) -> CountedPicture | None:
 
 
 def _drawn(database: Database, picture: CountedPicture, tracked: TrackedCluster) -> bytes | None:
-    reading = stored_reading(database, picture.reading)
+    reading = stored_reading(database, picture.result)
     try:
         left = rectified_left(database, picture.capture, reading.calibration)
     except (StorageError, ImageUnreadable, CalibrationInvalid):
@@ -56,6 +56,6 @@ def _numbered(
         for track in tracked.tracks
         for visit in track.visits.values()
         for place in visit.places
-        if place.reading == picture.reading
+        if place.reading == picture.result
     }
     return {numbers[f.id]: f for f in reading.fruitlets if f.id in numbers}

@@ -116,7 +116,7 @@ def _block_day(
         accepted=len({p.tag_id for p in pictures if p.action is Action.ACCEPT} - {None}),
         retaken=len(retaken_captures(database, visit)),
         skipped=states.count(ClusterState.SKIPPED),
-        unread=sum(p.reading is None and p.action is not Action.DISCARD for p in pictures),
+        unread=sum(p.result is None and p.action is not Action.DISCARD for p in pictures),
         times=visit_times(database, visit),
     )
 
@@ -135,7 +135,7 @@ def _shown(
     database: Database, rows: ClusterRows, day: date, counted: Sequence[CaptureRecord]
 ) -> tuple[int, tuple[float, ...]]:
     """How many living fruitlets the pictures show, and their sizes, as growth takes them."""
-    readings = [picture.reading for picture in counted if picture.reading is not None]
+    readings = [picture.result for picture in counted if picture.result is not None]
     if len(readings) < 2:
         living = sum(reading.living for reading in readings)
         return living, tuple(size for reading in readings for size in reading.sizes_mm)

@@ -41,21 +41,21 @@ def accepted_of(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]
     return tuple(
         record
         for record in captures_of(database, block)
-        if record.action is Action.ACCEPT and record.reading is not None
+        if record.action is Action.ACCEPT and record.result is not None
     )
 
 
 def checked_picture(database: Database, record: CaptureRecord) -> CheckedPicture:
     """One of `accepted_of` with its masks, clouds and disparity; raises ReadingDamaged."""
-    assert record.reading is not None  # it was accepted with one
-    reading = stored_reading(database, record.reading.id)
-    seen = {each.id: each for each in record.reading.fruitlets}
+    assert record.result is not None  # it was accepted with one
+    reading = stored_reading(database, record.result.id)
+    seen = {each.id: each for each in record.result.fruitlets}
     fruitlets = tuple(
         replace(each, in_target=seen[each.id].in_target)
         for each in reading.fruitlets
         if MarkKind.NOT_A_FRUITLET not in seen[each.id].marks
     )
-    names = names_in(database, record.reading.id)
+    names = names_in(database, record.result.id)
     return CheckedPicture(record, replace(reading, fruitlets=fruitlets), names)
 
 
@@ -72,11 +72,11 @@ def table_rows(
     """A row for each fruitlet that these pictures of a block show, or that none of them does."""
     told = _rows_of(database, block)
     for record in records:
-        if record.reading is None:
+        if record.result is None:
             yield from told.of_picture(record)
         else:
-            form = parse_reading(sealed_document(database, record.reading.id)).form
-            names = names_in(database, record.reading.id)
+            form = parse_reading(sealed_document(database, record.result.id)).form
+            names = names_in(database, record.result.id)
             yield from told.of_picture(record, form, names, colours(record.id, form))
     days = {visit.id: visit.day for visit in visits(database, block.id)}
     for tag_id in told.tags(records):

@@ -66,9 +66,9 @@ def followed_pictures(
         records = [capture_record(database, picture.capture) for picture in visit.pictures]
         days.append(
             [
-                shown_picture(database, record, whole[record.reading.id])
+                shown_picture(database, record, whole[record.result.id])
                 for record in records
-                if record is not None and record.reading is not None and record.reading.id in whole
+                if record is not None and record.result is not None and record.result.id in whole
             ]
         )
     return FollowedPictures(

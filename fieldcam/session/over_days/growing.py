@@ -83,7 +83,7 @@ def _undecided(records: Sequence[CaptureRecord]) -> tuple[CaptureRecord, ...]:
 
 
 def _is_undecided(record: CaptureRecord) -> bool:
-    read = record.reading is not None and record.reading.status is not Status.RETAKE
+    read = record.result is not None and record.result.status is not Status.RETAKE
     return read and record.action is None
 
 
@@ -132,7 +132,7 @@ def tracks_of(
 def _with_words(
     database: Database, tag_id: int, visits: Sequence[CountedVisit], size_mm: float
 ) -> ClusterRows:
-    readings = [picture.reading for visit in visits for picture in visit.pictures]
+    readings = [picture.result for visit in visits for picture in visit.pictures]
     words, by_name = match_words(database, readings), words_by_name(database, readings)
     return ClusterRows(tag_id, tuple(visits), words, by_name, size_mm)
 
@@ -150,8 +150,8 @@ def _visit(database: Database, visit: CountedVisit, size_mm: float) -> ClusterVi
 
 def _view(database: Database, picture: CountedPicture, size_mm: float) -> View:
     return View(
-        picture.reading,
-        _with_cards_of(stored_reading(database, picture.reading), size_mm),
+        picture.result,
+        _with_cards_of(stored_reading(database, picture.result), size_mm),
         picture.struck_out,
         picture.fallen,
         picture.cluster,
@@ -159,16 +159,16 @@ def _view(database: Database, picture: CountedPicture, size_mm: float) -> View:
 
 
 def _as_counted(database: Database, record: CaptureRecord) -> CountedPicture:
-    assert record.reading is not None  # it was read
+    assert record.result is not None  # it was read
     marked = {
-        kind: frozenset(seen.id for seen in record.reading.fruitlets if kind in seen.marks)
+        kind: frozenset(seen.id for seen in record.result.fruitlets if kind in seen.marks)
         for kind in (MarkKind.NOT_A_FRUITLET, MarkKind.FALLEN)
     }
     return CountedPicture(
         capture=record.id,
-        reading=record.reading.id,
-        cluster=corrected_target(database, record.reading.id),
-        living=record.reading.living,
+        result=record.result.id,
+        cluster=corrected_target(database, record.result.id),
+        living=record.result.living,
         area_px=0,
         struck_out=marked[MarkKind.NOT_A_FRUITLET],
         fallen=marked[MarkKind.FALLEN],

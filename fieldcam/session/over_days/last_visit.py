@@ -79,7 +79,7 @@ def last_visit(
         return None
     rows = rows_with_undecided(database, state.route.block, state.tag_id, since=state.day)
     rows = replace(rows, visits=tuple(v for v in rows.visits if v.day <= state.day))
-    now = None if state.shown is None or state.shown.reading is None else state.shown.record.reading
+    now = None if state.shown is None or state.shown.reading is None else state.shown.record.result
     reading = None if now is None else now.id
     if before is not None and before.rows == rows and before.reading == reading:
         return before
@@ -88,7 +88,7 @@ def last_visit(
         return None
     found = LastVisit(state.tag_id, rows, _fullest(database, earlier[-1]), reading)
     today = rows.visits[-1]
-    if reading is None or reading not in [picture.reading for picture in today.pictures]:
+    if reading is None or reading not in [picture.result for picture in today.pictures]:
         return found
     visits = visits_read(database, rows)
     tracks = tracks_of(rows, visits)
@@ -103,7 +103,7 @@ def _fullest(database: Database, visit: CountedVisit) -> Shown:
     picture = max(visit.pictures, key=lambda picture: picture.living)
     record = capture_record(database, picture.capture)
     assert record is not None  # it counts
-    return shown_picture(database, record, stored_reading(database, picture.reading))
+    return shown_picture(database, record, stored_reading(database, picture.result))
 
 
 def _grown(

@@ -44,7 +44,7 @@ def read_again(
 def _read(
     database: Database, view: View, pipeline: Pipeline, settings: Settings
 ) -> ClusterReading | None:
-    saved = saved_capture(database, row_of(database, "reading", view.id)["capture"])
+    saved = saved_capture(database, row_of(database, "result", view.id)["capture"])
     if saved is None:
         return None
     analyst = DirectAnalyst(pipeline, view.reading.calibration, settings)

@@ -25,9 +25,9 @@ def _clusters(records: tuple[CaptureRecord, ...]) -> tuple[SampledCluster, ...]:
     def tag(record: CaptureRecord) -> int:
         return record.tag_id or 0
 
-    accepted = sorted((r for r in records if r.action is Action.ACCEPT and r.reading), key=tag)
+    accepted = sorted((r for r in records if r.action is Action.ACCEPT and r.result), key=tag)
     clusters = (
-        max((r.reading for r in views if r.reading is not None), key=lambda reading: reading.living)
+        max((r.result for r in views if r.result is not None), key=lambda reading: reading.living)
         for _, views in groupby(accepted, key=tag)
     )
     return tuple(

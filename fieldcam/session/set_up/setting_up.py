@@ -260,7 +260,7 @@ class SetUp:
         day, visit = self.today(), self.visit
         if visit is None or day == self._opened_on:
             return None
-        row = row_of(self._store.database, "visit_now", visit)
+        row = row_of(self._store.database, "current_visit", visit)
         of_visit = date.fromisoformat(row["day"])
         return None if of_visit == day else AnotherDay(of_visit, day)
 
@@ -272,7 +272,7 @@ class SetUp:
     def correct_day(self, visit: EntryId, day: date, why: str = "") -> str:
         """The visit was on another day than it was given, and so were the sizes by caliper."""
         database = self._store.database
-        before = date.fromisoformat(row_of(database, "visit_now", visit)["day"])
+        before = date.fromisoformat(row_of(database, "current_visit", visit)["day"])
         if day == before:
             raise NotNow(f"The visit is of {told(day)} already.")
         twice = day in self._days()

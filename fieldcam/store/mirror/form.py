@@ -94,7 +94,7 @@ def _table(database: Database, name: str) -> MirrorTable:
 
 def _views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
     required = {
-        f"{table.name}_now": {column.name for column in table.columns if column.required}
+        f"current_{table.name}": {column.name for column in table.columns if column.required}
         for table in tables
     }
     for name, made in views().items():
@@ -112,10 +112,10 @@ def _translated(made: str, required: set[str]) -> str:
 
 
 _FRUITLET = """
-CREATE VIEW fruitlet_now AS
+CREATE VIEW current_fruitlet AS
 SELECT
-    reading.id AS reading,
-    reading.capture AS capture,
+    result.id AS result,
+    result.capture AS capture,
     size.fruitlet AS fruitlet,
     size.cluster AS cluster,
     size.diameter_mm AS diameter_mm,
@@ -123,17 +123,17 @@ SELECT
     coalesce(
         (
             SELECT target.cluster IS NOT DISTINCT FROM size.cluster
-            FROM target_correction_now AS target WHERE target.reading = reading.id
+            FROM current_target_correction AS target WHERE target.result = result.id
         ),
         size.in_target
     ) AS in_target,
     NOT EXISTS (
-        SELECT 1 FROM fruitlet_mark_now AS mark
-        WHERE mark.reading = reading.id
+        SELECT 1 FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id
             AND mark.fruitlet = size.fruitlet
             AND mark.mark IN ('fallen', 'not_a_fruitlet')
     ) AS living
-FROM reading_now AS reading
+FROM current_result AS result
 CROSS JOIN LATERAL (
     SELECT
         (value ->> 'id')::bigint AS fruitlet,
@@ -141,8 +141,8 @@ CROSS JOIN LATERAL (
         (value ->> 'diameter_mm')::double precision AS diameter_mm,
         (value ->> 'sd_mm')::double precision AS sd_mm,
         (value ->> 'in_target')::boolean AS in_target
-    FROM jsonb_array_elements(reading.sizes) AS value
+    FROM jsonb_array_elements(result.sizes) AS value
 ) AS size
 """
-_OWN = {"fruitlet_now": _FRUITLET.strip()}
+_OWN = {"current_fruitlet": _FRUITLET.strip()}
 """Views of which PostgreSQL has its own words: those that look into JSON."""

@@ -18,6 +18,7 @@ from psycopg.conninfo import conninfo_to_dict
 from sqlite_utils import Database
 
 from fieldcam.errors import BadInput, RemoteError, RemoteUnreachable
+from fieldcam.store import upgrade
 from fieldcam.store.connection import database_path, storage_errors
 from fieldcam.store.mirror.form import MirrorForm, MirrorTable, form_of
 from fieldcam.values import DataKind
@@ -134,11 +135,29 @@ def _prepare(connection: Connection, form: MirrorForm, kind: DataKind) -> bool:
         )
     if digest == form.digest:
         return False
+    if 0 < int(version) <= upgrade.OLD_SCHEMA_VERSION:
+        _upgrade(connection)
     for view in reversed(form.views):
         connection.execute(sql.SQL("DROP VIEW IF EXISTS {}").format(sql.Identifier(view)))
     for table in form.tables:
         _make(connection, table)
     return True
+
+
+def _upgrade(connection: Connection) -> None:
+    """Rename the tables and columns of a mirror that version 0.1.0 made."""
+    views = connection.execute("SELECT viewname FROM pg_views WHERE schemaname = %s", [SCHEMA])
+    if old := [sql.Identifier(name) for (name,) in views if upgrade.is_old_view(name)]:
+        # Without CASCADE, so that a reader's own views are never dropped silently.
+        connection.execute(sql.SQL("DROP VIEW {}").format(sql.SQL(", ").join(old)))
+    columns = connection.execute(
+        "SELECT table_name, array_agg(column_name::text) FROM information_schema.columns"
+        " JOIN pg_tables ON (schemaname, tablename) = (table_schema, table_name)"
+        " WHERE table_schema = %s GROUP BY table_name",
+        [SCHEMA],
+    )
+    for statement in upgrade.upgrade_statements({table: names for table, names in columns}):
+        connection.execute(statement.encode())
 
 
 def _finish(connection: Connection, form: MirrorForm, kind: DataKind) -> None:
@@ -183,21 +202,19 @@ def _bring(
 
 def _bring_documents(connection: Connection, source: Database) -> None:
     """Of all readings in the mirror that have none."""
-    lacking = {
-        key for (key,) in connection.execute("SELECT id FROM reading WHERE document IS NULL")
-    }
+    lacking = {key for (key,) in connection.execute("SELECT id FROM result WHERE document IS NULL")}
     connection.execute("CREATE TEMPORARY TABLE incoming_document (id text, document text)")
     with (
         _snapshot(source),
         connection.cursor() as cursor,
         cursor.copy("COPY incoming_document FROM STDIN") as copy,
     ):
-        for key, document in source.execute("SELECT id, document FROM reading"):
+        for key, document in source.execute("SELECT id, document FROM result"):
             if key in lacking:
                 copy.write_row((key, _sendable(document)))
     connection.execute(
-        "UPDATE reading SET document = incoming.document FROM incoming_document AS incoming"
-        " WHERE incoming.id = reading.id"
+        "UPDATE result SET document = incoming.document FROM incoming_document AS incoming"
+        " WHERE incoming.id = result.id"
     )
     connection.execute("DROP TABLE incoming_document")
 
@@ -217,9 +234,9 @@ def _later(
     source: Database, table: MirrorTable, known: Mapping[str, int]
 ) -> Iterator[tuple[Any, ...]]:
     """Rows of devices that are not known up to there."""
-    columns = ", ".join(f"said.{name}" for name in table.names)
+    columns = ", ".join(f"own.{name}" for name in table.names)
     yield from source.execute(
-        f"SELECT {columns} FROM {table.name} AS said JOIN entry ON entry.id = said.id"
+        f"SELECT {columns} FROM {table.name} AS own JOIN entry ON entry.id = own.id"
         " LEFT JOIN json_each(?) AS known ON known.key = entry.device"
         " WHERE entry.seq > coalesce(known.value, 0)",
         [json.dumps(known)],

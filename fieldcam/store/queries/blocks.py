@@ -27,7 +27,7 @@ SAME_BLOCK = " AND ".join(
     (
         *(f"normalize_name({name}) = normalize_name(?)" for name in ("name", "orchard", "variety")),
         "season = ?",
-        "id NOT IN (SELECT block FROM same_block)",
+        "id NOT IN (SELECT block FROM block_alias)",
     )
 )
 """SQL condition for a block with the given name, orchard, variety and season."""
@@ -50,11 +50,11 @@ def _stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
         database,
         BlockSummary,
         "SELECT block.*,"
-        " (SELECT count(*) FROM tree_now WHERE block = block.id) AS trees,"
-        " (SELECT count(*) FROM cluster_now WHERE block = block.id) AS clusters,"
+        " (SELECT count(*) FROM current_tree WHERE block = block.id) AS trees,"
+        " (SELECT count(*) FROM current_cluster WHERE block = block.id) AS clusters,"
         " (SELECT count(*) FROM visit WHERE block = block.id) AS visits"
-        " FROM block_now AS block JOIN standing USING (id)"
-        " WHERE id NOT IN (SELECT block FROM same_block) ORDER BY block.name",
+        " FROM current_block AS block JOIN active_entry USING (id)"
+        " WHERE id NOT IN (SELECT block FROM block_alias) ORDER BY block.name",
     )
     return tuple(
         replace(
@@ -143,9 +143,9 @@ def newest_blocks(database: Database) -> tuple[EntryId, ...]:
     """All blocks, that which was made, or got a visit, last first; by an import too."""
     found = rows(
         database,
-        "SELECT coalesce(visit.block, standing.id) AS block"
-        " FROM standing LEFT JOIN visit_now AS visit ON visit.id = standing.id"
-        " WHERE standing.kind IN ('block', 'visit') GROUP BY 1 ORDER BY max(turn) DESC",
+        "SELECT coalesce(visit.block, active_entry.id) AS block"
+        " FROM active_entry LEFT JOIN current_visit AS visit ON visit.id = active_entry.id"
+        " WHERE active_entry.kind IN ('block', 'visit') GROUP BY 1 ORDER BY max(logical_time) DESC",
     )
     return tuple(row["block"] for row in found)
 
@@ -157,9 +157,9 @@ def visits(database: Database, block: EntryId) -> tuple[VisitSummary, ...]:
         VisitSummary,
         "SELECT visit.id, visit.day, count(capture.id) AS captures,"
         " count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS accepted"
-        " FROM visit_now AS visit JOIN entry ON entry.id = visit.id"
-        " LEFT JOIN capture_now AS capture ON capture.visit = visit.id"
-        " WHERE visit.block = ? GROUP BY visit.id ORDER BY visit.day, entry.turn",
+        " FROM current_visit AS visit JOIN entry ON entry.id = visit.id"
+        " LEFT JOIN current_capture AS capture ON capture.visit = visit.id"
+        " WHERE visit.block = ? GROUP BY visit.id ORDER BY visit.day, entry.logical_time",
         block,
     )
 
@@ -168,14 +168,16 @@ def day_corrections(database: Database, block: EntryId) -> dict[EntryId, DayCorr
     """The last word on each visit whose day was corrected."""
     found = rows(
         database,
-        "SELECT visit.id, visit.day, operator.name AS who, word.why"
-        " FROM visit JOIN visit_day_now AS said ON said.visit = visit.id"
-        " JOIN entry AS word ON word.id = said.id LEFT JOIN operator ON operator.id = word.who"
+        "SELECT visit.id, visit.day, operator.name AS operator, item.reason"
+        " FROM visit JOIN current_visit_correction AS own ON own.visit = visit.id"
+        " JOIN entry AS item ON item.id = own.id LEFT JOIN operator ON operator.id = item.operator"
         " WHERE visit.block = ?",
         block,
     )
     return {
-        row["id"]: DayCorrection(date.fromisoformat(row["day"]), row["who"] or "", row["why"] or "")
+        row["id"]: DayCorrection(
+            date.fromisoformat(row["day"]), row["operator"] or "", row["reason"] or ""
+        )
         for row in found
     }
 
@@ -186,8 +188,8 @@ def settings(
     """The numbers that hold for a tree: its own, else the block's; 0 is none."""
     found = rows(
         database,
-        "SELECT name, value FROM block_setting_now WHERE block = ? AND (tree IS NULL OR tree = ?)"
-        " AND value <> 0 ORDER BY tree IS NOT NULL",
+        "SELECT name, value FROM current_block_setting WHERE block = ? AND (tree IS NULL OR"
+        " tree = ?) AND value <> 0 ORDER BY tree IS NOT NULL",
         block,
         tree,
     )
@@ -206,13 +208,13 @@ def is_without_tags(database: Database, block: EntryId) -> bool:
 
 def sprays(database: Database, block: EntryId) -> tuple[SprayRecord, ...]:
     """The sprays of a block, the earliest first."""
-    sql = "SELECT * FROM spray_now WHERE block = ? ORDER BY sprayed_on, turn"
+    sql = "SELECT * FROM current_spray WHERE block = ? ORDER BY sprayed_on, logical_time"
     return rows_as(database, SprayRecord, sql, block)
 
 
 def trees(database: Database, block: EntryId) -> dict[EntryId, str]:
     """Labels of a block's trees, in the order they were made."""
-    sql = "SELECT id, label FROM tree_now WHERE block = ? ORDER BY turn"
+    sql = "SELECT id, label FROM current_tree WHERE block = ? ORDER BY logical_time"
     return {row["id"]: row["label"] for row in rows(database, sql, block)}
 
 
@@ -220,22 +222,22 @@ def removed_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
     """Return the labels of the block's trees that were removed or undone, oldest first."""
     sql = (
         "SELECT id, label FROM tree JOIN entry USING (id) WHERE block = ?1"
-        " AND id NOT IN (SELECT id FROM tree_now WHERE block = ?1) ORDER BY turn"
+        " AND id NOT IN (SELECT id FROM current_tree WHERE block = ?1) ORDER BY logical_time"
     )
     return {row["id"]: row["label"] for row in rows(database, sql, block)}
 
 
 def tree_settings(database: Database, tree: EntryId) -> dict[Setting, float]:
     """Return the values entered for this tree itself, without the block's defaults."""
-    sql = "SELECT name, value FROM block_setting_now WHERE tree = ? AND value <> 0"
+    sql = "SELECT name, value FROM current_block_setting WHERE tree = ? AND value <> 0"
     return {Setting(row["name"]): row["value"] for row in rows(database, sql, tree)}
 
 
 def cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster]:
     """Return all tag assignments that were not undone, oldest first; a tag's last one counts."""
     sql = (
-        "SELECT cluster.* FROM cluster JOIN standing USING (id) WHERE block = ?"
-        " ORDER BY turn, at_utc, id"
+        "SELECT cluster.* FROM cluster JOIN active_entry USING (id) WHERE block = ?"
+        " ORDER BY logical_time, at_utc, id"
     )
     return {row["id"]: from_columns(Cluster, row) for row in rows(database, sql, block)}
 
@@ -243,7 +245,7 @@ def cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster
 def tree_of_tags(database: Database, block: EntryId) -> dict[int, str]:
     """Labels of the trees in which the block's tags hang, where that is known."""
     sql = (
-        "SELECT cluster.tag_id, tree.label FROM cluster_now AS cluster"
+        "SELECT cluster.tag_id, tree.label FROM current_cluster AS cluster"
         " JOIN tree ON tree.id = cluster.tree WHERE cluster.block = ?"
     )
     return {row["tag_id"]: row["label"] for row in rows(database, sql, block)}
@@ -256,12 +258,12 @@ def positions_of_trees(database: Database, block: EntryId) -> dict[str, list[Pos
     """
     sql = (
         "SELECT tree.label, position.* FROM position"
-        " JOIN capture_now AS capture ON capture.id = position.capture"
+        " JOIN current_capture AS capture ON capture.id = position.capture"
         " JOIN visit ON visit.id = capture.visit"
-        " JOIN cluster_now AS cluster ON cluster.block = visit.block"
+        " JOIN current_cluster AS cluster ON cluster.block = visit.block"
         " AND cluster.tag_id = capture.tag_id JOIN tree ON tree.id = cluster.tree"
         " WHERE visit.block = ? AND capture.action IS 'accept'"
-        " GROUP BY position.capture ORDER BY capture.turn"
+        " GROUP BY position.capture ORDER BY capture.logical_time"
     )
     found: dict[str, list[Position]] = {}
     for row in rows(database, sql, block):

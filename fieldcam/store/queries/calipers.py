@@ -22,7 +22,7 @@ class NamedFruitlet:
     tag_id: int
     day: date
     capture: EntryId
-    reading: EntryId
+    result: EntryId
     fruitlet: int
     fruit: str
     diameter_mm: float | None
@@ -44,7 +44,7 @@ class MeasuredTwice:
 
 def caliper_sizes(database: Database, block: EntryId) -> tuple[CaliperSize, ...]:
     """The last word on each fruit and day, by cluster and day."""
-    sql = "SELECT * FROM caliper_size_now WHERE block = ? ORDER BY tag_id, day, fruit"
+    sql = "SELECT * FROM current_caliper_size WHERE block = ? ORDER BY tag_id, day, fruit"
     return rows_as(database, CaliperSize, sql, block)
 
 
@@ -52,9 +52,9 @@ def typed_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, 
     """What was typed at the pictures of a visit while this was its day, by its row."""
     found = rows(
         database,
-        "SELECT size.* FROM caliper_size_now AS size JOIN visit ON visit.block = size.block"
+        "SELECT size.* FROM current_caliper_size AS size JOIN visit ON visit.block = size.block"
         " WHERE visit.id = ? AND size.day = ? AND size.source IS NULL"
-        " AND size.tag_id IN (SELECT tag_id FROM capture_now WHERE visit = visit.id)",
+        " AND size.tag_id IN (SELECT tag_id FROM current_capture WHERE visit = visit.id)",
         visit,
         day.isoformat(),
     )
@@ -68,18 +68,18 @@ def named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, 
     """
     found = rows(
         database,
-        "SELECT capture.tag_id, visit.day, capture.id AS capture, reading.id AS reading,"
-        " said.fruitlet, said.fruit, reading.sizes FROM caliper_identity_now AS said"
-        " JOIN reading ON reading.id = said.reading"
-        " JOIN capture_now AS capture ON capture.id = reading.capture"
-        " AND capture.reading = reading.id"
-        " JOIN visit_now AS visit ON visit.id = capture.visit"
+        "SELECT capture.tag_id, visit.day, capture.id AS capture, result.id AS result,"
+        " own.fruitlet, own.fruit, result.sizes FROM current_fruitlet_name AS own"
+        " JOIN result ON result.id = own.result"
+        " JOIN current_capture AS capture ON capture.id = result.capture"
+        " AND capture.result = result.id"
+        " JOIN current_visit AS visit ON visit.id = capture.visit"
         " WHERE visit.block = ? AND capture.tag_id IS NOT NULL"
         " AND coalesce(capture.action, 'accept') = 'accept'"
-        " AND NOT EXISTS (SELECT 1 FROM fruitlet_mark_now AS mark"
-        " WHERE mark.reading = reading.id AND mark.fruitlet = said.fruitlet"
+        " AND NOT EXISTS (SELECT 1 FROM current_fruitlet_mark AS mark"
+        " WHERE mark.result = result.id AND mark.fruitlet = own.fruitlet"
         " AND mark.mark = 'not_a_fruitlet')"
-        " ORDER BY capture.tag_id, visit.day, capture.turn, said.fruit",
+        " ORDER BY capture.tag_id, visit.day, capture.logical_time, own.fruit",
         block,
     )
     return tuple(_named(row) for row in found)
@@ -87,7 +87,7 @@ def named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, 
 
 def names_in(database: Database, reading: EntryId) -> dict[int, str]:
     """Names of one reading's fruitlets, by their ids."""
-    sql = "SELECT fruitlet, fruit FROM caliper_identity_now WHERE reading = ?"
+    sql = "SELECT fruitlet, fruit FROM current_fruitlet_name WHERE result = ?"
     return {row["fruitlet"]: row["fruit"] for row in rows(database, sql, reading)}
 
 

@@ -18,18 +18,18 @@ MAX_VIEWS = 2
 """Pictures of a cluster that count on one visit."""
 _TARGET_AREA = (
     "SELECT coalesce(sum(json_extract(size.value, '$.area_px')), 0)"
-    " FROM reading, json_each(reading.sizes) AS size"
-    " JOIN fruitlet_now AS fruitlet ON fruitlet.capture = capture.id"
+    " FROM result, json_each(result.sizes) AS size"
+    " JOIN current_fruitlet AS fruitlet ON fruitlet.capture = capture.id"
     " AND fruitlet.fruitlet = json_extract(size.value, '$.id')"
-    " WHERE reading.id = capture.reading AND fruitlet.in_target AND fruitlet.living"
+    " WHERE result.id = capture.result AND fruitlet.in_target AND fruitlet.living"
 )
 _MARKED = (
-    "SELECT json_group_array(fruitlet) FROM fruitlet_mark_now"
-    " WHERE reading = capture.reading AND fruitlet IS NOT NULL AND mark ="
+    "SELECT json_group_array(fruitlet) FROM current_fruitlet_mark"
+    " WHERE result = capture.result AND fruitlet IS NOT NULL AND mark ="
 )
 _ADDED = (
-    "SELECT coalesce(sum(count), 0) FROM fruitlet_mark_now"
-    " WHERE reading = capture.reading AND fruitlet IS NULL AND mark = 'added_by_hand'"
+    "SELECT coalesce(sum(count), 0) FROM current_fruitlet_mark"
+    " WHERE result = capture.result AND fruitlet IS NULL AND mark = 'added_by_hand'"
 )
 
 
@@ -38,7 +38,7 @@ class CountedPicture:
     """An accepted picture with a reading."""
 
     capture: EntryId
-    reading: EntryId
+    result: EntryId
     cluster: int | None
     """The target cluster, where the operator corrected it."""
     living: int
@@ -76,7 +76,7 @@ def counted_visits(
     for row in _accepted(database, block, tag_id):
         key = row["tag_id"], row["day"]
         pictures.setdefault(key, []).append(from_columns(CountedPicture, row))
-        added[row["reading"]] = row["added"]
+        added[row["result"]] = row["added"]
     marks = _cluster_marks(database, block, tag_id)
     told = _told(database, block, tag_id)
     return tuple(
@@ -89,7 +89,10 @@ def missing_words(
     database: Database, visit: EntryId, tag_id: int | None = None
 ) -> tuple[MissingWord, ...]:
     """What stands of one visit, the oldest first; of one cluster or of all."""
-    sql = "SELECT * FROM missing_word_now WHERE visit = ? AND coalesce(tag_id = ?, 1) ORDER BY turn"
+    sql = (
+        "SELECT * FROM current_missing_fruitlet WHERE visit = ? AND coalesce(tag_id = ?, 1) ORDER"
+        " BY logical_time"
+    )
     return rows_as(database, MissingWord, sql, visit, tag_id)
 
 
@@ -101,8 +104,8 @@ def unread_clusters(database: Database, block: EntryId) -> dict[date, int]:
     found = rows(
         database,
         "SELECT visit.day, count(DISTINCT coalesce(capture.tag_id, capture.id)) AS clusters"
-        " FROM capture_now AS capture JOIN visit_now AS visit ON visit.id = capture.visit"
-        " WHERE visit.block = ? AND capture.reading IS NULL"
+        " FROM current_capture AS capture JOIN current_visit AS visit ON visit.id = capture.visit"
+        " WHERE visit.block = ? AND capture.result IS NULL"
         " AND coalesce(capture.action, 'accept') = 'accept'"
         " GROUP BY visit.day ORDER BY visit.day",
         block,
@@ -119,9 +122,9 @@ def undecided_clusters(database: Database, block: EntryId) -> dict[date, int]:
     found = rows(
         database,
         "SELECT day, count(*) AS clusters FROM ("
-        " SELECT visit.day AS day FROM capture_now AS capture"
-        " JOIN visit_now AS visit ON visit.id = capture.visit"
-        " WHERE visit.block = ? AND capture.reading IS NOT NULL"
+        " SELECT visit.day AS day FROM current_capture AS capture"
+        " JOIN current_visit AS visit ON visit.id = capture.visit"
+        " WHERE visit.block = ? AND capture.result IS NOT NULL"
         " GROUP BY visit.day, coalesce(capture.tag_id, capture.id)"
         " HAVING max(capture.action IS NULL) AND NOT max(capture.action IS 'accept')"
         ") GROUP BY day ORDER BY day",
@@ -134,8 +137,8 @@ def match_words(database: Database, readings: Iterable[EntryId]) -> tuple[MatchW
     """What stands about pairs of these readings, the oldest first."""
     sql = (
         "WITH here AS (SELECT value FROM json_each(?))"
-        " SELECT * FROM association_word_now"
-        " WHERE one_reading IN here AND other_reading IN here ORDER BY turn, id"
+        " SELECT * FROM current_fruitlet_match"
+        " WHERE one_result IN here AND other_result IN here ORDER BY logical_time, id"
     )
     found = rows_as(database, AssociationWord, sql, json.dumps(sorted(readings)))
     return tuple(row.word for row in found)
@@ -145,13 +148,13 @@ def words_by_name(database: Database, readings: Sequence[EntryId]) -> tuple[Matc
     """Fruitlets that got one name in several of these readings, which are in order, are one."""
     sql = (
         "WITH here AS (SELECT key AS place, value FROM json_each(?))"
-        " SELECT reading, fruitlet, fruit FROM caliper_identity_now"
-        " JOIN here ON here.value = reading ORDER BY place"
+        " SELECT result, fruitlet, fruit FROM current_fruitlet_name"
+        " JOIN here ON here.value = result ORDER BY place"
     )
     last: dict[str, Place] = {}
     found = []
     for row in rows(database, sql, json.dumps(readings)):
-        place = Place(row["reading"], row["fruitlet"])
+        place = Place(row["result"], row["fruitlet"])
         if row["fruit"] in last:
             found.append(MatchWord(last[row["fruit"]], place))
         last[row["fruit"]] = place
@@ -168,15 +171,15 @@ def _accepted(database: Database, block: EntryId, tag_id: int | None) -> list[di
         )
         which = (tag_id, tag_id)
     sql = (
-        "SELECT visit.day, capture.tag_id, capture.id AS capture, capture.reading,"
-        " (SELECT cluster FROM target_correction_now WHERE reading = capture.reading) AS cluster,"
-        " (SELECT living FROM count_now WHERE capture = capture.id) AS living,"
+        "SELECT visit.day, capture.tag_id, capture.id AS capture, capture.result,"
+        " (SELECT cluster FROM current_target_correction WHERE result = capture.result) AS cluster,"
+        " (SELECT living FROM current_count WHERE capture = capture.id) AS living,"
         f" ({_TARGET_AREA}) AS area_px, ({_ADDED}) AS added,"
         f" ({_MARKED} 'not_a_fruitlet') AS struck_out, ({_MARKED} 'fallen') AS fallen"
-        " FROM capture_now AS capture JOIN visit_now AS visit ON visit.id = capture.visit"
+        " FROM current_capture AS capture JOIN current_visit AS visit ON visit.id = capture.visit"
         " WHERE visit.block = ? AND capture.action = 'accept'"
-        f" AND capture.reading IS NOT NULL AND capture.tag_id IS NOT NULL{only}"
-        " ORDER BY visit.day, capture.turn"
+        f" AND capture.result IS NOT NULL AND capture.tag_id IS NOT NULL{only}"
+        " ORDER BY visit.day, capture.logical_time"
     )
     return rows(database, sql, block, *which)
 
@@ -187,7 +190,7 @@ def _cluster_marks(
     """How many fruitlets no picture of a visit shows, by kind of mark."""
     sql = (
         "SELECT mark.tag_id, visit.day, mark.mark, sum(mark.count) AS fruitlets"
-        " FROM fruitlet_mark_now AS mark JOIN visit_now AS visit ON visit.id = mark.visit"
+        " FROM current_fruitlet_mark AS mark JOIN current_visit AS visit ON visit.id = mark.visit"
         " WHERE visit.block = ? AND coalesce(mark.tag_id = ?, 1)"
         " GROUP BY mark.tag_id, visit.day, mark.mark"
     )
@@ -204,7 +207,7 @@ def _told(
     found: dict[tuple[int, str], list[tuple[Place, Answer]]] = {}
     for visit in visits(database, block):
         for word in missing_words(database, visit.id, tag_id):
-            told = Place(word.reading, word.fruitlet), word.answer
+            told = Place(word.result, word.fruitlet), word.answer
             found.setdefault((word.tag_id, visit.day.isoformat()), []).append(told)
     return found
 
@@ -222,7 +225,7 @@ def _visit(
     most_first = sorted(reversed(pictures), key=lambda p: (-p.area_px, -p.living))
     best = most_first[:MAX_VIEWS]
     kept = tuple(picture for picture in pictures if picture in best)
-    by_hand = max((added[picture.reading] for picture in kept), default=0)
+    by_hand = max((added[picture.result] for picture in kept), default=0)
     return CountedVisit(
         tag_id,
         date.fromisoformat(day),

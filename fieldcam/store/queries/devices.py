@@ -53,13 +53,13 @@ class DeviceRows:
 
 def this_device(database: Database) -> EntryId:
     """The one that writes here."""
-    found = rows(database, "SELECT device FROM here ORDER BY rowid DESC LIMIT 1")
+    found = rows(database, "SELECT device FROM local_device ORDER BY rowid DESC LIMIT 1")
     return str(found[0]["device"])
 
 
 def device_names(database: Database) -> dict[EntryId, str]:
     """What the office calls the devices whose rows it takes in."""
-    found = rows(database, "SELECT device, name FROM device_name_now")
+    found = rows(database, "SELECT device, name FROM current_device_name")
     return {row["device"]: row["name"] for row in found}
 
 
@@ -74,7 +74,7 @@ def device_rows(database: Database, device: EntryId) -> DeviceRows:
 
 def taken_logs(database: Database) -> frozenset[str]:
     """Paths of the files of rows that were taken in."""
-    return frozenset(row["path"] for row in rows(database, "SELECT path FROM taken_log"))
+    return frozenset(row["path"] for row in rows(database, "SELECT path FROM ingested_log"))
 
 
 def last_numbers(database: Database) -> dict[EntryId, int]:
@@ -93,7 +93,7 @@ def rows_between(
     columns = ", ".join(name for name in LoggedRow.__struct_fields__ if name != "row")
     sql = (
         f"SELECT {columns} FROM entry WHERE device = ?1 AND seq > ?2 AND seq <= min(?3, coalesce(("
-        " SELECT seq - 1 FROM entry WHERE device = ?1 AND seq > ?2 AND kind = 'reading'"
+        " SELECT seq - 1 FROM entry WHERE device = ?1 AND seq > ?2 AND kind = 'result'"
         " ORDER BY seq LIMIT 1 OFFSET ?5), ?3)) ORDER BY seq LIMIT ?4"
     )
     entries = rows(database, sql, device, after, last, most, readings)
@@ -113,7 +113,7 @@ def stored_pictures(database: Database) -> tuple[StoredPicture, ...]:
     """All of them."""
     sql = (
         "SELECT id, device, seq, left_file, right_file, left_bytes, right_bytes"
-        " FROM capture JOIN entry USING (id) ORDER BY turn"
+        " FROM capture JOIN entry USING (id) ORDER BY logical_time"
     )
     return rows_as(database, StoredPicture, sql)
 

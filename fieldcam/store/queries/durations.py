@@ -34,10 +34,10 @@ def _accepted(database: Database, visit: EntryId) -> dict[int, Moment]:
     """When each cluster was accepted first, in that order."""
     found = rows(
         database,
-        "SELECT capture.tag_id, entry.* FROM capture_now AS capture"
+        "SELECT capture.tag_id, entry.* FROM current_capture AS capture"
         " JOIN entry ON entry.id = capture.decision"
         " WHERE capture.visit = ? AND capture.action = 'accept' AND capture.tag_id IS NOT NULL"
-        " ORDER BY entry.turn",
+        " ORDER BY entry.logical_time",
         visit,
     )
     return _first_of_each_tag(found)
@@ -47,10 +47,10 @@ def _first_shutters(database: Database, visit: EntryId) -> dict[int, Moment]:
     """The shutter's own time where it was kept, else the time of saving."""
     found = rows(
         database,
-        "SELECT capture.tag_id, entry.* FROM capture_now AS capture"
+        "SELECT capture.tag_id, entry.* FROM current_capture AS capture"
         " LEFT JOIN event ON event.capture = capture.id AND event.event = 'shutter'"
         " JOIN entry ON entry.id = coalesce(event.id, capture.id)"
-        " WHERE capture.visit = ? AND capture.tag_id IS NOT NULL ORDER BY entry.turn",
+        " WHERE capture.visit = ? AND capture.tag_id IS NOT NULL ORDER BY entry.logical_time",
         visit,
     )
     return _first_of_each_tag(found)

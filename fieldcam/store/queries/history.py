@@ -24,22 +24,22 @@ from fieldcam.values import (
 )
 
 _FAILURE = (
-    "SELECT message FROM analysis_failure JOIN standing USING (id)"
-    " WHERE capture = capture.id ORDER BY turn DESC LIMIT 1"
+    "SELECT message FROM analysis_failure JOIN active_entry USING (id)"
+    " WHERE capture = capture.id ORDER BY logical_time DESC LIMIT 1"
 )
 _CAPTURES = (
-    "SELECT capture.*, visit.day, decision.answer, reading.status, reading.reasons,"
-    " reading.tag_read, reading.software_version,"
-    " (SELECT living FROM count_now WHERE capture = capture.id) AS living,"
+    "SELECT capture.*, visit.day, decision.answer, result.status, result.reasons,"
+    " result.tag_read, result.software_version,"
+    " (SELECT living FROM current_count WHERE capture = capture.id) AS living,"
     f" coalesce(({_FAILURE}), '') AS failure,"
-    " EXISTS (SELECT 1 FROM tag_correction_now WHERE capture = capture.id) AS corrected,"
+    " EXISTS (SELECT 1 FROM current_tag_correction WHERE capture = capture.id) AS corrected,"
     " position.latitude_deg, position.longitude_deg, position.accuracy_m, position.age_s"
-    " FROM capture_now AS capture"
-    " LEFT JOIN visit_now AS visit ON visit.id = capture.visit"
+    " FROM current_capture AS capture"
+    " LEFT JOIN current_visit AS visit ON visit.id = capture.visit"
     " LEFT JOIN decision ON decision.id = capture.decision"
-    " LEFT JOIN reading ON reading.id = capture.reading"
+    " LEFT JOIN result ON result.id = capture.result"
     " LEFT JOIN position ON position.id ="
-    " (SELECT min(id) FROM position AS said WHERE said.capture = capture.id)"
+    " (SELECT min(id) FROM position AS own WHERE own.capture = capture.id)"
 )
 
 
@@ -48,14 +48,14 @@ def cluster_history(database: Database, block: EntryId, tag_id: int) -> tuple[Ca
     sql = (
         f"{_CAPTURES} WHERE visit.block = ? AND capture.tag_id = ?"
         " AND capture.id IN (SELECT capture FROM tag_candidate WHERE tag_id = ?)"
-        " ORDER BY day, turn"
+        " ORDER BY day, logical_time"
     )
     return tuple(_record(database, row) for row in rows(database, sql, block, tag_id, tag_id))
 
 
 def visit_captures(database: Database, visit: EntryId) -> tuple[CaptureRecord, ...]:
     """All pictures of a visit, in the order they were taken."""
-    sql = f"{_CAPTURES} WHERE capture.visit = ? ORDER BY turn"
+    sql = f"{_CAPTURES} WHERE capture.visit = ? ORDER BY logical_time"
     return tuple(_record(database, row) for row in rows(database, sql, visit))
 
 
@@ -68,7 +68,7 @@ def capture_record(database: Database, capture: EntryId) -> CaptureRecord | None
 def photographed_tags(database: Database, block: EntryId) -> tuple[int, ...]:
     """All clusters of a block of which there are pictures, rising."""
     sql = (
-        "SELECT DISTINCT capture.tag_id FROM capture_now AS capture"
+        "SELECT DISTINCT capture.tag_id FROM current_capture AS capture"
         " JOIN visit ON visit.id = capture.visit WHERE visit.block = ?"
         " AND capture.tag_id IS NOT NULL AND capture.action IS NOT 'discard'"
         " ORDER BY capture.tag_id"
@@ -79,54 +79,55 @@ def photographed_tags(database: Database, block: EntryId) -> tuple[int, ...]:
 def cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterMark, ...]:
     """Marks on a cluster as a whole, the earliest first."""
     sql = (
-        "SELECT mark.* FROM fruitlet_mark_now AS mark JOIN visit ON visit.id = mark.visit"
-        " WHERE visit.block = ? AND mark.tag_id = ? ORDER BY mark.turn"
+        "SELECT mark.* FROM current_fruitlet_mark AS mark JOIN visit ON visit.id = mark.visit"
+        " WHERE visit.block = ? AND mark.tag_id = ? ORDER BY mark.logical_time"
     )
     return rows_as(database, ClusterMark, sql, block, tag_id)
 
 
 def captured_in(database: Database, reading: EntryId) -> EntryId | None:
     """The capture that a reading is of."""
-    found = rows(database, "SELECT capture FROM reading WHERE id = ?", reading)
+    found = rows(database, "SELECT capture FROM result WHERE id = ?", reading)
     return found[0]["capture"] if found else None
 
 
 def unseen_fruitlets(database: Database, visit: EntryId) -> dict[MarkKind, int]:
     """How many fruitlets no picture of a visit shows, by what was said of them."""
     sql = (
-        "SELECT mark, sum(count) AS fruitlets FROM fruitlet_mark_now WHERE visit = ? GROUP BY mark"
+        "SELECT mark, sum(count) AS fruitlets FROM current_fruitlet_mark WHERE visit = ? GROUP"
+        " BY mark"
     )
     return {MarkKind(row["mark"]): row["fruitlets"] for row in rows(database, sql, visit)}
 
 
 def corrected_target(database: Database, reading: EntryId) -> int | None:
     """The cluster of a reading that the operator said is the target; None: as it was read."""
-    sql = "SELECT cluster FROM target_correction_now WHERE reading = ?"
+    sql = "SELECT cluster FROM current_target_correction WHERE result = ?"
     found = rows(database, sql, reading)
     return found[0]["cluster"] if found else None
 
 
 def notes_on(database: Database, subject: EntryId) -> tuple[str, ...]:
     """Notes about a row, the oldest first."""
-    sql = "SELECT text FROM note_now WHERE subject = ? ORDER BY turn"
+    sql = "SELECT text FROM current_note WHERE subject = ? ORDER BY logical_time"
     return tuple(row["text"] for row in rows(database, sql, subject))
 
 
 def _record(database: Database, row: dict[str, Any]) -> CaptureRecord:
-    reading = _summary(database, row) if row["reading"] else None
+    reading = _summary(database, row) if row["result"] else None
     notes = notes_on(database, row["id"])
     position = None if row["accuracy_m"] is None else from_columns(Position, row)
-    parts = {"reading": reading, "notes": notes, "position": position}
+    parts = {"result": reading, "notes": notes, "position": position}
     return from_columns(CaptureRecord, {**row, **parts})
 
 
 def _summary(database: Database, row: dict[str, Any]) -> ReadingSummary:
-    sql = "SELECT * FROM fruitlet_mark_now WHERE reading = ? ORDER BY turn"
-    marks = rows(database, sql, row["reading"])
+    sql = "SELECT * FROM current_fruitlet_mark WHERE result = ? ORDER BY logical_time"
+    marks = rows(database, sql, row["result"])
     unseen = (mark for mark in marks if mark["fruitlet"] is None)
     added = (mark for mark in unseen if mark["mark"] == MarkKind.ADDED_BY_HAND)
     parts = {
-        "id": row["reading"],
+        "id": row["result"],
         "fruitlets": _fruitlets(database, row["id"], marks),
         "by_hand_mm": tuple(mark["diameter_mm"] for mark in added for _ in range(mark["count"])),
     }
@@ -145,7 +146,7 @@ def _fruitlets(
     return tuple(
         from_columns(FruitletSeen, {**row, "marks": list(dict.fromkeys(said.get(row["id"], ())))})
         for row in rows(
-            database, "SELECT fruitlet AS id, * FROM fruitlet_now WHERE capture = ?", capture
+            database, "SELECT fruitlet AS id, * FROM current_fruitlet WHERE capture = ?", capture
         )
     )
 
@@ -154,7 +155,7 @@ def said(database: Database, block: EntryId, tag_id: int) -> tuple[StandingWord,
     """All that stands, the oldest first."""
     records = cluster_history(database, block, tag_id)
     captures = [record.id for record in records]
-    readings = {record.reading.id: record.reading for record in records if record.reading}
+    readings = {record.result.id: record.result for record in records if record.result}
 
     def letter(reading: EntryId, fruitlet: int) -> str:
         """Of a picture that was read again since, by its number in the reading before."""
@@ -165,27 +166,28 @@ def said(database: Database, block: EntryId, tag_id: int) -> tuple[StandingWord,
     for kind, subject in WORDS.items():
         sql = (
             "WITH here (captures, block, tag_id) AS (VALUES (?, ?, ?))"
-            f" SELECT word.*, {subject.picture} AS about, standing.turn, standing.at_utc,"
-            " standing.utc_offset_min, standing.why, operator.name AS operator"
-            f" FROM here JOIN {kind.table} AS word JOIN standing ON standing.id = word.id"
-            f" LEFT JOIN operator ON operator.id = standing.who WHERE {subject.here}"
+            f" SELECT item.*, {subject.picture} AS about, active_entry.logical_time,"
+            " active_entry.at_utc, active_entry.utc_offset_min, active_entry.reason, operator.name"
+            f" AS operator FROM here JOIN {kind.table} AS item JOIN active_entry ON"
+            " active_entry.id = item.id LEFT JOIN operator ON operator.id ="
+            f" active_entry.operator WHERE {subject.here}"
         )
         for row in rows(database, sql, json.dumps(captures), block, tag_id):
             text = from_columns(kind, row).told(letter)
-            found.append((row["turn"], _word(database, row, text, kind.table)))
+            found.append((row["logical_time"], _word(database, row, text, kind.table)))
     return tuple(word for _, word in sorted(found, key=lambda pair: pair[0]))
 
 
 def other_notes(database: Database, block: EntryId) -> tuple[StandingWord, ...]:
     """Notes on a block's visits, and on pictures whose cluster is not known, by their day."""
     sql = (
-        "SELECT note.text, visit.day, capture.id AS about, standing.at_utc,"
-        " standing.utc_offset_min, standing.why, operator.name AS operator"
-        " FROM note_now AS note JOIN standing ON standing.id = note.id"
-        " LEFT JOIN capture_now AS capture ON capture.id = note.subject"
-        " JOIN visit_now AS visit ON visit.id = coalesce(capture.visit, note.subject)"
-        " LEFT JOIN operator ON operator.id = standing.who"
-        " WHERE visit.block = ? AND capture.tag_id IS NULL ORDER BY visit.day, note.turn"
+        "SELECT note.text, visit.day, capture.id AS about, active_entry.at_utc,"
+        " active_entry.utc_offset_min, active_entry.reason, operator.name AS operator"
+        " FROM current_note AS note JOIN active_entry ON active_entry.id = note.id"
+        " LEFT JOIN current_capture AS capture ON capture.id = note.subject"
+        " JOIN current_visit AS visit ON visit.id = coalesce(capture.visit, note.subject)"
+        " LEFT JOIN operator ON operator.id = active_entry.operator"
+        " WHERE visit.block = ? AND capture.tag_id IS NULL ORDER BY visit.day, note.logical_time"
     )
     return tuple(
         _word(database, row, f"note: {row['text']}", Note.table)
@@ -197,13 +199,13 @@ def capture_rows(database: Database, block: EntryId) -> list[dict[str, Any]]:
     """All pictures of a block as they were taken, by day, with how their reading went."""
     sql = (
         "SELECT capture.*, capture.id AS capture, capture.tag_id AS cluster, visit.day AS date,"
-        " operator.name AS who, reading.tag_read,"
-        " reading.status AS verdict, reading.duration_ms,"
+        " operator.name AS operator, result.tag_read,"
+        " result.status AS verdict, result.duration_ms,"
         f" ({_FAILURE}) AS failure"
-        " FROM capture_now AS capture JOIN visit_now AS visit ON visit.id = capture.visit"
-        " JOIN entry ON entry.id = capture.id LEFT JOIN operator ON operator.id = entry.who"
-        " LEFT JOIN reading ON reading.id = capture.reading"
-        " WHERE visit.block = ? ORDER BY visit.day, capture.turn"
+        " FROM current_capture AS capture JOIN current_visit AS visit ON visit.id = capture.visit"
+        " JOIN entry ON entry.id = capture.id LEFT JOIN operator ON operator.id = entry.operator"
+        " LEFT JOIN result ON result.id = capture.result"
+        " WHERE visit.block = ? ORDER BY visit.day, capture.logical_time"
     )
     return rows(database, sql, block)
 
@@ -213,20 +215,20 @@ def _word(database: Database, row: dict[str, Any], text: str, kind: str) -> Stan
     return StandingWord(
         at=at.astimezone(timezone(timedelta(minutes=row["utc_offset_min"]))),
         who=row["operator"] or "",
-        why=row["why"] or "",
+        why=row["reason"] or "",
         capture=row["about"],
         text=text,
         kind=kind,
         day=_day(database, row),
-        other_capture=row.get("other_reading") and captured_in(database, row["other_reading"]),
+        other_capture=row.get("other_result") and captured_in(database, row["other_result"]),
     )
 
 
 def _day(database: Database, word: dict[str, Any]) -> date | None:
     """Its own, else that of its visit or picture."""
     sql = (
-        "SELECT coalesce(?, (SELECT day FROM visit_now"
-        " WHERE id = coalesce(?, (SELECT visit FROM capture_now WHERE id = ?)))) AS day"
+        "SELECT coalesce(?, (SELECT day FROM current_visit"
+        " WHERE id = coalesce(?, (SELECT visit FROM current_capture WHERE id = ?)))) AS day"
     )
     day = rows(database, sql, word.get("day"), word.get("visit"), word["about"])[0]["day"]
     return None if day is None else date.fromisoformat(day)

@@ -40,10 +40,10 @@ def known_pairs(database: Database, left: str, right: str) -> tuple[KnownPair, .
         KnownPair,
         "SELECT capture.id AS capture, visit.block, coalesce(block.name, '') AS block_name,"
         " visit.day, capture.tag_expected, capture.action IS 'discard' AS discarded,"
-        " capture.reading IS NOT NULL AS analysed FROM capture_now AS capture"
-        " LEFT JOIN visit_now AS visit ON visit.id = capture.visit"
+        " capture.result IS NOT NULL AS analysed FROM current_capture AS capture"
+        " LEFT JOIN current_visit AS visit ON visit.id = capture.visit"
         " LEFT JOIN block ON block.id = visit.block"
-        " WHERE capture.left_file = ? AND capture.right_file = ? ORDER BY capture.turn",
+        " WHERE capture.left_file = ? AND capture.right_file = ? ORDER BY capture.logical_time",
         left,
         right,
     )
@@ -57,7 +57,7 @@ def has_calibration(database: Database, file: str) -> bool:
 
 def has_cluster(database: Database, block: EntryId, tag_id: int) -> bool:
     """Whether the block is known to have this tag."""
-    sql = "SELECT 1 FROM cluster_now WHERE block = ? AND tag_id = ?"
+    sql = "SELECT 1 FROM current_cluster WHERE block = ? AND tag_id = ?"
     return bool(rows(database, sql, block, tag_id))
 
 

@@ -22,9 +22,9 @@ def row_of(database: Database, table: str, key: EntryId) -> dict[str, Any]:
 def cards_of(database_path: Path, capture: EntryId) -> float | None:
     """Side of a tag's black square in mm in the capture's block, where that is set up."""
     sql = (
-        "SELECT value FROM block_setting_now AS said JOIN visit ON visit.block = said.block"
+        "SELECT value FROM current_block_setting AS own JOIN visit ON visit.block = own.block"
         " JOIN capture ON capture.visit = visit.id"
-        " WHERE capture.id = ? AND said.tree IS NULL AND said.name = ?"
+        " WHERE capture.id = ? AND own.tree IS NULL AND own.name = ?"
     )
     with closing(connect_read_only(database_path)) as database:
         found = rows(database, sql, capture, Setting.TAG_SIZE_MM)

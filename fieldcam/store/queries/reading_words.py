@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from sqlite_utils import Database
 
 from fieldcam.store.connection import rows, rows_as
-from fieldcam.store.recovery.rebuilding import WHY as REBUILT
 from fieldcam.store.rows.kinds import ON_READINGS
-from fieldcam.store.rows.row import FIRST_TURN, Row
+from fieldcam.store.rows.row import FIRST_TURN, EntryReason, Row
 from fieldcam.values import EntryId
 
 
@@ -28,11 +27,11 @@ def readings_of(database: Database, captures: Iterable[EntryId]) -> tuple[Stored
     return rows_as(
         database,
         StoredReading,
-        "SELECT reading.id, capture,"
-        " EXISTS (SELECT 1 FROM standing WHERE standing.id = reading.id) AS stands"
-        " FROM reading JOIN entry ON entry.id = reading.id"
+        "SELECT result.id, capture,"
+        " EXISTS (SELECT 1 FROM active_entry WHERE active_entry.id = result.id) AS stands"
+        " FROM result JOIN entry ON entry.id = result.id"
         " WHERE capture IN (SELECT value FROM json_each(?))"
-        " ORDER BY entry.turn, entry.at_utc, entry.id",
+        " ORDER BY entry.logical_time, entry.at_utc, entry.id",
         json.dumps(list(captures)),
     )
 
@@ -44,11 +43,11 @@ def may_be_read_elsewhere(database: Database, capture: EntryId, device: EntryId)
     readings here are such as were made since.
     """
     sql = (
-        "SELECT 1 FROM entry WHERE id = ? AND (device <> ? OR why = ?) AND NOT EXISTS ("
-        " SELECT 1 FROM reading JOIN standing USING (id)"
-        f" WHERE reading.capture = entry.id AND standing.turn > {FIRST_TURN})"
+        "SELECT 1 FROM entry WHERE id = ? AND (device <> ? OR reason = ?) AND NOT EXISTS ("
+        " SELECT 1 FROM result JOIN active_entry USING (id)"
+        f" WHERE result.capture = entry.id AND active_entry.logical_time > {FIRST_TURN})"
     )
-    return bool(rows(database, sql, capture, device, REBUILT))
+    return bool(rows(database, sql, capture, device, EntryReason.REBUILT))
 
 
 def words_on(database: Database, readings: Iterable[EntryId]) -> Iterator[Row]:
@@ -59,7 +58,7 @@ def words_on(database: Database, readings: Iterable[EntryId]) -> Iterator[Row]:
             database,
             kind,
             "WITH here AS (SELECT value FROM json_each(?))"
-            f" SELECT * FROM {kind.table}_now WHERE {named} ORDER BY turn",
+            f" SELECT * FROM current_{kind.table} WHERE {named} ORDER BY logical_time",
             json.dumps(list(readings)),
         )
 

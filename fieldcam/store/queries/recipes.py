@@ -9,10 +9,8 @@ from sqlite_utils import Database
 
 from fieldcam import __version__
 from fieldcam.store.connection import rows, rows_as
+from fieldcam.store.rows.row import EntryReason
 from fieldcam.values import EntryId, Settings, cluster_name
-
-BESIDE = "read again, to compare"
-"""Why there is a reading that did not count when it was made."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +33,7 @@ class ReadPicture:
     day: date | None
     tag_id: int | None
     view: int
-    reading: EntryId | None
+    result: EntryId | None
     """The one that counts now."""
     made: EntryId | None
     """The newest one of those that were asked for, whether it counts or not."""
@@ -53,9 +51,9 @@ def pictures_by(
 ) -> tuple[ReadPicture, ...]:
     """Of a block or of all, the oldest first; discarded ones apart."""
     made = (
-        "reading.software_version = ? AND reading.method = ? AND reading.stereo = ?"
-        " AND json_extract(reading.models, '$.segmentation') = ?"
-        " AND json_extract(reading.models, '$.stereo') = ?"
+        "result.software_version = ? AND result.method = ? AND result.stereo = ?"
+        " AND json_extract(result.models, '$.segmentation') = ?"
+        " AND json_extract(result.models, '$.stereo') = ?"
     )
     settings, models = recipe.settings, recipe.models
     return _pictures(
@@ -74,7 +72,7 @@ def pictures_as_first_read(
     database: Database, block: EntryId | None = None
 ) -> tuple[ReadPicture, ...]:
     """The same with the readings that walks and imports gave, whatever made them."""
-    return _pictures(database, block, "entry.why IS NOT ?", BESIDE)
+    return _pictures(database, block, "entry.reason IS NOT ?", EntryReason.COMPARISON)
 
 
 def _pictures(
@@ -84,12 +82,12 @@ def _pictures(
         database,
         ReadPicture,
         "SELECT capture.*, visit.day, ("
-        " SELECT reading.id FROM reading JOIN entry USING (id)"
-        f" WHERE reading.capture = capture.id AND {made} ORDER BY entry.turn DESC LIMIT 1"
-        ") AS made FROM capture_now AS capture"
-        " LEFT JOIN visit_now AS visit ON visit.id = capture.visit"
+        " SELECT result.id FROM result JOIN entry USING (id)"
+        f" WHERE result.capture = capture.id AND {made} ORDER BY entry.logical_time DESC LIMIT 1"
+        ") AS made FROM current_capture AS capture"
+        " LEFT JOIN current_visit AS visit ON visit.id = capture.visit"
         " WHERE capture.action IS NOT 'discard' AND coalesce(visit.block = ?, ? IS NULL)"
-        " ORDER BY capture.turn",
+        " ORDER BY capture.logical_time",
         *parameters,
         block,
         block,
@@ -114,12 +112,12 @@ def totals(database: Database, readings: Iterable[EntryId]) -> ReadingTotals:
     (found,) = rows_as(
         database,
         ReadingTotals,
-        "WITH here AS (SELECT reading.* FROM reading"
+        "WITH here AS (SELECT result.* FROM result"
         " WHERE id IN (SELECT value FROM json_each(?))),"
         " sizes AS (SELECT json_extract(size.value, '$.diameter_mm') AS mm"
-        " FROM here, json_each(here.sizes) AS size WHERE json_extract(size.value, '$.in_target'))"
-        " SELECT (SELECT count(*) FROM here WHERE status = 'accept') AS accept,"
-        " (SELECT count(*) FROM here WHERE status = 'confirm') AS confirm,"
+        " FROM here, json_each(here.sizes) AS size WHERE json_extract(size.value,"
+        " '$.in_target')) SELECT (SELECT count(*) FROM here WHERE status = 'accept') AS"
+        " accept, (SELECT count(*) FROM here WHERE status = 'confirm') AS confirm,"
         " (SELECT count(*) FROM here WHERE status = 'retake') AS retake,"
         " count(mm) AS sized, avg(mm) AS mean_mm FROM sizes",
         json.dumps(list(readings)),
@@ -134,10 +132,10 @@ def read_otherwise(database: Database, block: EntryId) -> int:
     """
     kinds = rows(
         database,
-        "SELECT count(*) AS pictures FROM capture_now AS capture"
-        " JOIN visit ON visit.id = capture.visit JOIN reading ON reading.id = capture.reading"
-        " WHERE visit.block = ? AND capture.action = 'accept' AND reading.models != '{}'"
-        " GROUP BY reading.models, reading.method, reading.stereo ORDER BY pictures DESC",
+        "SELECT count(*) AS pictures FROM current_capture AS capture"
+        " JOIN visit ON visit.id = capture.visit JOIN result ON result.id = capture.result"
+        " WHERE visit.block = ? AND capture.action = 'accept' AND result.models != '{}'"
+        " GROUP BY result.models, result.method, result.stereo ORDER BY pictures DESC",
         block,
     )
     return sum(kind["pictures"] for kind in kinds[1:])

@@ -48,7 +48,7 @@ def resume(database: Database, visit: EntryId | None = None) -> Resumption | Non
     """The visit that was walked last and not ended, or the named one."""
     where = "visit.id = ?" if visit else f"? IS NULL AND NOT EXISTS ({_ENDED})"
     sql = (
-        "SELECT visit.* FROM visit_now AS visit JOIN entry USING (id)"
+        "SELECT visit.* FROM current_visit AS visit JOIN entry USING (id)"
         f" WHERE {where} ORDER BY ({_LAST_TURN}) DESC LIMIT 1"
     )
     found = rows(database, sql, visit)
@@ -56,7 +56,9 @@ def resume(database: Database, visit: EntryId | None = None) -> Resumption | Non
         return None
     row = found[0]
     tag_id, tree = standing_at(database, walk_route(database, row["id"]))
-    undecided = "SELECT id FROM capture_now WHERE visit = ? AND action IS NULL ORDER BY turn"
+    undecided = (
+        "SELECT id FROM current_capture WHERE visit = ? AND action IS NULL ORDER BY logical_time"
+    )
     return Resumption(
         block=row["block"],
         visit=row["id"],
@@ -68,20 +70,20 @@ def resume(database: Database, visit: EntryId | None = None) -> Resumption | Non
 
 
 _ENDED = (
-    "SELECT 1 FROM event JOIN standing USING (id)"
+    "SELECT 1 FROM event JOIN active_entry USING (id)"
     f" WHERE event.visit = visit.id AND event.event = '{EventKind.VISIT_ENDED}'"
 )
 _LAST_TURN = (
-    "SELECT coalesce(max(other.turn), entry.turn) FROM entry AS other WHERE other.id IN ("
-    "SELECT id FROM capture WHERE capture.visit = visit.id UNION ALL"
+    "SELECT coalesce(max(other.logical_time), entry.logical_time) FROM entry AS other WHERE"
+    " other.id IN (SELECT id FROM capture WHERE capture.visit = visit.id UNION ALL"
     f" SELECT id FROM event WHERE event.visit = visit.id AND event = '{EventKind.VISIT_OPENED}')"
 )
 
 
-_UNREAD = "FROM capture_now WHERE reading IS NULL AND action IS NOT 'discard'"
+_UNREAD = "FROM current_capture WHERE result IS NULL AND action IS NOT 'discard'"
 
 
-_FAILED = "EXISTS (SELECT 1 FROM analysis_failure WHERE capture = capture_now.id)"
+_FAILED = "EXISTS (SELECT 1 FROM analysis_failure WHERE capture = current_capture.id)"
 
 
 def count_unread(database: Database, visit: EntryId) -> int:
@@ -99,8 +101,8 @@ def count_failed(database: Database, visit: EntryId) -> int:
 
 def waiting_for_analysis(database: Database) -> tuple[Waiting, ...]:
     """Saved pictures without a reading, the oldest first; discarded ones apart."""
-    failures = "(SELECT count(*) FROM analysis_failure WHERE capture = capture_now.id)"
-    found = rows(database, f"SELECT *, {failures} AS failures {_UNREAD} ORDER BY turn")
+    failures = "(SELECT count(*) FROM analysis_failure WHERE capture = current_capture.id)"
+    found = rows(database, f"SELECT *, {failures} AS failures {_UNREAD} ORDER BY logical_time")
     path = database_path(database)
     return tuple(
         Waiting(
@@ -125,9 +127,10 @@ def capture_without_tag(database: Database, visit: EntryId) -> EntryId | None:
     Going to another tag or tree leaves it behind.
     """
     sql = (
-        "SELECT id, tag_id FROM capture_now WHERE visit = ? AND action IS NOT 'discard' AND turn >"
-        " (SELECT coalesce(max(turn), 0) FROM event JOIN standing USING (id)"
-        f" WHERE visit = ? AND event = '{EventKind.WENT_TO}') ORDER BY turn DESC LIMIT 1"
+        "SELECT id, tag_id FROM current_capture WHERE visit = ? AND action IS NOT 'discard' AND"
+        " logical_time > (SELECT coalesce(max(logical_time), 0) FROM event JOIN active_entry"
+        f" USING (id) WHERE visit = ? AND event = '{EventKind.WENT_TO}') ORDER BY logical_time"
+        " DESC LIMIT 1"
     )
     found = rows(database, sql, visit, visit)
     return found[0]["id"] if found and found[0]["tag_id"] is None else None
@@ -144,7 +147,7 @@ def tree_when_taken(database: Database, visit: EntryId, capture: EntryId) -> Ent
     if fired:
         tree: EntryId = fired[0]["tree"]
         return tree
-    last = _last_place(database, visit, before=row_of(database, "entry", capture)["turn"])
+    last = _last_place(database, visit, before=row_of(database, "entry", capture)["logical_time"])
     return None if last is None else _tree_at(walk_route(database, visit), last)
 
 
@@ -167,10 +170,11 @@ def standing_at(database: Database, route: WalkRoute) -> tuple[int | None, Entry
 def _last_place(database: Database, visit: EntryId, before: int = _LAST) -> dict[str, Any] | None:
     """Of the turns to another tag or tree and the pictures of known tags, the last one."""
     sql = (
-        "SELECT tag_id, tree, NULL AS action, turn FROM event JOIN standing USING (id)"
-        f" WHERE visit = ?1 AND event = '{EventKind.WENT_TO}' AND turn < ?2"
-        " UNION ALL SELECT tag_id, NULL, action, turn FROM capture_now"
-        " WHERE visit = ?1 AND tag_id IS NOT NULL AND turn < ?2 ORDER BY turn DESC LIMIT 1"
+        "SELECT tag_id, tree, NULL AS action, logical_time FROM event JOIN active_entry USING (id)"
+        f" WHERE visit = ?1 AND event = '{EventKind.WENT_TO}' AND logical_time < ?2"
+        " UNION ALL SELECT tag_id, NULL, action, logical_time FROM current_capture"
+        " WHERE visit = ?1 AND tag_id IS NOT NULL AND logical_time < ?2 ORDER BY logical_time DESC"
+        " LIMIT 1"
     )
     return next(iter(rows(database, sql, visit, before)), None)
 
@@ -182,8 +186,9 @@ def _tree_at(route: WalkRoute, place: dict[str, Any]) -> EntryId | None:
 
 
 _SIGNED_IN = (
-    "SELECT operator.name, standing.device, standing.turn FROM event JOIN standing USING (id)"
-    f" JOIN operator ON operator.id = standing.who WHERE event.event = '{EventKind.SIGNED_IN}'"
+    "SELECT operator.name, active_entry.device, active_entry.logical_time FROM event JOIN"
+    " active_entry USING (id) JOIN operator ON operator.id = active_entry.operator WHERE"
+    f" event.event = '{EventKind.SIGNED_IN}'"
 )
 
 
@@ -195,6 +200,6 @@ def operators(database: Database) -> tuple[str, ...]:
 
 def last_operator(database: Database, device: EntryId) -> str | None:
     """Who signed in last at this device."""
-    sql = f"SELECT name FROM ({_SIGNED_IN}) WHERE device = ? ORDER BY turn DESC LIMIT 1"
+    sql = f"SELECT name FROM ({_SIGNED_IN}) WHERE device = ? ORDER BY logical_time DESC LIMIT 1"
     found = rows(database, sql, device)
     return normalize_name(found[0]["name"]) if found else None

@@ -56,7 +56,7 @@ def new_number(database: Database, block: EntryId, device: EntryId) -> int:
 
 def is_planned(database: Database, block: EntryId) -> bool:
     """Whether the order in which a block is walked was given."""
-    return bool(rows(database, "SELECT 1 FROM route_now WHERE block = ?", block))
+    return bool(rows(database, "SELECT 1 FROM current_route WHERE block = ?", block))
 
 
 def expectation(database: Database, visit: EntryId, tag_id: int) -> Expectation:
@@ -64,12 +64,12 @@ def expectation(database: Database, visit: EntryId, tag_id: int) -> Expectation:
 
     Fruitlets that were hidden then are alive, so they are expected now.
     """
-    here = row_of(database, "visit_now", visit)
+    here = row_of(database, "current_visit", visit)
     found = rows(
         database,
         "SELECT visit.id,"
-        " max((SELECT living FROM count_now WHERE capture = capture.id)) AS living"
-        " FROM visit_now AS visit JOIN capture_now AS capture ON capture.visit = visit.id"
+        " max((SELECT living FROM current_count WHERE capture = capture.id)) AS living"
+        " FROM current_visit AS visit JOIN current_capture AS capture ON capture.visit = visit.id"
         " WHERE visit.block = ? AND visit.day < ? AND capture.tag_id = ?"
         " AND capture.id IN (SELECT capture FROM tag_candidate WHERE tag_id = ?)"
         " AND capture.action = 'accept' GROUP BY visit.id ORDER BY visit.day DESC LIMIT 1",
@@ -87,11 +87,11 @@ def retaken_captures(database: Database, visit: EntryId) -> frozenset[EntryId]:
     """Return the captures of a visit that were rejected with R or replaced by a later one."""
     sql = (
         "WITH here AS MATERIALIZED ("
-        " SELECT id, turn, tag_id, view, action, retake_of,"
-        " (SELECT status FROM reading WHERE id = capture_now.reading) AS status"
-        " FROM capture_now WHERE visit = ? AND action IS NOT 'discard')"
+        " SELECT id, logical_time, tag_id, view, action, retake_of,"
+        " (SELECT status FROM result WHERE id = current_capture.result) AS status"
+        " FROM current_capture WHERE visit = ? AND action IS NOT 'discard')"
         " SELECT id FROM here AS old WHERE action = 'retake' OR EXISTS ("
-        " SELECT 1 FROM here AS new WHERE new.turn > old.turn AND ("
+        " SELECT 1 FROM here AS new WHERE new.logical_time > old.logical_time AND ("
         # The link is void if the new capture turned out to show another tag.
         " (new.retake_of = old.id AND coalesce(new.tag_id = old.tag_id, 1))"
         # There is no link from a second view, or if the old tag was not yet decoded.
@@ -103,7 +103,7 @@ def retaken_captures(database: Database, visit: EntryId) -> frozenset[EntryId]:
 
 def _hidden(database: Database, visit: EntryId, tag_id: int) -> int:
     sql = (
-        "SELECT coalesce(sum(count), 0) AS hidden FROM fruitlet_mark_now"
+        "SELECT coalesce(sum(count), 0) AS hidden FROM current_fruitlet_mark"
         " WHERE visit = ? AND tag_id = ? AND mark = 'hidden'"
     )
     return int(rows(database, sql, visit, tag_id)[0]["hidden"])
@@ -113,17 +113,20 @@ def _places(database: Database, block: EntryId) -> list[dict[str, Any]]:
     """Tag, tree and label in walking order: the planned route, then what was learned since."""
     clusters = rows(
         database,
-        "SELECT cluster.tag_id, cluster.tree, tree.label, cluster.turn FROM cluster_now AS cluster"
-        " LEFT JOIN tree ON tree.id = cluster.tree WHERE cluster.block = ? ORDER BY cluster.turn",
+        "SELECT cluster.tag_id, cluster.tree, tree.label, cluster.logical_time FROM"
+        " current_cluster AS cluster LEFT JOIN tree ON tree.id = cluster.tree WHERE cluster.block"
+        " = ? ORDER BY cluster.logical_time",
         block,
     )
-    planned = rows(database, "SELECT tag_ids, turn FROM route_now WHERE block = ?", block)
+    planned = rows(
+        database, "SELECT tag_ids, logical_time FROM current_route WHERE block = ?", block
+    )
     known = {cluster["tag_id"]: cluster for cluster in clusters}
     tags = list(dict.fromkeys(json.loads(planned[0]["tag_ids"]))) if planned else []
-    since = planned[0]["turn"] if planned else 0
+    since = planned[0]["logical_time"] if planned else 0
     places = [known.get(tag, _in_no_tree(tag)) for tag in tags]
     for learned in clusters:
-        if learned["turn"] > since and learned["tag_id"] not in tags:
+        if learned["logical_time"] > since and learned["tag_id"] not in tags:
             places.insert(_after_its_tree(places, learned["tree"]), learned)
     return places
 
@@ -141,9 +144,10 @@ def _after_its_tree(places: list[dict[str, Any]], tree: EntryId | None) -> int:
 def _captures_by_tag(database: Database, visit: EntryId) -> dict[int, list[dict[str, Any]]]:
     found = rows(
         database,
-        "SELECT id, tag_id, action, reading, turn,"
-        " (SELECT status FROM reading WHERE id = capture_now.reading) AS status FROM capture_now"
-        " WHERE visit = ? AND tag_id IS NOT NULL AND action IS NOT 'discard' ORDER BY turn",
+        "SELECT id, tag_id, action, result, logical_time,"
+        " (SELECT status FROM result WHERE id = current_capture.result) AS status FROM"
+        " current_capture WHERE visit = ? AND tag_id IS NOT NULL AND action IS NOT 'discard' ORDER"
+        " BY logical_time",
         visit,
     )
     by_tag: dict[int, list[dict[str, Any]]] = {}
@@ -153,17 +157,20 @@ def _captures_by_tag(database: Database, visit: EntryId) -> dict[int, list[dict[
 
 
 def _skipped_turns(database: Database, visit: EntryId) -> dict[int, int]:
-    sql = "SELECT tag_id, max(turn) AS turn FROM skip_now WHERE visit = ? GROUP BY tag_id"
-    return {row["tag_id"]: row["turn"] for row in rows(database, sql, visit)}
+    sql = (
+        "SELECT tag_id, max(logical_time) AS logical_time FROM current_skip WHERE visit = ? GROUP"
+        " BY tag_id"
+    )
+    return {row["tag_id"]: row["logical_time"] for row in rows(database, sql, visit)}
 
 
 def _state(taken: list[dict[str, Any]], skipped_turn: int) -> ClusterState:
     """The last word: skipping after a picture counts, and a picture after skipping."""
-    if not taken or skipped_turn > taken[-1]["turn"]:
+    if not taken or skipped_turn > taken[-1]["logical_time"]:
         return ClusterState.SKIPPED if skipped_turn else ClusterState.TODO
     last = taken[-1]
     if last["action"] == "accept":
         return ClusterState.ACCEPTED
     if last["action"] == "retake" or last["status"] == Status.RETAKE:
         return ClusterState.RETAKE
-    return ClusterState.UNDECIDED if last["reading"] else ClusterState.WAITING
+    return ClusterState.UNDECIDED if last["result"] else ClusterState.WAITING

@@ -15,12 +15,12 @@ from fieldcam.values import EntryId
 NEWEST = 10
 """Captures whose files are hashed at every start: a crash can have hurt only the last ones."""
 _FILES = (
-    "SELECT capture.id, left_file AS name, left_bytes AS bytes, turn"
+    "SELECT capture.id, left_file AS name, left_bytes AS bytes, logical_time"
     " FROM capture JOIN entry USING (id)"
-    " UNION ALL SELECT capture.id, right_file, right_bytes, turn"
+    " UNION ALL SELECT capture.id, right_file, right_bytes, logical_time"
     " FROM capture JOIN entry USING (id)"
-    " UNION ALL SELECT object_file.id, file, bytes, turn FROM object_file JOIN entry USING (id)"
-    " ORDER BY turn DESC"
+    " UNION ALL SELECT object_file.id, file, bytes, logical_time FROM object_file JOIN entry"
+    " USING (id) ORDER BY logical_time DESC"
 )
 
 
@@ -118,7 +118,8 @@ def owners(database: Database) -> dict[EntryId | None, str]:
     others = {row["id"]: f"a {row['role'].replace('_', ' ')}" for row in rows(database, sql)}
     sql = (
         "SELECT capture.id, capture.tag_id, coalesce(visit.day, capture.taken_at) AS day"
-        " FROM capture_now AS capture LEFT JOIN visit_now AS visit ON visit.id = capture.visit"
+        " FROM current_capture AS capture LEFT JOIN current_visit AS visit ON visit.id ="
+        " capture.visit"
     )
     return others | {row["id"]: _picture(row["tag_id"], row["day"]) for row in rows(database, sql)}
 

@@ -31,7 +31,7 @@ MAX_LOST = 2
 """Pictures without their files, of which nothing is asked."""
 _NEWEST = (
     "SELECT left_file FROM capture JOIN entry USING (id)"
-    " WHERE device IN (SELECT device FROM here) ORDER BY turn DESC LIMIT 10"
+    " WHERE device IN (SELECT device FROM local_device) ORDER BY logical_time DESC LIMIT 10"
 )
 
 

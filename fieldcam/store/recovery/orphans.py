@@ -12,6 +12,7 @@ from typing import Any
 from fieldcam.disk.durable import PARTS
 from fieldcam.store.connection import rows
 from fieldcam.store.objects import CALIBRATION_SUFFIX, FACTS_SUFFIX
+from fieldcam.store.rows.row import EntryReason
 from fieldcam.store.rows.walk import Capture, ObjectFile, ObjectRole
 from fieldcam.store.sent_rows import ARRIVING
 from fieldcam.store.store import Store
@@ -19,7 +20,6 @@ from fieldcam.values import DataKind, EntryId, PixelFormat
 
 PAIR_WITHIN_S = 2.0
 """Longest time between the two files of a pair."""
-WHY = "its files were found without a row"
 
 
 def sweep(folder: Path) -> int:
@@ -53,7 +53,9 @@ def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:
             "trigger_ordinal": 0,
             "simulated": store.folder.kind is DataKind.SIMULATED,
         }
-        adopted += store.append(_capture(store, left.name, right.name, facts), why=WHY)
+        adopted += store.append(
+            _capture(store, left.name, right.name, facts), why=EntryReason.ADOPTED
+        )
     return tuple(adopted)
 
 
@@ -63,7 +65,7 @@ def keep_loose(store: Store, orphans: Iterable[Path]) -> tuple[str, ...]:
     for path in orphans:
         calibration = path.suffix == CALIBRATION_SUFFIX
         role = ObjectRole.CALIBRATION if calibration else ObjectRole.LOOSE_IMAGE
-        store.append(ObjectFile(path.name, path.stat().st_size, role), why=WHY)
+        store.append(ObjectFile(path.name, path.stat().st_size, role), why=EntryReason.ADOPTED)
         if not calibration:
             images.append(path.name)
     return tuple(images)
@@ -107,7 +109,7 @@ def _pixel_format(store: Store, left: Path) -> str | None:
     found = rows(
         store.database,
         "SELECT pixel_format FROM capture JOIN entry USING (id)"
-        " WHERE left_bytes = ? AND left_file LIKE '%' || ? ORDER BY turn DESC LIMIT 1",
+        " WHERE left_bytes = ? AND left_file LIKE '%' || ? ORDER BY logical_time DESC LIMIT 1",
         left.stat().st_size,
         left.suffix,
     )
@@ -119,7 +121,8 @@ def _capture(store: Store, left: str, right: str, facts: dict[str, Any]) -> Capt
     day = datetime.fromisoformat(facts["taken_at"]).date()
     visits = rows(
         store.database,
-        "SELECT id FROM visit JOIN entry USING (id) WHERE day = ? ORDER BY turn DESC LIMIT 1",
+        "SELECT id FROM visit JOIN entry USING (id) WHERE day = ? ORDER BY logical_time DESC"
+        " LIMIT 1",
         day.isoformat(),
     )
     return Capture(

@@ -9,7 +9,7 @@ from fieldcam.store.facts import CaptureFacts
 from fieldcam.store.queries.blocks import SAME_BLOCK
 from fieldcam.store.queries.imports import has_cluster
 from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.rows.row import Draft, Row, new_id
+from fieldcam.store.rows.row import Draft, EntryReason, Row, new_id
 from fieldcam.store.rows.walk import (
     Capture,
     Event,
@@ -21,8 +21,6 @@ from fieldcam.store.rows.walk import (
 )
 from fieldcam.store.store import Store
 from fieldcam.values import EntryId
-
-WHY = "it was made again from the facts beside its images"
 
 
 def rebuild(store: Store, found: Iterable[CaptureFacts]) -> tuple[EntryId, ...]:
@@ -51,16 +49,18 @@ def _write(store: Store, facts: CaptureFacts) -> None:
         entries.append(Draft(event, new_id(), facts.shutter))
     if facts.position is not None:
         entries.append(PicturePosition.of(facts.id, facts.position))
-    store.append(*entries, why=WHY)
+    store.append(*entries, why=EntryReason.REBUILT)
 
 
 def _block(store: Store, key: EntryId, block: Block) -> EntryId:
     facts = block.name, block.orchard, block.variety, block.season
-    return _kept(store, key, block, f"id IN (SELECT id FROM block_now WHERE {SAME_BLOCK})", *facts)
+    return _kept(
+        store, key, block, f"id IN (SELECT id FROM current_block WHERE {SAME_BLOCK})", *facts
+    )
 
 
 def _visit(store: Store, key: EntryId | None, visit: Visit) -> EntryId:
-    where = "id IN (SELECT id FROM visit_now WHERE block = ? AND day = ?)"
+    where = "id IN (SELECT id FROM current_visit WHERE block = ? AND day = ?)"
     return _kept(store, key or new_id(), visit, where, visit.block, visit.day.isoformat())
 
 
@@ -68,18 +68,18 @@ def _kept(store: Store, key: EntryId, row: Row, where: str, *parameters: str | i
     """The row of this id, else the one that is alike, else a new one under this id."""
     if _is_known(store, row.table, key):
         return key
-    sql = f"SELECT id FROM {row.table} JOIN standing USING (id) WHERE {where} LIMIT 1"
+    sql = f"SELECT id FROM {row.table} JOIN active_entry USING (id) WHERE {where} LIMIT 1"
     alike = rows(store.database, sql, *parameters)
     if alike:
         return str(alike[0]["id"])
-    return store.append(Draft(row, key), why=WHY)[0]
+    return store.append(Draft(row, key), why=EntryReason.REBUILT)[0]
 
 
 def _learn(store: Store, block: EntryId, facts: CaptureFacts) -> None:
     tag_id = facts.capture.tag_expected
     if tag_id is not None and not has_cluster(store.database, block, tag_id):
         tree = None if facts.tree is None else store.tree(block, facts.tree)
-        store.append(Cluster(block, tag_id, tree), why=WHY)
+        store.append(Cluster(block, tag_id, tree), why=EntryReason.REBUILT)
 
 
 def _name_calibration(store: Store, name: str | None) -> None:
@@ -87,7 +87,9 @@ def _name_calibration(store: Store, name: str | None) -> None:
         return
     path = store.objects.path(name)
     if path.exists():
-        store.append(ObjectFile(name, path.stat().st_size, ObjectRole.CALIBRATION), why=WHY)
+        store.append(
+            ObjectFile(name, path.stat().st_size, ObjectRole.CALIBRATION), why=EntryReason.REBUILT
+        )
 
 
 def _is_known(store: Store, table: str, key: EntryId) -> bool:

@@ -18,6 +18,7 @@ from sqlite_utils import Database
 
 from fieldcam.store.connection import log_of
 from fieldcam.store.journal import insert
+from fieldcam.store.upgrade import find_table_name, upgrade_row
 
 COMMAND = "sqlite3"
 DEADLINE_S = 600.0
@@ -72,7 +73,7 @@ class Salvage:
 
     def take_all(self) -> None:
         """Every row that is whole."""
-        self.take(sorted(_entries(self.source), key=lambda entry: entry["turn"]))
+        self.take(sorted(_entries(self.source), key=lambda entry: entry["logical_time"]))
 
     def take(self, entries: Iterable[Row]) -> None:
         """Those that are whole and rest on nothing that is missing."""
@@ -91,8 +92,8 @@ class Salvage:
         if row is None:
             return False
         self._name_device(entry)
-        if not self._has("operator", entry["who"]):
-            entry = {**entry, "who": None}
+        if not self._has("operator", entry["operator"]):
+            entry = {**entry, "operator": None}
         self.target.execute("SAVEPOINT one")
         try:
             insert(self.target, "entry", entry)
@@ -111,7 +112,14 @@ class Salvage:
             return
         self.target.execute("SAVEPOINT device")
         try:
-            own = {**entry, "id": device, "kind": "device", "seq": 1, "turn": 0, "who": None}
+            own = {
+                **entry,
+                "id": device,
+                "kind": "device",
+                "seq": 1,
+                "logical_time": 0,
+                "operator": None,
+            }
             insert(self.target, "entry", own)
             insert(self.target, "device", {"id": device, "machine": "", "name": ""})
         except sqlite3.DatabaseError:
@@ -129,20 +137,22 @@ def _entries(source: Database) -> Iterator[Row]:
     seen = set()
     for order in ("ASC", "DESC"):
         with suppress(sqlite3.DatabaseError):
-            for row in source.query(f"SELECT * FROM entry ORDER BY rowid {order}"):
+            for row in map(
+                upgrade_row, source.query(f"SELECT * FROM entry ORDER BY rowid {order}")
+            ):
                 if row["id"] in seen:
                     break
-                if _is_whole(row) and isinstance(row["turn"], int):
+                if _is_whole(row) and isinstance(row["logical_time"], int):
                     seen.add(row["id"])
                     yield row
 
 
 def _row(source: Database, entry: Row) -> Row | None:
     """The row that an entry is about; None where it is damaged."""
-    sql = f"SELECT * FROM {entry['kind']} WHERE id = ?"
+    sql = f"SELECT * FROM {find_table_name(source, entry['kind'])} WHERE id = ?"
     with suppress(sqlite3.DatabaseError):
         found = next(iter(source.query(sql, [entry["id"]])), None)
-        return found if found is not None and _is_whole(found) else None
+        return upgrade_row(found) if found is not None and _is_whole(found) else None
     return None
 
 

@@ -27,9 +27,8 @@ from fieldcam.store.recovery.integrity import (
     with_owners,
 )
 from fieldcam.store.recovery.lost_rows import check_rows
-from fieldcam.store.recovery.orphans import WHY
 from fieldcam.store.rows.kinds import KIND_OF
-from fieldcam.store.rows.row import from_columns
+from fieldcam.store.rows.row import EntryReason, from_columns
 from fieldcam.store.rows.walk import Capture
 from fieldcam.store.seals import damaged_readings
 from fieldcam.words import number_of
@@ -126,9 +125,9 @@ def _of_facts(database: Database, facts: Mapping[str, CaptureFacts]) -> Iterator
     """
     captures = rows(
         database,
-        "SELECT capture.id, entry.device IN (SELECT device FROM here) AND why IS NOT ? AS due"
-        " FROM capture JOIN entry USING (id) ORDER BY turn",
-        WHY,
+        "SELECT capture.id, entry.device IN (SELECT device FROM local_device) AND reason IS NOT"
+        " ? AS due FROM capture JOIN entry USING (id) ORDER BY logical_time",
+        EntryReason.ADOPTED,
     )
     known = {row["id"] for row in captures}
     told = {each.id for each in facts.values()}

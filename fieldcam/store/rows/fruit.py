@@ -11,10 +11,10 @@ from fieldcam.store.rows.subjects import IN_A_BLOCK, OfCluster, of_reading
 from fieldcam.values import Answer, EntryId, MatchWord, Place
 
 _ONE_TO_ONE = (
-    "other.one_reading = said.one_reading AND other.other_reading = said.other_reading"
-    " AND (other.one_fruitlet = said.one_fruitlet OR other.other_fruitlet = said.other_fruitlet)"
-    " OR other.one_reading = said.other_reading AND other.other_reading = said.one_reading"
-    " AND (other.one_fruitlet = said.other_fruitlet OR other.other_fruitlet = said.one_fruitlet)"
+    "other.one_result = own.one_result AND other.other_result = own.other_result"
+    " AND (other.one_fruitlet = own.one_fruitlet OR other.other_fruitlet = own.other_fruitlet)"
+    " OR other.one_result = own.other_result AND other.other_result = own.one_result"
+    " AND (other.one_fruitlet = own.other_fruitlet OR other.other_fruitlet = own.one_fruitlet)"
 )
 """Whichever of two readings is named first."""
 
@@ -47,29 +47,29 @@ class CaliperIdentity(Row):
     A name that is given to another fruitlet of the reading is taken from the first.
     """
 
-    table: ClassVar[str] = "caliper_identity"
+    table: ClassVar[str] = "fruitlet_name"
     named: ClassVar[str] = "the fruit's name"
     about: ClassVar[OfCluster] = of_reading()
-    key: ClassVar[str] = f"{same('reading', 'fruitlet')} OR {same('reading', 'fruit')}"
-    reading: EntryId
+    key: ClassVar[str] = f"{same('result', 'fruitlet')} OR {same('result', 'fruit')}"
+    result: EntryId
     fruitlet: int
     fruit: str
 
     def told(self, letter: Letters) -> str:
-        return f"fruitlet {letter(self.reading, self.fruitlet)} is called {self.fruit}"
+        return f"fruitlet {letter(self.result, self.fruitlet)} is called {self.fruit}"
 
 
 @dataclass(frozen=True, slots=True)
 class AssociationWord(Row):
     """A fruitlet of one reading is this one of another, or is not in it; the last word counts."""
 
-    table: ClassVar[str] = "association_word"
+    table: ClassVar[str] = "fruitlet_match"
     named: ClassVar[str] = "the match"
-    about: ClassVar[OfCluster] = of_reading("one_reading")
+    about: ClassVar[OfCluster] = of_reading("one_result")
     key: ClassVar[str] = _ONE_TO_ONE
-    one_reading: EntryId
+    one_result: EntryId
     one_fruitlet: int
-    other_reading: EntryId
+    other_result: EntryId
     other_fruitlet: int | None = None
     """None: the other reading does not show it."""
 
@@ -84,17 +84,15 @@ class AssociationWord(Row):
     @property
     def word(self) -> MatchWord:
         """Without the ways of a table."""
-        one = Place(self.one_reading, self.one_fruitlet)
+        one = Place(self.one_result, self.one_fruitlet)
         if self.other_fruitlet is None:
-            return MatchWord(one, None, self.other_reading)
-        return MatchWord(one, Place(self.other_reading, self.other_fruitlet))
+            return MatchWord(one, None, self.other_result)
+        return MatchWord(one, Place(self.other_result, self.other_fruitlet))
 
     def told(self, letter: Letters) -> str:
-        there = self.other_reading, self.other_fruitlet
+        there = self.other_result, self.other_fruitlet
         partner = "not in" if there[1] is None else f"{letter(there[0], there[1])} of"
-        return (
-            f"fruitlet {letter(self.one_reading, self.one_fruitlet)} is {partner} another picture"
-        )
+        return f"fruitlet {letter(self.one_result, self.one_fruitlet)} is {partner} another picture"
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,11 +102,11 @@ class MissingWord(Row):
     Which fruitlet it is; that one is missing is a mark on the cluster, written with it.
     """
 
-    table: ClassVar[str] = "missing_word"
+    table: ClassVar[str] = "missing_fruitlet"
     named: ClassVar[str] = "the answer"
     visit: EntryId
     tag_id: int
-    reading: EntryId
+    result: EntryId
     """That of the earlier picture."""
     fruitlet: int
     answer: Answer

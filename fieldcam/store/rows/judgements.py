@@ -49,7 +49,7 @@ class FruitletMark(Row):
     named: ClassVar[str] = "the mark"
     about: ClassVar[OfCluster] = of_reading() | ON_A_VISIT
     mark: MarkKind
-    reading: EntryId | None = None
+    result: EntryId | None = None
     fruitlet: int | None = None
     """Its id in the reading; None on a reading: one that the reading does not have."""
     visit: EntryId | None = None
@@ -67,12 +67,12 @@ class FruitletMark(Row):
             return f"{self.mark.told} with {self.diameter_mm:.2f} mm"
         if self.fruitlet is None:
             return f"{self.count} {self.mark.told}"
-        return f"fruitlet {letter(self.reading or '', self.fruitlet)} {self.mark.told}"
+        return f"fruitlet {letter(self.result or '', self.fruitlet)} {self.mark.told}"
 
     @classmethod
     def on_fruitlet(cls, mark: MarkKind, reading: EntryId, fruitlet: int) -> FruitletMark:
         """A mark on one fruitlet of a reading."""
-        return cls(mark, reading=reading, fruitlet=fruitlet)
+        return cls(mark, result=reading, fruitlet=fruitlet)
 
     @classmethod
     def on_cluster(
@@ -104,8 +104,8 @@ class TargetCorrection(Row):
     table: ClassVar[str] = "target_correction"
     named: ClassVar[str] = "the choice of the target"
     about: ClassVar[OfCluster] = of_reading()
-    key: ClassVar[str] = same("reading")
-    reading: EntryId
+    key: ClassVar[str] = same("result")
+    result: EntryId
     cluster: int
 
     def told(self, letter: Letters) -> str:

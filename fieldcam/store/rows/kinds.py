@@ -21,7 +21,7 @@ WORDS: dict[type[Row], OfCluster] = {
 ON_READINGS: dict[type[Row], tuple[str, ...]] = {
     kind: named
     for kind in KINDS
-    if (named := tuple(f.name for f in fields(kind) if f.name.endswith("reading")))
+    if (named := tuple(f.name for f in fields(kind) if f.name.endswith("result")))
 }
 """Kinds that name a reading, and in which columns; they go along when another takes its place."""
 SET_UP: dict[type[Row], OfBlock] = {

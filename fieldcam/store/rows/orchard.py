@@ -53,7 +53,7 @@ class Block(Row):
 class BlockFacts(Row):
     """Corrects what the block's own row says; its name stays."""
 
-    table: ClassVar[str] = "block_facts"
+    table: ClassVar[str] = "block_correction"
     named: ClassVar[str] = "the block's facts"
     about: ClassVar[OfBlock] = OfBlock()
     key: ClassVar[str] = same("block")

@@ -10,7 +10,7 @@ import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 from datetime import date
-from enum import Enum
+from enum import Enum, StrEnum
 from functools import cache, partial
 from types import NoneType
 from typing import Any, ClassVar, TypeVar, get_args, get_origin, get_type_hints
@@ -44,6 +44,17 @@ class Row:
         return self.named
 
 
+class EntryReason(StrEnum):
+    """The values of `entry.reason` that queries depend on. Any other value is free text."""
+
+    REBUILT = "rebuilt"
+    """Recovery recreated the row from the sidecar file of its images."""
+    ADOPTED = "adopted"
+    """Recovery found files that had no row."""
+    COMPARISON = "comparison"
+    """The capture was analyzed again, only to compare the results."""
+
+
 FIRST_TURN = 0
 """Of a row that gives way to all others which say the same thing, whenever these come."""
 
@@ -56,7 +67,7 @@ class Draft:
     id: EntryId
     at: Moment | None = None
     """None: the moment of writing."""
-    turn: int | None = None
+    logical_time: int | None = None
     """None: after all rows that are known here, so that it has the last word."""
 
 
@@ -67,7 +78,7 @@ def new_id() -> EntryId:
 
 def same(*names: str) -> str:
     """The key of rows that agree in these columns."""
-    return " AND ".join(f"other.{name} IS said.{name}" for name in names)
+    return " AND ".join(f"other.{name} IS own.{name}" for name in names)
 
 
 def columns(row: Row) -> dict[str, Any]:

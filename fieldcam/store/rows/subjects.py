@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 _PICTURES = "(SELECT value FROM json_each(here.captures))"
-_READINGS = f"(SELECT id FROM reading WHERE capture IN {_PICTURES})"
+_READINGS = f"(SELECT id FROM result WHERE capture IN {_PICTURES})"
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,30 +30,30 @@ class OfCluster:
 class OfBlock:
     """A change of how a block is set up, which U on Set-up takes back."""
 
-    block: str = "word.block"
+    block: str = "item.block"
 
 
 def of_capture(column: str = "capture") -> OfCluster:
     """`column` names the picture."""
     return OfCluster(
-        f"(SELECT tag_id FROM capture_now WHERE id = word.{column})",
-        f"word.{column} IN {_PICTURES}",
-        f"word.{column}",
+        f"(SELECT tag_id FROM current_capture WHERE id = item.{column})",
+        f"item.{column} IN {_PICTURES}",
+        f"item.{column}",
     )
 
 
-def of_reading(column: str = "reading") -> OfCluster:
+def of_reading(column: str = "result") -> OfCluster:
     """`column` names a reading of the picture."""
     return OfCluster(
-        f"(SELECT tag_id FROM capture_now WHERE reading = word.{column})",
-        f"word.{column} IN {_READINGS}",
-        f"(SELECT capture FROM reading WHERE reading.id = word.{column})",
+        f"(SELECT tag_id FROM current_capture WHERE result = item.{column})",
+        f"item.{column} IN {_READINGS}",
+        f"(SELECT capture FROM result WHERE result.id = item.{column})",
     )
 
 
 ON_A_VISIT = OfCluster(
-    "word.tag_id",
-    "(word.tag_id = here.tag_id"
-    " AND word.visit IN (SELECT id FROM visit WHERE visit.block = here.block))",
+    "item.tag_id",
+    "(item.tag_id = here.tag_id"
+    " AND item.visit IN (SELECT id FROM visit WHERE visit.block = here.block))",
 )
-IN_A_BLOCK = OfCluster("word.tag_id", "(word.block = here.block AND word.tag_id = here.tag_id)")
+IN_A_BLOCK = OfCluster("item.tag_id", "(item.block = here.block AND item.tag_id = here.tag_id)")

@@ -45,9 +45,9 @@ class Visit(Row):
 class VisitDay(Row):
     """Corrects the day of a visit; the last such row counts."""
 
-    table: ClassVar[str] = "visit_day"
+    table: ClassVar[str] = "visit_correction"
     named: ClassVar[str] = "the visit's day"
-    about: ClassVar[OfBlock] = OfBlock("(SELECT block FROM visit WHERE visit.id = word.visit)")
+    about: ClassVar[OfBlock] = OfBlock("(SELECT block FROM visit WHERE visit.id = item.visit)")
     key: ClassVar[str] = same("visit")
     visit: EntryId
     day: date
@@ -114,7 +114,7 @@ class ObjectFile(Row):
 class Reading(Row):
     """What the analysis said about a capture; the columns repeat parts of the document."""
 
-    table: ClassVar[str] = "reading"
+    table: ClassVar[str] = "result"
     key: ClassVar[str] = same("capture")
     capture: EntryId
     document: str

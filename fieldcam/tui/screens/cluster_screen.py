@@ -238,7 +238,7 @@ class ClusterScreen(ClusterPage):
         self.query_one("#heading", Words).update(self._heading)
         self.query_one(SizesView).show(
             "" if shown is None else picture_heading(shown.record),
-            None if shown is None else shown.record.reading,
+            None if shown is None else shown.record.result,
             {fruitlet: named(fruit) for fruitlet, fruit in history.names.items()},
         )
         self._point()

@@ -98,7 +98,7 @@ class FollowWalk(FollowScreen):
         self.query_one(LightsView).show(shown)
         self.query_one(PictureView).show(shown)
         heading = "" if walk is None else sizes_heading(walk)
-        reading = None if shown is None else shown.record.reading
+        reading = None if shown is None else shown.record.result
         self.query_one(SizesView).show(heading, reading)
 
 

@@ -26,7 +26,7 @@ def told_changes(
     """A sentence on all fruitlets but those that were `said`; empty where none has changed."""
     rows = pair_rows(before, pair), pair_rows(after, pair)
     told = list(_in_pair(*rows, pair, said))
-    readings = {shown.record.reading.id for shown in pair if shown.record.reading is not None}
+    readings = {shown.record.result.id for shown in pair if shown.record.result is not None}
     if _outside(before, readings) != _outside(after, readings):
         told.append(ELSEWHERE)
     return f"Also changed: {'; '.join(told)}." if told else ""

@@ -39,7 +39,7 @@ class TwoStills:
 
     @property
     def key(self) -> object:
-        return [(shown.left, shown.record.reading) for shown in self.pair], self.rows, self.chosen
+        return [(shown.left, shown.record.result) for shown in self.pair], self.rows, self.chosen
 
     def paint(self, size: Size) -> Painted:
         half, second = _halves(size)

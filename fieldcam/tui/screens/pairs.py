@@ -89,8 +89,8 @@ def unplaced(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitlet, ...],
         tuple(
             fruitlet
             for fruitlet in living(shown)
-            if shown.record.reading is not None
-            and Place(shown.record.reading.id, fruitlet.id) not in known
+            if shown.record.result is not None
+            and Place(shown.record.result.id, fruitlet.id) not in known
         )
         for shown in pair
     )
@@ -108,7 +108,7 @@ def said_word(rows: Sequence[PairRow], chosen: int, number: int, pair: Pair) -> 
     if there is not None:
         one, other = here.one or there.one, there.other if here.one else here.other
         return None if one is None or other is None else MatchWord(one, other)
-    later, earlier = pair[1].record.reading, pair[0].record.reading
+    later, earlier = pair[1].record.result, pair[0].record.result
     if here.one is not None and later is not None:
         return MatchWord(here.one, None, later.id)
     if here.other is not None and earlier is not None:
@@ -174,7 +174,7 @@ def _row(track: Track, pair: Pair) -> PairRow | None:
 
 def _unmatched(row: PairRow, pair: Pair, alone: Collection[tuple[Place, EntryId | None]]) -> bool:
     """Whether the operator said that the other picture does not show it."""
-    earlier, later = (shown.record.reading for shown in pair)
+    earlier, later = (shown.record.result for shown in pair)
     if row.one is None and row.other is not None and earlier is not None:
         return (row.other, earlier.id) in alone
     if row.other is None and row.one is not None and later is not None:
@@ -188,7 +188,7 @@ def _visit(track: Track, shown: Shown) -> TrackedVisit | None:
 
 
 def _place(track: Track, shown: Shown) -> Place | None:
-    reading, visit = shown.record.reading, _visit(track, shown)
+    reading, visit = shown.record.result, _visit(track, shown)
     if reading is None or visit is None:
         return None
     return next((place for place in visit.places if place.reading == reading.id), None)

@@ -157,9 +157,9 @@ class WalkScreen(AtCluster):
     def _list(self, state: WalkState) -> None:
         sizes, since = self.query_one(SizesView), self._since(state)
         if state.shown is None and self.last is not None:
-            sizes.show(last_heading(self.last), self.last.shown.record.reading)
+            sizes.show(last_heading(self.last), self.last.shown.record.result)
             return
-        reading = None if state.shown is None else state.shown.record.reading
+        reading = None if state.shown is None else state.shown.record.result
         grown, missing = ({}, ()) if since is None else (grown_words(since), missing_lines(since))
         sizes.show(sizes_heading(state), reading, grown, missing)
 
@@ -173,7 +173,7 @@ class WalkScreen(AtCluster):
 
     def _since(self, state: WalkState) -> LastVisit | None:
         """The last visit, where the picture that is shown was compared with it."""
-        reading, last = state.shown and state.shown.record.reading, self.last
+        reading, last = state.shown and state.shown.record.result, self.last
         return last if last and reading and last.reading == reading.id else None
 
     def _look_further_back(self) -> None:

@@ -17,7 +17,7 @@ UNDECIDED = "not decided: Enter goes to Walk"
 
 def picture_line(record: CaptureRecord, place: int, count: int) -> str:
     """Which picture is shown; `place` counts from 1."""
-    verdict = "no sizes" if record.reading is None else record.reading.status.upper()
+    verdict = "no sizes" if record.result is None else record.result.status.upper()
     # What decides comes first: a small terminal cuts the end.
     decided = UNDECIDED if record.action is None else record.action.done
     parts = [f"Picture {place}/{count}", verdict, decided, _when(record)]
@@ -37,7 +37,7 @@ def _when(record: CaptureRecord) -> str:
 
 def picture_heading(record: CaptureRecord) -> str:
     """Above the sizes of one picture."""
-    reading = record.reading
+    reading = record.result
     return "No sizes yet" if reading is None else number_of(reading.living, "fruitlet")
 
 
@@ -92,7 +92,7 @@ def _marks(day: ClusterDay) -> list[str]:
     found = [f"{mark.count} {mark.mark.told}" for mark in day.marks]
     most: Counter[MarkKind] = Counter()
     for picture in day.counted:
-        if (reading := picture.reading) is not None:
+        if (reading := picture.result) is not None:
             marks = Counter(mark for fruitlet in reading.fruitlets for mark in fruitlet.marks)
             # Two pictures show the same fruitlets.
             most |= marks + Counter({MarkKind.ADDED_BY_HAND: len(reading.by_hand_mm)})

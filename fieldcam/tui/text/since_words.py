@@ -24,7 +24,7 @@ def last_title(last: LastVisit) -> str:
 
 def last_sizes(last: LastVisit) -> str:
     """Two lines, such as "Last visit, 18 May, mm:" and "A 9.1 B 8.7"."""
-    reading = last.shown.record.reading
+    reading = last.shown.record.result
     if reading is None:
         return ""
     sizes = (
@@ -67,7 +67,7 @@ def second_view_words(last: LastVisit, shown: Shown, cutoff: float | None) -> st
 
     `cutoff` is the rate in mm a day below which a fruitlet falls, None where it is not known.
     """
-    reading = shown.record.reading
+    reading = shown.record.result
     asked = shown.record.view == 1 and shown.record.action is None
     if reading is None or not asked:
         return ""

@@ -89,7 +89,7 @@ class Still:
     def key(self) -> object:
         return (
             self.shown.left,
-            self.shown.record.reading,
+            self.shown.record.result,
             self.chosen,
             self.missing,
             self.title,
@@ -129,7 +129,7 @@ class Still:
 
 def letter_in(shown: Shown, fruitlet: int) -> str:
     """What a fruitlet of this picture is called; empty before it is read."""
-    reading = shown.record.reading
+    reading = shown.record.result
     return "" if reading is None else reading.letter(fruitlet)
 
 
@@ -149,7 +149,7 @@ def living(shown: Shown) -> tuple[Fruitlet, ...]:
 def nearest(shown: Shown, frame: Cutout, x: float, y: float) -> Place | None:
     """The target's fruitlet at this small pixel of the picture."""
     found = targets(shown)
-    if shown.record.reading is None or not found:
+    if shown.record.result is None or not found:
         return None
 
     def distance(fruitlet: Fruitlet) -> float:
@@ -161,7 +161,7 @@ def nearest(shown: Shown, frame: Cutout, x: float, y: float) -> Place | None:
     radius = max(x1 - x0, y1 - y0) / 2 / frame.px_per_cell
     if distance(closest) > max(REACH * radius, MIN_REACH):
         return None
-    return Place(shown.record.reading.id, closest.id)
+    return Place(shown.record.result.id, closest.id)
 
 
 def stamped(painted: Painted, scale: int) -> ImageU8:

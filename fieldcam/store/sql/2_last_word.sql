@@ -1,1 +1,0 @@
--- Views were a step once; now each database that is opened gets those of `store/views.py`.
