@@ -35,23 +35,25 @@ XYZ = tuple[float, float, float]
 
 
 class Form(msgspec.Struct, frozen=True, eq=False):
-    """A JSON object; names that it does not declare are passed over."""
+    """The base class of JSON object schemas. Unknown fields are ignored."""
 
 
 def dump_form(form: msgspec.Struct) -> str:
-    """One line of ASCII; raises ValueError for NaN and infinity, which JSON does not know."""
+    """Serialize a struct as one line of ASCII JSON, raising ValueError for NaN or infinity."""
     document = msgspec.to_builtins(form, enc_hook=_plain)
     return json.dumps(document, separators=(",", ":"), allow_nan=False)
 
 
 def _plain(value: object) -> object:
-    """Numpy's numbers are none to JSON."""
+    """Convert a NumPy scalar to a Python number."""
     if isinstance(value, np.generic):
         return value.item()
     raise TypeError(f"{type(value).__name__} has no form in JSON")
 
 
 class TagForm(Form, frozen=True):
+    """The JSON schema of a `TagPose`."""
+
     id: int
     center_px: XY
     corners_px: tuple[XY, XY, XY, XY]
@@ -61,46 +63,57 @@ class TagForm(Form, frozen=True):
 
     @classmethod
     def of(cls, tag: TagPose) -> Self:
+        """Convert a tag pose to its stored format."""
         return cls(**_fields(tag))
 
     def value(self) -> TagPose:
+        """Return the tag pose."""
         return TagPose(**_parts(self))
 
 
 class SettingsForm(Form, frozen=True):
+    """The JSON schema of `Settings`."""
+
     method: Method
     stereo: Matcher
     whole_image: bool
     tag_size_mm: float
 
     def value(self) -> Settings:
+        """Return the settings."""
         return Settings(**_parts(self))
 
 
 class MaskForm(Form, frozen=True):
+    """The JSON schema of a `Mask`."""
+
     x0: int
     y0: int
     width: int
     height: int
     runs: list[int]
-    """As `packing.encode_mask` gives them."""
+    """The output of `encode_mask`."""
 
     @classmethod
     def of(cls, mask: Mask) -> Self:
+        """Run-length encode a mask."""
         height, width = mask.window.shape
         runs = packing.encode_mask(mask.window)
         return cls(x0=mask.x0, y0=mask.y0, width=width, height=height, runs=runs)
 
     @property
     def area_px(self) -> int:
-        """Of what is visible."""
+        """The number of foreground pixels."""
         return sum(self.runs[1::2])
 
     def value(self) -> Mask:
+        """Decode the mask."""
         return Mask(self.x0, self.y0, packing.decode_mask(self.runs, self.width, self.height))
 
 
 class WindowForm(Form, frozen=True):
+    """The JSON schema of a `DisparityWindow`."""
+
     x0: int
     y0: int
     width: int
@@ -108,14 +121,16 @@ class WindowForm(Form, frozen=True):
     lowest_px: float
     steps_per_px: float
     steps: str
-    """As `packing.encode_disparity` gives them."""
+    """The packed values from `encode_disparity`."""
 
     @classmethod
     def of(cls, window: DisparityWindow) -> Self:
+        """Pack a disparity window."""
         packed = packing.encode_disparity(window.disparity_px)
         return cls(x0=window.region.x0, y0=window.region.y0, **packed)
 
     def value(self) -> DisparityWindow:
+        """Unpack the disparity window."""
         region = Region(self.x0, self.y0, self.x0 + self.width, self.y0 + self.height)
         disparity_px = packing.decode_disparity(
             self.steps, self.width, self.height, self.lowest_px, self.steps_per_px
@@ -124,6 +139,8 @@ class WindowForm(Form, frozen=True):
 
 
 class FruitletForm(Form, frozen=True, kw_only=True):
+    """The JSON schema of a `Fruitlet`."""
+
     id: int
     in_target: bool
     diameter_mm: float | None
@@ -141,22 +158,26 @@ class FruitletForm(Form, frozen=True, kw_only=True):
     centroid_mm: XYZ | None
     cloud_points: int
     cloud: str
-    """As `packing.encode_cloud` gives it."""
+    """The output of `encode_cloud`."""
 
     @classmethod
     def of(cls, fruitlet: Fruitlet) -> Self:
+        """Convert a fruitlet, packing its mask and point cloud."""
         parts = _fields(fruitlet)
         cloud_mm = parts.pop("cloud_mm")
         packed = {"cloud_points": len(cloud_mm), "cloud": packing.encode_cloud(cloud_mm)}
         return cls(**parts | packed | {"mask": MaskForm.of(fruitlet.mask)})
 
     def value(self) -> Fruitlet:
+        """Return the fruitlet with its mask and point cloud unpacked."""
         parts = _parts(self)
         cloud_mm = packing.decode_cloud(parts.pop("cloud"), parts.pop("cloud_points"))
         return Fruitlet(**parts | {"mask": self.mask.value(), "cloud_mm": cloud_mm})
 
 
 class ReadingForm(Form, frozen=True, kw_only=True):
+    """The JSON schema of an `AnalysisResult`."""
+
     schema: int
     software_version: str
     processor: str = ""
@@ -176,7 +197,7 @@ class ReadingForm(Form, frozen=True, kw_only=True):
 
     @classmethod
     def of(cls, reading: ClusterReading) -> Self:
-        """Parts whose JSON is spelt as their value is stay values."""
+        """Convert a result, reusing the parts that already serialize correctly."""
         parts = _fields(reading) | {"schema": READING_SCHEMA_VERSION}
         del parts["schema_version"]
         packed = {
@@ -191,7 +212,7 @@ class ReadingForm(Form, frozen=True, kw_only=True):
         return tuple(each for each in self.fruitlets if each.in_target)
 
     def value(self) -> ClusterReading:
-        """Of the present schema version, whichever it was stored in."""
+        """Return the result, upgraded to the current schema version."""
         parts = _parts(self) | {
             "settings": self.settings.value(),
             "tag": None if self.tag is None else self.tag.value(),

@@ -20,16 +20,16 @@ DISPARITY_STEPS_PER_PX = 64
 CLOUD_STEPS_PER_MM = 100
 
 UNKNOWN = 0
-"""Stored in place of a disparity that is not known."""
+"""The stored value for an unknown disparity."""
 
 MAX_STORED = int(np.iinfo(np.uint16).max)
 
 COMPRESSION_LEVEL = 3
-"""Above it zlib takes several times longer for a few per cent."""
+"""Higher levels take several times longer and save only a few percent."""
 
 
 def encode_mask(window: BoolMask) -> list[int]:
-    """Run lengths by rows of a mask (h, w); the first counts background and may be 0."""
+    """Run-length encode an (h, w) mask by rows. The first run is background and may be 0."""
     flat = np.concatenate(([False], window.ravel()))
     changes = np.flatnonzero(flat[1:] != flat[:-1])
     edges = np.concatenate(([0], changes, [window.size]))
@@ -37,7 +37,7 @@ def encode_mask(window: BoolMask) -> list[int]:
 
 
 def decode_mask(runs: list[int], width: int, height: int) -> BoolMask:
-    """(height, width) bool."""
+    """Decode run lengths to a (height, width) bool mask."""
     size = _checked_pixels(width, height)
     lengths = np.array(runs, dtype=np.int64)
     if lengths.ndim != 1 or (lengths < 0).any() or (lengths > size).any() or lengths.sum() != size:
@@ -47,10 +47,9 @@ def decode_mask(runs: list[int], width: int, height: int) -> BoolMask:
 
 
 def encode_disparity(disparity_px: FloatMap) -> dict[str, Any]:
-    """An (H, W) map in steps of 1/64 px, counted from its smallest whole value.
+    """Pack an (H, W) disparity map in steps of 1/64 px above the floor of its minimum.
 
-    A map that spans more than 1023 px, which no camera of ours gives, is stored
-    in coarser steps.
+    A map that spans more than 1023 px, which no supported camera produces, uses coarser steps.
     """
     known = np.isfinite(disparity_px)
     lowest = _floor_of_stored(float(disparity_px[known].min())) if known.any() else 0
@@ -68,15 +67,15 @@ def encode_disparity(disparity_px: FloatMap) -> dict[str, Any]:
 
 
 def _floor_of_stored(disparity_px: float) -> int:
-    # Rounded to a step first: else -0.004 is stored as 0 above -1, and is 0 above 0
-    # when the map that came back is written again.
+    # Round to a step first, so that encoding is idempotent. Otherwise -0.004 would get the offset
+    # -1, decode to 0, and get the offset 0 when encoded again.
     return math.floor(round(disparity_px * DISPARITY_STEPS_PER_PX) / DISPARITY_STEPS_PER_PX)
 
 
 def decode_disparity(
     text: str, width: int, height: int, lowest_px: float, steps_per_px: float
 ) -> FloatMap:
-    """(height, width) float32, NaN where unknown."""
+    """Unpack a (height, width) float32 disparity map, with NaN where it is unknown."""
     if not steps_per_px > 0:
         raise ValueError("a disparity map has no step")
     size = _checked_pixels(width, height)
@@ -87,13 +86,13 @@ def decode_disparity(
 
 
 def encode_cloud(cloud_mm: Points) -> str:
-    """An (N, 3) cloud in steps of 0.01 mm."""
+    """Pack an (N, 3) point cloud in steps of 0.01 mm."""
     steps = np.rint(cloud_mm.astype(np.float64) * CLOUD_STEPS_PER_MM).astype("<i4")
     return _pack(np.ascontiguousarray(steps.T).tobytes())
 
 
 def decode_cloud(text: str, points: int) -> Points:
-    """(points, 3) float32, mm."""
+    """Unpack a (points, 3) float32 point cloud in mm."""
     if not 0 <= points <= MAX_PIXELS:
         raise ValueError("a cloud has an impossible number of points")
     steps = np.frombuffer(_unpack(text, points * 12), "<i4").reshape(3, points)
@@ -107,7 +106,7 @@ def _checked_pixels(width: int, height: int) -> int:
 
 
 def _differences(steps: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
-    """Each value less its neighbours' plane; wraps around, as `_sums` does."""
+    """Subtract a planar prediction from each value, with uint16 wraparound."""
     across = np.diff(steps, axis=1, prepend=np.uint16(0))
     return np.diff(across, axis=0, prepend=np.uint16(0))
 
@@ -118,7 +117,7 @@ def _sums(differences: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
 
 
 def _split_bytes(values: npt.NDArray[np.uint16]) -> bytes:
-    """All high bytes, then all low ones: the high ones nearly vanish."""
+    """Return all high bytes followed by all low bytes, which compresses much better."""
     return (values >> 8).astype(np.uint8).tobytes() + values.astype(np.uint8).tobytes()
 
 
@@ -127,7 +126,7 @@ def _pack(data: bytes) -> str:
 
 
 def _unpack(text: str, size: int) -> bytes:
-    """Exactly `size` bytes."""
+    """Decompress text that must yield exactly `size` bytes."""
     unzipper = zlib.decompressobj()
     data = unzipper.decompress(base64.b64decode(text, validate=True), size + 1)
     if len(data) != size or not unzipper.eof:

@@ -1,9 +1,15 @@
-"""A ClusterReading as one line of JSON, and back.
+"""Serialization of an `AnalysisResult` as one line of JSON.
 
-The analysis writes it once, and that text is stored; arrays are unpacked only where
-they are looked at. What comes back differs from what went in by at most 1/128 px of
-disparity and 0.005 mm of a cloud. `schema` counts the versions of this form: an older
-one is brought up to date when it is read, a newer one is refused.
+The worker serializes a result once, and that text is stored. Arrays are unpacked only on demand. A
+round trip changes disparities by at most 1/128 px and cloud points by at most 0.005 mm. `schema` is
+the format version: older results are upgraded on loading, and newer ones are rejected.
+
+The schema classes declare the names, types and order of the JSON fields. Fields that early versions
+did not write have a default that means unknown. All others are required.
+
+Masks are run-length encoded. Disparity maps and point clouds are stored as base64 of
+zlib-compressed integers. Each decoder knows the expected size and rejects any other, so corrupted
+or malicious input cannot exhaust memory.
 """
 
 import zlib
@@ -20,14 +26,14 @@ DAMAGED = "The stored reading is damaged."
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EncodedReading:
-    """A reading as it is stored, with its arrays packed."""
+    """A result in its stored format, with its arrays still packed."""
 
     text: str
     form: ReadingForm
-    """What the text says."""
+    """The parsed text."""
 
     def decode(self) -> ClusterReading:
-        """With masks, clouds and disparity; raises ReadingInvalid where these are damaged."""
+        """Unpack the masks, clouds and disparity, raising InvalidResultError if corrupted."""
         try:
             return self.form.value()
         except (OverflowError, ValueError, zlib.error) as error:
@@ -35,12 +41,16 @@ class EncodedReading:
 
 
 def dump_reading(reading: ClusterReading) -> str:
-    """The text; raises ValueError where a number is not finite."""
+    """Serialize a result, raising ValueError if a number is not finite."""
     return dump_form(ReadingForm.of(reading))
 
 
 def parse_reading(text: str) -> EncodedReading:
-    """Raises ReadingInvalid where the text is no reading, or of a newer form."""
+    """Parse a result without unpacking its arrays.
+
+    Raises:
+        InvalidResultError: If the text is not a result or has a newer format version.
+    """
     _check_version(text)
     try:
         return EncodedReading(text, msgspec.json.decode(text, type=ReadingForm))
@@ -49,7 +59,7 @@ def parse_reading(text: str) -> EncodedReading:
 
 
 def load_reading(text: str) -> ClusterReading:
-    """The reading in a text; raises ReadingInvalid."""
+    """Parse and fully decode a result, raising InvalidResultError if it is invalid."""
     return parse_reading(text).decode()
 
 

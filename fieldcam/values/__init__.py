@@ -1,8 +1,7 @@
-"""What crosses a boundary between two parts of fieldcam; all values are frozen.
+"""Immutable domain types shared by all packages, and their serialization.
 
-Import them from here; the modules say what they are about. What a walk and its screens say to each
-other has too many short names for that: it is imported from `commands`, `events`, `state`, `cue`
-and `status`.
+Import the domain types from this package. The messages between a walk and its screens have short,
+generic names, so import those from `commands`, `events` and `state`.
 """
 
 from fieldcam.values.blocks import BlockSummary, DayCorrection, SprayRecord, VisitSummary

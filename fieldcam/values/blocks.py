@@ -8,7 +8,7 @@ from fieldcam.values.journal import EntryId
 
 @dataclass(frozen=True, slots=True)
 class BlockSummary:
-    """One block."""
+    """A block with its numbers of trees, clusters and visits."""
 
     id: EntryId
     name: str
@@ -22,33 +22,33 @@ class BlockSummary:
 
 @dataclass(frozen=True, slots=True)
 class VisitSummary:
-    """One visit of a block."""
+    """A visit to a block with its capture counts."""
 
     id: EntryId
     day: date
     captures: int
     accepted: int
-    """Clusters with an accepted picture."""
+    """The number of clusters with an accepted capture."""
 
 
 @dataclass(frozen=True, slots=True)
 class DayCorrection:
-    """Of a visit's day."""
+    """A correction of a visit's date."""
 
     given: date
-    """The day that it had before."""
+    """The date before the correction."""
     who: str
-    """Empty where nobody had signed in."""
+    """The operator's name, or empty if nobody was signed in."""
     why: str
 
 
 @dataclass(frozen=True, slots=True)
 class SprayRecord:
-    """One thinning spray."""
+    """A thinning spray application."""
 
     sprayed_on: date
     product: str = ""
-    """Empty where nobody said."""
+    """The product name, or empty if it was not recorded."""
     rate: str = ""
     id: EntryId = ""
-    """Empty for one that is not stored."""
+    """The row ID, or empty if the spray is not stored."""

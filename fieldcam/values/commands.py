@@ -1,4 +1,4 @@
-"""What a screen may ask of a walk; each command is a value, and what came of it is told later."""
+"""Commands that a screen sends to a walk. Their outcomes arrive later as events."""
 
 from dataclasses import dataclass
 from typing import Protocol
@@ -8,105 +8,105 @@ from fieldcam.values import Answer, EntryId, MatchWord, Place
 
 @dataclass(frozen=True, slots=True)
 class StartPreview:
-    """Tell what the camera sees, once or twice a second, until told to stop."""
+    """Send a preview once or twice per second until stopped."""
 
 
 @dataclass(frozen=True, slots=True)
 class StopPreview:
-    """Nobody aims any more."""
+    """Stop sending previews."""
 
 
 @dataclass(frozen=True, slots=True)
 class Shoot:
-    """Take the picture that is due; the camera's own shutter does the same."""
+    """Capture the current cluster, as the camera's shutter button does."""
 
 
 @dataclass(frozen=True, slots=True)
 class SecondView:
-    """Take a picture of the same cluster from another side, beside the last one."""
+    """Capture the same cluster from another angle, keeping the previous capture."""
 
 
 @dataclass(frozen=True, slots=True)
 class Refresh:
-    """Tell the state anew, since others wrote to the store."""
+    """Publish the state again because another process wrote to the store."""
 
 
 @dataclass(frozen=True, slots=True)
 class RestartAnalysis:
-    """Start it again after it was given up, with the pictures that wait."""
+    """Restart a stopped worker and analyze the pending captures."""
 
 
 @dataclass(frozen=True, slots=True)
 class BringHome:
-    """Sync in the background, to all places that are known."""
+    """Sync to all known remotes in the background."""
 
     target: str = ""
-    """A place that is not known yet, to which alone it goes then."""
+    """A new remote. If it is given, only that remote is synced."""
 
 
 @dataclass(frozen=True, slots=True)
 class Accept:
-    """The picture counts; on to the next cluster."""
+    """Accept the capture and move to the next cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class Retake:
-    """The picture does not count; the cluster waits for another one."""
+    """Reject the capture so that the cluster can be captured again."""
 
 
 @dataclass(frozen=True, slots=True)
 class AnswerQuestion:
-    """To CONFIRM's question; without one, mark a fruitlet that no picture shows."""
+    """Answer a CONFIRM question or, if there is none, mark a fruitlet that no capture shows."""
 
     answer: Answer
 
 
 @dataclass(frozen=True, slots=True)
 class CorrectTag:
-    """The picture shows this tag; it is read again with what is expected there."""
+    """Set the capture's tag and analyze it again with that cluster's expectation."""
 
     tag_id: int
 
 
 @dataclass(frozen=True, slots=True)
 class OtherTarget:
-    """The next cluster of the picture is the tagged one."""
+    """Select the next cluster in the capture as the tagged one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Strike:
-    """This is no fruitlet."""
+    """Mark a detection as not a fruitlet."""
 
     fruitlet: int
 
 
 OnShown = Accept | Retake | AnswerQuestion | CorrectTag | OtherTarget | Strike
-"""Decisions on the picture that is shown."""
+"""Commands that apply to the displayed capture."""
 
 
 @dataclass(frozen=True, slots=True)
 class AcceptPicture:
-    """A picture of any visit counts, before whose cluster nobody may stand now."""
+    """Accept a capture from any visit, wherever the operator currently is."""
 
     capture: EntryId
 
 
 @dataclass(frozen=True, slots=True)
 class TellMissing:
-    """Why a picture of any visit does not show one fruitlet.
+    """Record why a fruitlet is missing from a capture of any visit.
 
-    With the last one the picture counts.
+    The capture is accepted once its last missing fruitlet is explained.
     """
 
     capture: EntryId
     place: Place | None
-    """Where an earlier picture shows it; None where that has no depth."""
+    """The fruitlet in an earlier result, or None if it has no depth there."""
     answer: Answer
 
 
 @dataclass(frozen=True, slots=True)
 class CrownKing:
-    """This fruitlet of any picture is the cluster's king; the last word counts."""
+    """Mark a fruitlet in any capture as the king fruit, replacing an earlier choice."""
 
     capture: EntryId
     fruitlet: int
@@ -114,7 +114,7 @@ class CrownKing:
 
 @dataclass(frozen=True, slots=True)
 class AddByHand:
-    """A fruitlet that the picture's reading does not have, measured by hand."""
+    """Add a hand-measured fruitlet that the analysis missed."""
 
     capture: EntryId
     diameter_mm: float
@@ -122,9 +122,9 @@ class AddByHand:
 
 @dataclass(frozen=True, slots=True)
 class NameFruit:
-    """This fruitlet is the fruit of this name, with this size by caliper on that day.
+    """Name a fruitlet and optionally record its caliper diameter for that day.
 
-    Without a name it keeps the one that it has, else gets the cluster's next free number.
+    If the name is empty, the fruitlet keeps its name or gets the cluster's next free number.
     """
 
     capture: EntryId
@@ -135,60 +135,60 @@ class NameFruit:
 
 @dataclass(frozen=True, slots=True)
 class MatchFruit:
-    """Which fruitlet of one picture is which of another."""
+    """Match a fruitlet in one capture to a fruitlet in another."""
 
     word: MatchWord
 
 
 @dataclass(frozen=True, slots=True)
 class WriteNote:
-    """On the picture; without one, on the visit."""
+    """Add a note to the capture, or to the visit if there is no capture."""
 
     text: str
 
 
 @dataclass(frozen=True, slots=True)
 class SkipCluster:
-    """Leave this cluster out today."""
+    """Skip this cluster on this visit."""
 
     why: str = ""
-    """Empty where nobody said."""
+    """The reason, or empty if none was given."""
 
 
 @dataclass(frozen=True, slots=True)
 class GoTo:
-    """Stand at another cluster."""
+    """Move to another cluster."""
 
     tag_id: int
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """Stand at the route's next or previous cluster, whatever its state."""
+    """Move to the next or previous cluster on the route, whatever its state."""
 
     by: int
 
 
 @dataclass(frozen=True, slots=True)
 class NextTree:
-    """On to the next tree: to its first cluster that needs a picture, or to learn it."""
+    """Move to the next tree's first open cluster, or start learning a new tree."""
 
 
 @dataclass(frozen=True, slots=True)
 class UndoLast:
-    """Take back the newest command that was written."""
+    """Undo the most recent stored command."""
 
 
 @dataclass(frozen=True, slots=True)
 class UndoMatch:
-    """Take back the last match that was said of this cluster."""
+    """Undo the last manual match for this cluster."""
 
     tag_id: int
 
 
 @dataclass(frozen=True, slots=True)
 class UndoFruit:
-    """Take back the last name, size or king of this cluster's fruitlets."""
+    """Undo the last name, size or king mark among this cluster's fruitlets."""
 
     tag_id: int
 
@@ -210,7 +210,7 @@ Writing = (
     | UndoMatch
     | UndoFruit
 )
-"""Commands that are rows, and nothing else."""
+"""Commands whose only effect is to write database rows."""
 Command = (
     StartPreview
     | StopPreview
@@ -224,15 +224,15 @@ Command = (
 
 
 class Walk(Protocol):
-    """`session.live.LiveWalk` is one; its listener hears what came of a command."""
+    """The command interface of a walk, implemented by `LiveWalk`."""
 
     def do(self, command: Command) -> None:
-        """Returns at once."""
+        """Queue a command and return immediately. The listener receives the outcome."""
         ...
 
     @property
     def is_responsive(self) -> bool:
-        """Whether its threads are alive, and the analysis answers or is shown as stopped."""
+        """Whether all threads are alive and the worker responds or is shown as stopped."""
         ...
 
     def close(self) -> None: ...

@@ -8,11 +8,11 @@ from math import dist
 from fieldcam.values import FARTHEST_MM, NEAREST_MM, TagPose
 
 MAX_MOVED_MM = 8.0
-"""Between two previews, half a second apart: the flash itself freezes far more."""
+"""The limit between two previews half a second apart. The flash freezes much faster motion."""
 
 
 class Zone(StrEnum):
-    """Where the tag is against the working range."""
+    """The tag's distance relative to the working range."""
 
     NEAR = "near"
     GOOD = "good"
@@ -21,33 +21,33 @@ class Zone(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Cue:
-    """One look at the scene."""
+    """Aiming feedback from one preview frame."""
 
     due: int | None
-    """The tag of the cluster where the operator stands; None: a new one is to be learned."""
+    """The current cluster's tag, or None if a new tag is to be learned."""
     read: tuple[int, ...] = ()
     """All tags in view."""
     place_mm: tuple[float, float, float] | None = None
-    """Of the due tag's centre in the camera frame; None unless it is in view once."""
+    """The expected tag's center in the camera frame. None unless it is visible exactly once."""
     moved_mm: float | None = None
-    """Since the look before; None where one of the two lacks the tag or its range."""
+    """The movement since the previous preview. None if either lacks the tag or its range."""
     flash_ready: bool = False
     problem: str = ""
-    """Why it is not known which tags are in view; empty where it is."""
+    """The reason why tags could not be detected, or empty."""
 
     @property
     def range_mm(self) -> float | None:
-        """Of the due tag; None where it is not known."""
+        """The distance to the expected tag, or None if it is unknown."""
         return None if self.place_mm is None else self.place_mm[2]
 
     @property
     def in_view(self) -> bool:
-        """The due tag is read, and only once; where none is due, any one tag alone."""
+        """Whether the expected tag is visible once or, if none is expected, any single tag."""
         return len(self.read) == 1 if self.due is None else self.read.count(self.due) == 1
 
     @property
     def zone(self) -> Zone | None:
-        """None where the due tag has no range."""
+        """The expected tag's distance zone, or None if its range is unknown."""
         if self.range_mm is None:
             return None
         if self.range_mm < NEAREST_MM:
@@ -56,17 +56,17 @@ class Cue:
 
     @property
     def still(self) -> bool | None:
-        """None where the look before does not tell."""
+        """Whether the camera is steady, or None if the movement is unknown."""
         return None if self.moved_mm is None else self.moved_mm <= MAX_MOVED_MM
 
     @property
     def ready(self) -> bool:
-        """Tag, range, stillness and flash are right."""
+        """Whether the tag is in range, the camera is steady and the flash is ready."""
         return self.zone is Zone.GOOD and self.still is True and self.flash_ready
 
 
 def cue_of(due: int | None, tags: Sequence[TagPose], before: Cue | None, flash_ready: bool) -> Cue:
-    """The cue of the tags in view; `before` is that of the look before."""
+    """Compute the aiming cue from the visible tags and the previous cue, `before`."""
     poses = [tag for tag in tags if due in (None, tag.id)]
     place_mm = poses[0].translation_mm if len(poses) == 1 else None
     last_mm = before.place_mm if before is not None and before.due == due else None

@@ -4,36 +4,36 @@ from dataclasses import dataclass
 from statistics import median
 
 PAUSE_S = 300.0
-"""Between two acceptances; more is a pause, or the app was closed."""
+"""A longer gap between two accepted clusters is a pause, or the app was closed."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterTime:
-    """How long one accepted cluster took."""
+    """The time spent on one accepted cluster."""
 
     tag_id: int
     at_cluster_s: float | None
-    """From the cluster's first shutter to its acceptance; None where clocks contradict."""
+    """The time from the first capture to acceptance, or None if the timestamps are inconsistent."""
     since_last_s: float | None
-    """From the acceptance before, walking included; None for the first."""
+    """The time since the previous acceptance, including walking. None for the first cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class VisitTimes:
-    """The clusters of a visit in the order in which they were accepted."""
+    """The cluster times of a visit, in order of acceptance."""
 
     clusters: tuple[ClusterTime, ...]
     duration_s: float | None = None
-    """From the first shutter to the last acceptance, less the pauses in between."""
+    """The time from the first capture to the last acceptance, excluding pauses."""
 
     @property
     def median_s(self) -> float | None:
-        """Seconds per cluster, walking included and pauses left out."""
+        """The median time per cluster, including walking and excluding pauses."""
         times = (c.since_last_s for c in self.clusters)
         known = [time_s for time_s in times if time_s is not None and not is_pause(time_s)]
         return median(known) if known else None
 
 
 def is_pause(time_s: float) -> bool:
-    """Whether it is too long to be work at one cluster."""
+    """Return whether an interval is too long to be work on one cluster."""
     return time_s > PAUSE_S

@@ -1,4 +1,4 @@
-"""What a live walk tells its listener, from threads of its own."""
+"""Events that a live walk sends to its listener from background threads."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -12,24 +12,24 @@ from fieldcam.values.state import WalkState
 
 
 class Instead(Enum):
-    """What the operator can do instead; screens know the words, and the keys."""
+    """An alternative to a refused command. Screens supply the wording and the keys."""
 
     ANSWER_OR_RETAKE = auto()
     MARK_UNSEEN = auto()
-    """Fallen and hidden are for fruitlets that no picture shows."""
+    """Only fruitlets that no capture shows can be marked fallen or hidden."""
     COMPARE_DAYS = auto()
-    """On Two days each missing fruitlet gets its answer."""
+    """Explain each missing fruitlet on the Two days screen."""
     SAY_TAG_OR_RETAKE = auto()
     RETAKE_OR_SAY_TAG = auto()
     UNDO_ANSWER = auto()
     UNDO_DECISION = auto()
     GIVE_TREES = auto()
-    """A planned route says which tree each tag hangs in."""
+    """Plan a route that assigns each tag to a tree."""
 
 
 @dataclass(frozen=True, slots=True)
 class AnotherDay:
-    """The calendar has gone on while a visit was walked."""
+    """The date changed during a visit."""
 
     of_visit: date
     now: date
@@ -40,65 +40,65 @@ class CameraReady:
     """The camera was opened."""
 
     missed: str = ""
-    """Why a picture that was asked for before was not taken; empty where none was missed."""
+    """The reason why a previously requested capture was missed, or empty."""
     notes: tuple[str, ...] = ()
-    """What is not as it should be with it, in its own words."""
+    """Warnings reported by the camera."""
 
 
 @dataclass(frozen=True, slots=True)
 class CameraTrouble:
-    """No picture was taken."""
+    """A capture failed."""
 
     error: FieldcamError
     lost: bool = True
-    """The camera has to be opened again; else only the picture was spoiled."""
+    """Whether the camera must be reopened. Otherwise only this capture was lost."""
 
 
 @dataclass(frozen=True, slots=True)
 class Saved:
-    """A picture is safe on the disk."""
+    """A capture was durably saved."""
 
     capture: SavedCapture
     tag_id: int | None
     duration_ms: float
-    """From the pair in memory to durable."""
+    """The time from having the pair in memory until it was durable."""
 
 
 @dataclass(frozen=True, slots=True)
 class StorageTrouble:
-    """Something could not be written; a picture that was not announced as saved is not."""
+    """A write failed. A capture is saved only if a `Saved` event was sent for it."""
 
     error: FieldcamError
 
 
 @dataclass(frozen=True, slots=True)
 class Damaged:
-    """Something that was stored before is not what was written."""
+    """Previously stored data is corrupted."""
 
     sentence: str
 
 
 @dataclass(frozen=True, slots=True)
 class Unlocated:
-    """Pictures have no position from now on."""
+    """Further captures will have no GPS position."""
 
     sentence: str
 
 
 @dataclass(frozen=True, slots=True)
 class VerdictReady:
-    """A saved picture was read."""
+    """A saved capture was analyzed."""
 
     capture: SavedCapture
     tag_id: int | None
     verdict: Verdict
     duration_ms: float
-    """From saved to reading."""
+    """The time from saving to the result."""
 
 
 @dataclass(frozen=True, slots=True)
 class AnalysisTrouble:
-    """A saved picture could not be read; it is kept."""
+    """The analysis of a saved capture failed. The capture is kept."""
 
     capture: SavedCapture
     tag_id: int | None
@@ -149,14 +149,14 @@ class WalkCrashed:
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """A command was carried out."""
+    """A command was executed."""
 
     sentence: str
 
 
 @dataclass(frozen=True, slots=True)
 class Refused:
-    """A command was not carried out, and why."""
+    """A command was refused."""
 
     sentence: str
     instead: Instead | None = None
@@ -164,7 +164,7 @@ class Refused:
 
 @dataclass(frozen=True, slots=True)
 class Doubted:
-    """A command that is carried out only when the operator insists."""
+    """A command runs only if the operator confirms it."""
 
     sentence: str
     insist: Callable[[], None]
@@ -172,23 +172,23 @@ class Doubted:
 
 @dataclass(frozen=True, slots=True)
 class DayDoubted:
-    """A picture waits for the answer to whether a new visit begins."""
+    """A capture is waiting for the operator to decide whether a new visit begins."""
 
     day: AnotherDay
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Previewed:
-    """What the camera sees while the operator aims."""
+    """A preview frame taken while the operator aims."""
 
     picture: ImageU8
-    """(h, w) grey or (h, w, 3) RGB, a few hundred pixels wide."""
+    """(h, w) grayscale or (h, w, 3) RGB, a few hundred pixels wide."""
     cue: Cue
 
 
 @dataclass(frozen=True, slots=True)
 class Changed:
-    """The walk's new state; comes after the events that led to it."""
+    """The walk's new state, sent after the events that caused it."""
 
     state: WalkState
 

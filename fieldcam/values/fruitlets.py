@@ -1,6 +1,6 @@
-"""What the growth model works on: each fruitlet of a block, visit by visit.
+"""The input of the growth model: each fruitlet of a block on each visit.
 
-Calipers and cameras both end here, so that the model knows only one kind of input.
+Caliper and camera measurements are both converted to these types.
 """
 
 from __future__ import annotations
@@ -13,26 +13,26 @@ from enum import StrEnum
 
 
 class Presence(StrEnum):
-    """What became of a fruitlet on one visit."""
+    """The state of a fruitlet on one visit."""
 
     SIZED = "sized"
     SEEN = "seen"
-    """It hangs there, but has no size."""
+    """Present but not measured."""
     FALLEN = "fallen"
-    """Its place was looked at and is empty, or the operator said so."""
+    """Its position was visible and empty, or the operator marked it as fallen."""
     NOT_SEEN = "not_seen"
-    """Its place was hidden, or its cluster was not photographed."""
+    """Its position was occluded, or its cluster was not photographed."""
 
 
 class BlankMeaning(StrEnum):
-    """What it means in a caliper table when a fruitlet's sizes end with blank cells."""
+    """The meaning of blank cells after a fruitlet's last size in a caliper table."""
 
     FALLEN = "fallen"
     UNMEASURED = "unmeasured"
 
 
 class SizeSource(StrEnum):
-    """Who measured."""
+    """The instrument that measured the sizes."""
 
     CAMERA = "camera"
     CALIPERS = "calipers"
@@ -40,34 +40,34 @@ class SizeSource(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Sighting:
-    """What is known of one fruitlet on one visit."""
+    """An observation of one fruitlet on one visit."""
 
     presence: Presence
     diameter_mm: float | None = None
-    """Exactly where `presence` is SIZED."""
+    """Set if and only if `presence` is SIZED."""
     confidence: float = 1.0
-    """That this is the same fruitlet as on the visits before, 0 to 1."""
+    """The probability that this is the same fruitlet as on earlier visits."""
     sd_mm: float | None = None
-    """Standard deviation of the size; None where it is unknown."""
+    """The standard deviation of the diameter, or None if it is unknown."""
 
 
 @dataclass(frozen=True, slots=True)
 class FruitletRecord:
-    """One fruitlet of one tagged cluster over all visits on which something is known of it."""
+    """All observations of one fruitlet of a tagged cluster."""
 
     tag_id: int
     fruitlet: str
-    """Its name in the cluster: "1", "2" ..., or what the caliper table calls it."""
+    """The name within the cluster: "1", "2" and so on, or the name from the caliper table."""
     sightings: Mapping[date, Sighting]
 
     @property
     def seen_on(self) -> Sequence[tuple[date, Sighting]]:
-        """Its sightings by rising days."""
+        """The sightings in date order."""
         return sorted(self.sightings.items(), key=lambda entry: entry[0])
 
 
 def fruit_name(written: str) -> str:
-    """One name for one fruit: `fl3` of the authors' workbooks, `3.0` of a spreadsheet and 3."""
+    """Normalize a fruitlet name, so that `fl3` (authors' workbooks) and `3.0` become `3`."""
     number = _NUMBERED.fullmatch(written.strip())
     return str(int(number[1])) if number else written.strip()
 
@@ -82,21 +82,21 @@ class BlockRecord:
     name: str
     source: SizeSource
     visits: tuple[date, ...]
-    """Rising; a block that is walked on two days running has two of them."""
+    """The dates in ascending order. A walk that spans two days has two dates."""
     visited: Mapping[date, frozenset[int]]
-    """Tags measured on each visit; a cluster whose fruitlets are all gone is among them."""
+    """The tags measured on each visit, including clusters that have lost all their fruitlets."""
     fruitlets: tuple[FruitletRecord, ...]
     tree_of: Mapping[int, str] = field(default_factory=dict)
-    """Label of the tree by tag, where it is known."""
+    """The tree label for each tag whose tree is known."""
     unread: Mapping[date, int] = field(default_factory=dict)
-    """Clusters with pictures that were stored and are not read, by their day."""
+    """The number of clusters with stored but unanalyzed captures, by date."""
     undecided: Mapping[date, int] = field(default_factory=dict)
-    """Clusters with pictures that were read, none of which was accepted yet, by their day."""
+    """The number of clusters with analyzed captures but no accepted one, by date."""
     read_otherwise: int = 0
-    """Accepted pictures that were read by other networks, or another method, than most."""
+    """The number of accepted captures analyzed with a minority network or method."""
 
     def only(self, tags: Set[int]) -> BlockRecord:
-        """The block as if only these clusters had been measured."""
+        """Return the block restricted to the given clusters."""
         return replace(
             self,
             visited={day: frozenset(visited & tags) for day, visited in self.visited.items()},

@@ -1,13 +1,13 @@
-"""The fixed words of the journal: what operators decide, see and set up."""
+"""Blocks, visits and routes, with the decisions and settings recorded for them."""
 
 from enum import StrEnum
 
 EntryId = str
-"""UUID of a row."""
+"""The UUID of a database row."""
 
 
 class Action(StrEnum):
-    """What becomes of a capture."""
+    """The operator's decision on a capture."""
 
     ACCEPT = "accept"
     RETAKE = "retake"
@@ -15,20 +15,20 @@ class Action(StrEnum):
 
     @property
     def done(self) -> str:
-        """What was decided, in the operator's words."""
+        """The decision as shown to the operator."""
         words = {Action.ACCEPT: "accepted", Action.RETAKE: "to be taken again"}
         return words.get(self, "discarded")
 
 
 class Answer(StrEnum):
-    """Why a cluster has fewer fruitlets than on the last visit."""
+    """The reason why a cluster has fewer fruitlets than on the last visit."""
 
     FALLEN = "fallen"
     HIDDEN = "hidden"
 
 
 class MarkKind(StrEnum):
-    """What the operator sees and the camera cannot."""
+    """An observation by the operator that the camera cannot make."""
 
     FALLEN = "fallen"
     HIDDEN = "hidden"
@@ -38,31 +38,31 @@ class MarkKind(StrEnum):
 
     @property
     def told(self) -> str:
-        """In the operator's words."""
+        """The name of the mark as shown to the operator."""
         return "struck out" if self is MarkKind.NOT_A_FRUITLET else self.replace("_", " ")
 
 
 class Setting(StrEnum):
-    """A number that the grower gives for a block or one of its trees."""
+    """A numeric setting for a block or one of its trees."""
 
     TARGET_FRUIT_PER_TREE = "target_fruit_per_tree"
-    """How many apples each tree should carry."""
+    """The target crop load in fruit/tree."""
     BLOOM_CLUSTERS_PER_TREE = "bloom_clusters_per_tree"
-    """How many flower clusters were counted."""
+    """The bloom count in flower clusters per tree."""
     TRUNK_GIRTH_MM = "trunk_girth_mm"
-    """Around the trunk, where it is measured every year."""
+    """The trunk circumference at the height where it is measured every year."""
     TARGET_FRUIT_PER_CM2 = "target_fruit_per_cm2"
-    """How many apples each cm2 of the trunk's cross-section should carry."""
+    """The target crop load in fruit per cm2 of trunk cross-sectional area (TCSA)."""
     PRICE_PER_FRUIT = "price_per_fruit"
-    """What an apple brings at harvest, in the grower's own money."""
+    """The price of one apple at harvest, in the grower's currency."""
     TAG_SIZE_MM = "tag_size_mm"
-    """Side of the black square of the block's cards."""
+    """The side length of the black square on the block's tags."""
     WITHOUT_TAGS = "without_tags"
-    """1 where nobody tagged the block, and each walk takes other clusters."""
+    """1 if the block has no tags, so that each walk samples different clusters."""
 
 
 class DataKind(StrEnum):
-    """What a data folder may hold."""
+    """The kind of data in a data folder."""
 
     FIELD = "field"
     SIMULATED = "simulated"

@@ -1,8 +1,9 @@
-"""What a stereo camera gives, and what it is.
+"""Stereo images, the rectified camera model, and regions and masks within an image.
 
-Images are RGB, uint8, shape (H, W, 3), with pixel centres at integer coordinates. The camera
-frame is that of the rectified left eye: x right, y down, z forward, in millimetres; `range_mm`
-is z. Disparity is positive: the right-image column is the left-image column minus the disparity.
+Images are RGB uint8 arrays of shape (H, W, 3), with pixel centers at integer coordinates. The
+camera frame is that of the rectified left camera: x right, y down, z forward, in millimeters.
+`range_mm` is z. Disparity is positive: the right-image column is the left-image column minus the
+disparity.
 """
 
 from dataclasses import dataclass
@@ -37,7 +38,7 @@ _Lengths = TypeVar("_Lengths", float, Floats)
 
 
 class PixelFormat(StrEnum):
-    """How a raw image holds its colours."""
+    """The pixel format of a raw image."""
 
     RGB8 = "rgb8"
     MONO8 = "mono8"
@@ -53,21 +54,21 @@ REPLAY_SERIALS = ("replay-left", "replay-right")
 
 @dataclass(frozen=True, slots=True, eq=False)
 class RawPair:
-    """One triggered exposure of both eyes, as the camera gave it."""
+    """One synchronized exposure of both cameras, unprocessed."""
 
     left: ImageU8
-    """(H, W, 3) for RGB8, else (H, W)."""
+    """(H, W, 3) for RGB8, otherwise (H, W)."""
     right: ImageU8
     pixel_format: PixelFormat
     taken_at: datetime
     """Host time of the exposure, timezone-aware."""
     left_timestamp_ns: int
-    """The left eye's own clock; 0 where the camera has none."""
+    """The left camera's own timestamp, or 0 if it has no clock."""
     right_timestamp_ns: int
     left_serial: str
     right_serial: str
     trigger_ordinal: int
-    """Counts the triggers since the camera was opened; both eyes share it."""
+    """The trigger count since the rig was opened, shared by both cameras."""
     simulated: bool = False
 
     @property
@@ -79,26 +80,26 @@ class RawPair:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoPair:
-    """A rectified pair: a point's two images lie on the same row."""
+    """A rectified pair, in which corresponding points lie on the same row."""
 
     left: ImageU8
     right: ImageU8
     torn: tuple[str, ...] = ()
-    """Eyes, `left` or `right`, whose image lacks a part as it was stored."""
+    """The sides, `left` or `right`, whose stored image is incomplete."""
     other_camera: bool = False
-    """The serial numbers of its cameras differ from those in the calibration file."""
+    """Whether the cameras' serial numbers differ from those in the calibration file."""
 
     @property
     def size_px(self) -> tuple[int, int]:
-        """Width and height."""
+        """The image width and height."""
         return self.left.shape[1], self.left.shape[0]
 
 
 @dataclass(frozen=True, slots=True)
 class Calibration:
-    """A rectified stereo camera: one focal length, one principal point.
+    """A rectified stereo camera with one focal length and one principal point.
 
-    Both rectified eyes share `cx_px`, so disparity is zero at infinity.
+    Both rectified cameras share `cx_px`, so disparity is zero at infinity.
     """
 
     width_px: int
@@ -110,29 +111,29 @@ class Calibration:
 
     @property
     def size_px(self) -> tuple[int, int]:
-        """Width and height of its images."""
+        """The image width and height."""
         return self.width_px, self.height_px
 
     def range_mm(self, disparity_px: _Lengths) -> _Lengths:
-        """Depth z of a point, or of an array (...) of them, with this disparity."""
+        """Convert a disparity, or an array of them, to depth z."""
         return self.focal_px * self.baseline_mm / disparity_px
 
     def disparity_px(self, range_mm: _Lengths) -> _Lengths:
-        """Disparity of a point, or of an array (...) of them, at this depth z."""
+        """Convert a depth z, or an array of them, to disparity."""
         return self.focal_px * self.baseline_mm / range_mm
 
     def px_per_mm(self, range_mm: float) -> float:
-        """How large a millimetre at this depth z stands in the image."""
+        """Return the image scale at depth z."""
         return self.focal_px / range_mm
 
     def places_px(self, points_mm: Floats) -> Floats:
-        """Where points (..., 3) stand in the rectified left image: (..., 2) x, y."""
+        """Project (..., 3) points to (..., 2) x, y in the rectified left image."""
         x, y, z = (points_mm[..., axis] for axis in range(3))
         columns, rows = x / z * self.focal_px + self.cx_px, y / z * self.focal_px + self.cy_px
         return np.stack([columns, rows], axis=-1)
 
     def points_mm(self, places_px: Floats, range_mm: Floats) -> Floats:
-        """Points (..., 3) that stand at (..., 2) x, y of the image, at a depth z (...)."""
+        """Back-project (..., 2) image x, y at (...) depths z to (..., 3) points."""
         x = (places_px[..., 0] - self.cx_px) * range_mm / self.focal_px
         y = (places_px[..., 1] - self.cy_px) * range_mm / self.focal_px
         return np.stack([x, y, range_mm], axis=-1)
@@ -140,13 +141,13 @@ class Calibration:
 
 @dataclass(frozen=True, slots=True)
 class SavedCapture:
-    """A raw pair that is safe on the disk."""
+    """A raw pair that is durably stored on disk."""
 
     key: str
-    """UUID made when it was saved."""
+    """The UUID assigned when the capture was saved."""
     left: Path
     right: Path
     record: Path
-    """The database, which holds the camera's facts."""
+    """The database that holds the capture's metadata."""
     calibration: Path | None = None
-    """The file it came with, where it was imported; None: that of the camera in use."""
+    """The calibration file of an imported capture. None selects that of the current camera."""

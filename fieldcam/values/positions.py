@@ -1,4 +1,4 @@
-"""Where pictures were taken, on the WGS 84 ellipsoid."""
+"""GPS positions of captures and trees, in WGS 84 coordinates."""
 
 import math
 from collections.abc import Sequence
@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Self
 
 METRES_PER_DEGREE = 111_320.0
-"""Of latitude, on a sphere: half a percent off, which no orchard shows."""
+"""Per degree of latitude on a sphere. The error of 0.5% is negligible in an orchard."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,16 +17,17 @@ class GeoPoint:
     longitude_deg: float
 
     def offset_m(self, other: "GeoPoint") -> tuple[float, float]:
-        """How far east and how far north the other one lies; flat, so for some kilometres."""
+        """Return the east and north offset to another point, valid over a few kilometers."""
         east_deg = math.remainder(other.longitude_deg - self.longitude_deg, 360.0)
         east_m = east_deg * METRES_PER_DEGREE * math.cos(math.radians(self.latitude_deg))
         return east_m, (other.latitude_deg - self.latitude_deg) * METRES_PER_DEGREE
 
     def distance_m(self, other: "GeoPoint") -> float:
+        """Return the distance to another point."""
         return math.hypot(*self.offset_m(other))
 
     def moved(self, east_m: float, north_m: float) -> "GeoPoint":
-        """The point that lies so far from here; undoes `offset_m`."""
+        """Return the point at the given offset. This is the inverse of `offset_m`."""
         per_degree_m = METRES_PER_DEGREE * math.cos(math.radians(self.latitude_deg))
         longitude_deg = math.remainder(self.longitude_deg + east_m / per_degree_m, 360.0)
         return GeoPoint(self.latitude_deg + north_m / METRES_PER_DEGREE, longitude_deg)
@@ -34,43 +35,46 @@ class GeoPoint:
 
 @dataclass(frozen=True, slots=True)
 class Position(GeoPoint):
-    """Where the camera was when a picture was taken."""
+    """The camera's position at the time of a capture."""
 
     accuracy_m: float
-    """Horizontal error, as the receiver estimates it."""
+    """The horizontal error estimated by the receiver."""
     age_s: float
-    """How long before the shutter the receiver said so."""
+    """The age of the fix at the time of the capture."""
 
     @property
     def told(self) -> str:
-        """Such as "42.253100, -72.360100 (WGS 84), give or take 2.5 m"."""
+        """The position as text, such as "42.253100, -72.360100 (WGS 84) ±2.5 m"."""
         place = f"{self.latitude_deg:.6f}, {self.longitude_deg:.6f}"
         return f"{place} (WGS 84), give or take {self.accuracy_m:.1f} m"
 
 
 @dataclass(frozen=True, slots=True)
 class GpsStatus:
-    """What a GPS receiver knows at one moment."""
+    """A snapshot of the GPS receiver's status."""
 
     position: Position | None
-    """None: unknown, or not to be believed."""
+    """The position, or None if it is unknown or unreliable."""
     trouble: str = ""
-    """Why there is none; empty while it is being asked."""
+    """The reason why there is no position. Empty while the receiver is being queried."""
 
 
 @dataclass(frozen=True, slots=True)
 class TreePlace(GeoPoint):
-    """Where a tree stands, by the pictures of its clusters."""
+    """The location of a tree, estimated from the captures of its clusters."""
 
     accuracy_m: float
-    """Usual error of one picture; those of a walk err together, so that many are hardly better."""
+    """The typical error of one capture.
+
+    Errors within a walk are correlated, so averaging barely helps.
+    """
     spread_m: float
-    """Root mean square of the distances between the pictures and the place."""
+    """The RMS distance of the captures from the location."""
     pictures: int
 
     @classmethod
     def of(cls, positions: Sequence[Position]) -> Self:
-        """Their mean, in which each counts by its accuracy; needs at least one."""
+        """Return the accuracy-weighted mean of one or more positions."""
         origin = positions[0]
         weights = [each.accuracy_m**-2 for each in positions]
         offsets = [origin.offset_m(each) for each in positions]

@@ -1,4 +1,4 @@
-"""What one stereo pair says of a tagged cluster."""
+"""The analysis result of one stereo pair, and its verdict."""
 
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -8,42 +8,43 @@ from fieldcam.values.shapes import DisparityWindow, Ellipse, Mask
 from fieldcam.values.verdicts import Verdict
 
 READING_SCHEMA_VERSION = 1
-"""Raised by one whenever the stored form of a ClusterReading changes."""
+"""Increment this whenever the serialized format of `AnalysisResult` changes."""
 
 TAG_SIZE_MM = 27.95
-"""Side of the black border of the authors' printed tag36h11; of a block's cards where it says
-nothing else."""
+"""The side of the black square of the authors' tag36h11 tags. It is the default for a block."""
 
 HIGHEST_TAG_ID = 586
-"""Of the family tag36h11."""
+"""The highest ID in the tag36h11 family."""
 
 UNTAGGED_FROM = 10_000
-"""From here on numbers are those of clusters without a tag, which nobody finds again: the last four
-digits count them, those before them say which laptop did."""
+"""The first ID of untagged clusters, which are never revisited.
+
+The last four digits are a counter, and the leading digits identify the laptop.
+"""
 
 
 def is_untagged(tag_id: int) -> bool:
-    """Whether a cluster's number is not that of a tag."""
+    """Return whether a cluster ID belongs to an untagged cluster."""
     return tag_id >= UNTAGGED_FROM
 
 
 def cluster_number(tag_id: int) -> int:
-    """What people call it: the tag, or without one how many were taken until then."""
+    """Return the number shown to users: the tag ID, or an untagged cluster's counter."""
     return tag_id % UNTAGGED_FROM
 
 
 def cluster_name(tag_id: int | None) -> str:
-    """Such as "tag 17", or "cluster 3" without a tag; None: one that nobody has seen before."""
+    """Return a name such as "tag 17", "cluster 3" (untagged) or, for None, "a new tag"."""
     if tag_id is None:
         return "a new tag"
     return f"{'cluster' if is_untagged(tag_id) else 'tag'} {cluster_number(tag_id)}"
 
 
 NEAREST_MM, FARTHEST_MM = 300.0, 600.0
-"""Of the tag: the working range that the operator is told."""
+"""The working range for the tag's distance, as shown to the operator."""
 
 BEST_RANGE_MM = (360.0, 516.0)
-"""Where the authors' camera stood: 438 mm, give or take 78."""
+"""The authors' camera distance of 438 ± 78 mm."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,41 +54,43 @@ class TagPose:
     id: int
     center_px: tuple[float, float]
     corners_px: tuple[tuple[float, float], ...]
-    """Four corners in the detector's order (counter-clockwise from lower left)."""
+    """The four corners in the detector's order (counterclockwise from lower left)."""
     translation_mm: tuple[float, float, float] | None
-    """Tag centre in the camera frame; None without a calibration."""
+    """The tag's center in the camera frame, or None without a calibration."""
     rotation: tuple[tuple[float, float, float], ...] | None
     """Rows of the rotation from tag to camera frame."""
     decision_margin: float
 
     @property
     def range_mm(self) -> float | None:
-        """Of its centre; None without a calibration."""
+        """The depth of the tag's center, or None without a calibration."""
         return None if self.translation_mm is None else self.translation_mm[2]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Instance:
-    """One fruitlet as the segmentation network sees it."""
+    """One fruitlet detected by the segmentation network."""
 
     box_px: tuple[float, float, float, float]
     """x0, y0, x1, y1 of the visible part."""
     score: float
     visible: Mask
     visible_logits: FloatMap
-    """(h, w) over `visible.region`: above zero is fruitlet."""
+    """(h, w) logits over `visible.region`. Positive values are fruitlet."""
     whole_logits: FloatMap | None
-    """(h, w) over `visible.region` for the whole fruitlet, hidden part included;
-    None where the network predicts only the visible part."""
+    """(h, w) amodal logits over `visible.region`, including the occluded part.
+
+    None if the network predicts only the visible part.
+    """
     seen_fraction: float | None = None
-    """Share of the whole fruitlet that the network takes to show, 0 to 1; None where it
-    does not say."""
+    """The predicted visible fraction from 0 to 1, or None if the network does not predict it."""
     width_sd: float | None = None
-    """Standard deviation of the whole mask's width as a share of it; None where it does not say."""
+    """The relative standard deviation of the amodal mask's width, or None if it is not predicted.
+    """
 
 
 class Flag(StrEnum):
-    """Why a fruitlet was seen but not sized."""
+    """The reason why a detected fruitlet was not sized."""
 
     HIDDEN = "hidden"
     NO_DEPTH = "no_depth"
@@ -97,7 +100,7 @@ class Flag(StrEnum):
 
     @property
     def told(self) -> str:
-        """In plain words."""
+        """The flag as shown to the operator."""
         return self.replace("_", " ")
 
 
@@ -108,16 +111,16 @@ class Fruitlet:
     id: int
     in_target: bool
     diameter_mm: float | None
-    """Equatorial diameter; None where it was seen but not sized."""
+    """The equatorial diameter, or None if the fruitlet was not sized."""
     center_px: tuple[float, float]
-    """Centre of the fitted outline, or of the mask where none was fitted."""
+    """The center of the fitted outline, or of the mask if there is no outline."""
     box_px: tuple[float, float, float, float]
     score: float
     disparity_px: float | None
     range_mm: float | None
     """Depth of the visible surface's median point."""
     visible_fraction: float
-    """Visible area over the area of the whole outline, 0 to 1."""
+    """The visible area divided by the area of the whole outline."""
     flags: tuple[Flag, ...]
     mask: Mask
     outline: Ellipse | None
@@ -125,20 +128,20 @@ class Fruitlet:
     """Index of the fruitlet's cluster in this capture; None when unassigned."""
     centroid_mm: tuple[float, float, float] | None
     cloud_mm: Points
-    """(N, 3) visible surface, thinned to a 1 mm grid; empty without depth."""
+    """(N, 3) visible surface, downsampled to a 1 mm grid. Empty if there is no depth."""
     sd_mm: float | None = None
-    """Standard deviation of the diameter; None where there is none, or it was not recorded."""
+    """The standard deviation of the diameter, or None if it is unavailable."""
 
 
 class Method(StrEnum):
-    """How a fruitlet's diameter is read off its mask and disparity."""
+    """The method that computes a diameter from a mask and its disparity."""
 
     DEFAULT = "default"
     PAPER = "paper"
 
 
 class Matcher(StrEnum):
-    """Which stereo matcher gives the disparity."""
+    """The stereo matching algorithm."""
 
     RAFT = "raft"
     SGBM = "sgbm"
@@ -146,7 +149,7 @@ class Matcher(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What the operator can choose about one analysis."""
+    """The analysis options that the operator can choose."""
 
     method: Method = Method.DEFAULT
     stereo: Matcher = Matcher.RAFT
@@ -160,19 +163,19 @@ class Expectation:
 
     tag_id: int | None = None
     fruitlets: int | None = None
-    """How many living fruitlets were counted on the last visit."""
+    """The number of living fruitlets on the last visit."""
 
     @property
     def untagged(self) -> bool:
-        """No tag is looked for: the cluster in the middle of the picture is meant."""
+        """Whether the target is the cluster at the image center rather than a tagged one."""
         return self.tag_id is not None and is_untagged(self.tag_id)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ClusterReading:
-    """All that one stereo pair says about one tagged cluster.
+    """The analysis result of one stereo pair of a cluster.
 
-    Holds what later steps need, so that no stored pair has to be run again.
+    It holds everything that later steps need, so that stored pairs need not be analyzed again.
     """
 
     tag: TagPose | None
@@ -184,18 +187,20 @@ class ClusterReading:
     settings: Settings
     expectation: Expectation
     faint_px: tuple[tuple[float, float], ...] = ()
-    """Middles (x, y) of what may be a fruitlet, but did not look enough like one."""
+    """The centers (x, y) of detections that scored below the threshold."""
     unsure_px: tuple[tuple[float, float], ...] = ()
-    """Middles (x, y) of what may be fruit of the target that was not found or not sized."""
+    """The centers (x, y) of possible target fruitlets that were not detected or not sized."""
     tag_size_error: float | None = None
-    """(measured - printed) / printed side of the tag by triangulation; None where not both eyes
-    saw it, or an early version read the picture."""
+    """The relative error of the triangulated tag side, (measured - printed) / printed.
+
+    None if only one camera saw the tag or an early version produced the result.
+    """
     timing_ms: dict[str, float] = field(default_factory=dict)
     models: dict[str, str] = field(default_factory=dict)
     """SHA-256 of each network's file, by its role."""
     software_version: str = ""
     processor: str = ""
-    """The class of the processor that the networks ran on: others round a little differently."""
+    """The CPU class that ran the networks. Rounding differs slightly between classes."""
     schema_version: int = READING_SCHEMA_VERSION
 
     @property

@@ -1,4 +1,4 @@
-"""The pictures of a cluster with all that was said of them since."""
+"""Stored captures with their results and the operator's annotations."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -15,32 +15,32 @@ from fieldcam.values.verdicts import ReasonCode, Status
 
 @dataclass(frozen=True, slots=True)
 class FruitletSeen:
-    """A fruitlet of a reading, with corrections and marks applied."""
+    """A fruitlet of a result, with corrections and marks applied."""
 
     id: int
     in_target: bool
     living: bool
-    """Neither fallen nor struck out as no fruitlet."""
+    """Whether it is neither fallen nor marked as not a fruitlet."""
     diameter_mm: float | None
     marks: tuple[MarkKind, ...]
     sd_mm: float | None = None
-    """Standard deviation of the diameter; None where it is unknown."""
+    """The standard deviation of the diameter, or None if it is unknown."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReadingSummary:
-    """The last reading of a capture, without its masks, clouds and disparity."""
+    """The latest result of a capture, without masks, point clouds and disparity."""
 
     id: EntryId
     status: Status
     reasons: tuple[ReasonCode, ...]
     tag_read: int | None
     living: int
-    """Fruitlets of the target cluster that count, those added by hand included."""
+    """The number of living fruitlets in the target cluster, including those added by hand."""
     fruitlets: tuple[FruitletSeen, ...]
     software_version: str
     by_hand_mm: tuple[float | None, ...] = ()
-    """Sizes of the fruitlets added by hand; None for one that was only counted."""
+    """The diameters of fruitlets added by hand, with None for those that were only counted."""
 
     @property
     def target(self) -> tuple[FruitletSeen, ...]:
@@ -48,9 +48,9 @@ class ReadingSummary:
         return tuple(fruitlet for fruitlet in self.fruitlets if fruitlet.in_target)
 
     def letter(self, fruitlet: int) -> str:
-        """What every screen calls a fruitlet of this picture; the target's are A, B, C ...
+        """Return the letter that screens show for a fruitlet. The target's are A, B, C, ...
 
-        Numbers are for fruitlets that are followed over days.
+        Numbers are reserved for fruitlets that are tracked across visits.
         """
         others = (seen for seen in self.fruitlets if not seen.in_target)
         ids = [seen.id for seen in (*self.target, *others)]
@@ -58,21 +58,22 @@ class ReadingSummary:
 
     @property
     def sizes_mm(self) -> tuple[float, ...]:
-        """Of the target's living fruitlets, the smallest first; those added by hand too."""
+        """The sorted diameters of the target's living fruitlets, including manual ones."""
         seen = (fruitlet.diameter_mm for fruitlet in self.target if fruitlet.living)
         return tuple(sorted(size for size in (*seen, *self.by_hand_mm) if size is not None))
 
 
 @dataclass(frozen=True, slots=True)
 class CaptureRecord:
-    """One picture of a cluster."""
+    """One stored capture of a cluster."""
 
     id: EntryId
     visit: EntryId | None
     day: date | None
     taken_at: datetime
     tag_id: int | None
-    """The tag that it counts for: corrected, else read or expected."""
+    """The effective tag: the corrected one if there is one, otherwise the detected or expected one.
+    """
     tag_expected: int | None
     view: int
     retake_of: EntryId | None
@@ -83,66 +84,66 @@ class CaptureRecord:
     pixel_format: PixelFormat
     result: ReadingSummary | None
     failure: str
-    """Why its last analysis gave none; empty where none failed."""
+    """The error message of the last analysis, or empty if it did not fail."""
     corrected: bool
-    """The operator said which tag it shows."""
+    """Whether the operator corrected the tag."""
     notes: tuple[str, ...]
     simulated: bool = False
     position: Position | None = None
-    """Where it was taken; None: not known."""
+    """The GPS position, or None if it is unknown."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class CheckedPicture:
-    """An accepted picture with its whole reading, as it stands after all that was said of it."""
+    """An accepted capture with its full result and all annotations applied."""
 
     record: CaptureRecord
     reading: ClusterReading
-    """Without fruitlets that were struck out; the target is the one that the operator named."""
+    """The result without struck-out fruitlets and with the target that the operator selected."""
     names: Mapping[int, str]
-    """Of fruit, by the ids of the fruitlets that have one."""
+    """The fruit names by fruitlet ID."""
 
     @property
     def name(self) -> str:
-        """What files of it are called, the same each time: day, tag, view, and the capture's id."""
+        """A stable file name stem made of the date, tag, view and capture ID."""
         record = self.record
         return f"{record.day}_{record.tag_id}_{record.view}_{record.id[:8]}"
 
     @property
     def region(self) -> Region:
-        """The part of the left image in which every fruitlet was looked for."""
+        """The part of the left image that was searched for fruitlets."""
         window, camera = self.reading.window, self.reading.calibration
         return Region.whole(*camera.size_px) if window is None else window.region
 
     def letter(self, fruitlet: int) -> str:
-        """What every screen calls it."""
+        """Return the letter that screens show for a fruitlet."""
         read = self.record.result
         return letter_of(fruitlet) if read is None else read.letter(fruitlet)
 
 
 @dataclass(frozen=True, slots=True)
 class StandingWord:
-    """Something that an operator said of a cluster and nobody took back."""
+    """An operator's annotation of a cluster that has not been revoked."""
 
     at: datetime
-    """In the local time of where it was said."""
+    """The time of the annotation, in the time zone where it was made."""
     who: str
-    """Empty where nobody had signed in."""
+    """The operator's name, or empty if nobody was signed in."""
     why: str
     capture: EntryId | None
-    """The picture that it is about; None: the cluster on that visit."""
+    """The annotated capture, or None if the annotation is about the cluster on that visit."""
     text: str
     kind: str = ""
-    """Of its row, such as decision or note."""
+    """The row kind, such as decision or note."""
     day: date | None = None
-    """Of the picture, visit or measurement that it is about."""
+    """The date of the annotated capture, visit or measurement."""
     other_capture: EntryId | None = None
-    """The second picture of a match."""
+    """The second capture of a match."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterMark:
-    """Fruitlets of a cluster that a visit's pictures do not show."""
+    """A mark for fruitlets of a cluster that none of a visit's captures shows."""
 
     id: EntryId
     visit: EntryId
@@ -152,26 +153,26 @@ class ClusterMark:
 
 @dataclass(frozen=True, slots=True, order=True)
 class Place:
-    """One fruitlet in one reading."""
+    """A reference to one fruitlet in one result."""
 
     reading: str
     fruitlet: int
-    """`Fruitlet.id` in that reading."""
+    """The `Fruitlet.id` in that result."""
 
 
 @dataclass(frozen=True, slots=True)
 class MatchWord:
-    """The operator's word: the fruitlet at `one` is the fruitlet at `other`, or is none there."""
+    """A manual match of fruitlet `one` to fruitlet `other`, or to nothing."""
 
     one: Place
     other: Place | None
     not_in: str | None = None
-    """Where `other` is None: the reading that does not show it."""
+    """The ID of the result that lacks the fruitlet, if `other` is None."""
 
 
 @dataclass(frozen=True, slots=True)
 class LastCamera:
-    """The head that took the last picture."""
+    """The stereo camera that took the latest capture."""
 
     left_serial: str
     right_serial: str
@@ -179,6 +180,6 @@ class LastCamera:
 
 
 def letter_of(place: int) -> str:
-    """The letter of a place in a list that is counted from 0: A, B ... Z, AA, AB ..."""
+    """Convert a zero-based index to letters: A, B, ..., Z, AA, AB, ..."""
     rest, last = divmod(place, len(ascii_uppercase))
     return (letter_of(rest - 1) if rest else "") + ascii_uppercase[last]

@@ -7,52 +7,53 @@ from fieldcam.values.journal import EntryId
 
 
 class ClusterState(StrEnum):
-    """How far a cluster is on this visit."""
+    """The progress of a cluster on the current visit."""
 
     TODO = "todo"
     WAITING = "waiting"
-    """Saved, not analysed yet."""
+    """Saved but not yet analyzed."""
     UNDECIDED = "undecided"
-    """Analysed; the operator has not decided."""
+    """Analyzed and waiting for the operator's decision."""
     RETAKE = "retake"
-    """To be taken again: the operator said so, or the verdict and the operator has not decided."""
+    """A retake is needed: the operator chose it, or the verdict is RETAKE and there is no decision.
+    """
     ACCEPTED = "accepted"
     SKIPPED = "skipped"
 
 
 OPEN_STATES = (ClusterState.TODO, ClusterState.RETAKE)
-"""States in which a cluster still needs a picture."""
+"""The states in which a cluster still needs a capture."""
 
 
 TAKEN_STATES = (ClusterState.WAITING, ClusterState.UNDECIDED, ClusterState.ACCEPTED)
-"""States in which a cluster has its picture."""
+"""The states in which a cluster has a usable capture."""
 
 
 SETTLED_STATES = (ClusterState.ACCEPTED, ClusterState.SKIPPED)
-"""States in which nothing is left to do or to decide."""
+"""The states in which no further action is needed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stop:
-    """One cluster of the route."""
+    """A cluster on the route."""
 
     tag_id: int
     tree: EntryId | None
     tree_label: str
-    """Empty where the tree is not known."""
+    """The tree's label, or empty if the tree is unknown."""
     state: ClusterState
     captures: tuple[EntryId, ...]
-    """Of this visit, discarded ones apart; the last one decides the state."""
+    """This visit's captures, except discarded ones. The last one determines the state."""
 
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """Where a cluster is on the route; all count from 1."""
+    """The position of a cluster on the route, counted from 1."""
 
     tree: int
     trees: int
     cluster: int
-    """Within its tree."""
+    """The position within the tree."""
     clusters: int
 
 
@@ -64,18 +65,18 @@ class WalkRoute:
     visit: EntryId
     stops: tuple[Stop, ...]
     planned: bool = False
-    """Its order was given; else it is what was learned by walking."""
+    """Whether the order was planned in advance rather than learned by walking."""
     without_tags: bool = False
-    """Any cluster may be taken; the stops are those that were."""
+    """Whether the block is untagged. The stops are then the clusters captured so far."""
 
     @property
     def taken(self) -> int:
-        """How many clusters have a picture that need not be taken again."""
+        """The number of clusters with a capture that needs no retake."""
         return sum(stop.state in TAKEN_STATES for stop in self.stops)
 
     @property
     def skipped(self) -> int:
-        """How many clusters are left out on this visit."""
+        """The number of clusters skipped on this visit."""
         return sum(stop.state is ClusterState.SKIPPED for stop in self.stops)
 
     @property
@@ -84,18 +85,18 @@ class WalkRoute:
         return all(stop.state in SETTLED_STATES for stop in self.stops)
 
     def stop(self, tag_id: int) -> Stop | None:
-        """The stop of this tag; None where the route has none."""
+        """Return the stop for a tag, or None if the tag is not on the route."""
         return next((stop for stop in self.stops if stop.tag_id == tag_id), None)
 
     def next_tag(self, after: int | None = None) -> int | None:
-        """The next tag that needs a picture, from here to the end and round; None: all done."""
+        """Return the next tag that needs a capture, wrapping around, or None if all are done."""
         tags = [stop.tag_id for stop in self.stops]
         start = tags.index(after) + 1 if after in tags else 0
         ordered = self.stops[start:] + self.stops[:start]
         return next((stop.tag_id for stop in ordered if stop.state in OPEN_STATES), None)
 
     def progress(self, tag_id: int) -> Progress | None:
-        """ "Tree 4 of 10, cluster 3 of 7"; None where the route does not have the tag."""
+        """Return a tag's position (tree 4 of 10, cluster 3 of 7), or None if it is off route."""
         here = self.stop(tag_id)
         if here is None:
             return None
@@ -106,7 +107,7 @@ class WalkRoute:
 
 @dataclass(frozen=True, slots=True)
 class PlannedStop:
-    """One cluster of a planned route."""
+    """A cluster on a planned route."""
 
     tree: str
     """The tree's label."""
@@ -115,7 +116,7 @@ class PlannedStop:
 
 @dataclass(frozen=True, slots=True)
 class PlannedRoute:
-    """The clusters in walking order, and what was assumed, a sentence each."""
+    """The clusters in walking order, with a note for each assumption made while parsing."""
 
     stops: tuple[PlannedStop, ...]
     notes: tuple[str, ...]

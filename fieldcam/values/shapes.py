@@ -13,7 +13,7 @@ from fieldcam.values.pictures import BoolMask, FloatMap, Floats
 
 @dataclass(frozen=True, slots=True)
 class Region:
-    """A rectangle of whole pixels in an image; x1 and y1 are exclusive."""
+    """A rectangle of whole pixels. `x1` and `y1` are exclusive."""
 
     x0: int
     y0: int
@@ -22,15 +22,17 @@ class Region:
 
     @classmethod
     def whole(cls, width_px: int, height_px: int) -> Self:
-        """All of an image."""
+        """Return the region that covers an entire image."""
         return cls(0, 0, width_px, height_px)
 
     @property
     def width(self) -> int:
+        """The width in pixels."""
         return self.x1 - self.x0
 
     @property
     def height(self) -> int:
+        """The height in pixels."""
         return self.y1 - self.y0
 
     @property
@@ -39,20 +41,20 @@ class Region:
         return slice(self.y0, self.y1), slice(self.x0, self.x1)
 
     def slices_in(self, outer: Region) -> tuple[slice, slice]:
-        """The same for an array that shows no more than `outer`, which holds this region."""
+        """Return row and column slices into an array covering the enclosing region `outer`."""
         return (
             slice(self.y0 - outer.y0, self.y1 - outer.y0),
             slice(self.x0 - outer.x0, self.x1 - outer.x0),
         )
 
     def overlap(self, other: Region) -> Region:
-        """What both share: of no width or no height where that is nothing."""
+        """Return the intersection, which has zero width or height if it is empty."""
         x0, y0 = max(self.x0, other.x0), max(self.y0, other.y0)
         x1, y1 = min(self.x1, other.x1), min(self.y1, other.y1)
         return Region(x0, y0, max(x0, x1), max(y0, y1))
 
     def grown(self, margin_px: int) -> Region:
-        """With a margin on all sides; it may reach beyond the image."""
+        """Return the region with a margin on all sides, which may extend beyond the image."""
         return Region(
             self.x0 - margin_px, self.y0 - margin_px, self.x1 + margin_px, self.y1 + margin_px
         )
@@ -69,24 +71,24 @@ class Mask:
 
     @property
     def region(self) -> Region:
-        """The window's place in the image."""
+        """The window's region in the image."""
         height, width = self.window.shape
         return Region(self.x0, self.y0, self.x0 + width, self.y0 + height)
 
     @property
     def area_px(self) -> int:
-        """Of its pixels that are set."""
+        """The number of foreground pixels."""
         return int(self.window.sum())
 
     @property
     def center_px(self) -> tuple[float, float]:
-        """Mean x and y of the pixels, of which there must be some."""
+        """The mean x and y of the foreground pixels. The mask must not be empty."""
         rows, columns = np.nonzero(self.window)
         return float(columns.mean() + self.x0), float(rows.mean() + self.y0)
 
     @property
     def tight(self) -> Mask:
-        """The same pixels in the smallest window that holds them; as it is without any."""
+        """The mask cropped to its bounding box, or unchanged if it is empty."""
         rows = np.flatnonzero(self.window.any(axis=1))
         columns = np.flatnonzero(self.window.any(axis=0))
         if rows.size == 0:
@@ -95,14 +97,14 @@ class Mask:
         return Mask(self.x0 + x0, self.y0 + y0, self.window[y0:y1, x0:x1])
 
     def over(self, region: Region) -> BoolMask:
-        """(region.height, region.width): its pixels in that part of the image."""
+        """Return the mask within a region as a (region.height, region.width) array."""
         shown = np.zeros((region.height, region.width), np.bool_)
         shared = region.overlap(self.region)
         shown[shared.slices_in(region)] = self.window[shared.slices_in(self.region)]
         return shown
 
     def shared_px(self, other: Mask) -> int:
-        """Number of pixels that both masks of one image hold."""
+        """Count the pixels that two masks of the same image have in common."""
         shared = self.region.overlap(other.region)
         if not (shared.width and shared.height):
             return 0
@@ -110,7 +112,7 @@ class Mask:
         return int((own & other.window[shared.slices_in(other.region)]).sum())
 
     def iou(self, other: Mask) -> float:
-        """Shared over joint area of two masks of one image, 0 to 1; 0 where both are empty."""
+        """Return the intersection over union of two masks, or 0 if both are empty."""
         shared = self.shared_px(other)
         return shared / (self.area_px + other.area_px - shared) if shared else 0.0
 
@@ -121,18 +123,18 @@ class Ellipse:
 
     center_px: tuple[float, float]
     major_px: float
-    """Full length of the long axis."""
+    """The full length of the major axis."""
     minor_px: float
     angle_rad: float
-    """Of the long axis against the image's x axis, y down."""
+    """The angle of the major axis from the image's x axis, with y pointing down."""
 
     @property
     def area_px(self) -> float:
-        """Of the whole ellipse."""
+        """The area of the ellipse."""
         return math.pi / 4 * self.major_px * self.minor_px
 
     def points_px(self, count: int) -> Floats:
-        """(count, 2) x, y of points once around it, the first at the end of the long axis."""
+        """Return (count, 2) x, y points around the ellipse, starting on the major axis."""
         turn = np.linspace(0, 2 * math.pi, count, endpoint=False)
         along, across = self.major_px / 2 * np.cos(turn), self.minor_px / 2 * np.sin(turn)
         cosine, sine = math.cos(self.angle_rad), math.sin(self.angle_rad)
@@ -143,14 +145,14 @@ class Ellipse:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class DisparityWindow:
-    """Disparity of the part of the left image that was searched."""
+    """The disparity in the searched part of the left image."""
 
     region: Region
     disparity_px: FloatMap
     """(region.height, region.width); NaN where unknown."""
 
     def over(self, wanted: Region) -> FloatMap:
-        """(wanted.height, wanted.width) of any part of the image; NaN where it was not searched."""
+        """Return the (wanted.height, wanted.width) disparity, with NaN outside the window."""
         found = np.full((wanted.height, wanted.width), np.nan, np.float32)
         shared = wanted.overlap(self.region)
         found[shared.slices_in(wanted)] = self.disparity_px[shared.slices_in(self.region)]

@@ -1,4 +1,4 @@
-"""What a screen shows of a walk at one moment."""
+"""Snapshots of a walk, the aiming preview and the analysis worker, as screens show them."""
 
 from dataclasses import dataclass, field
 from datetime import date
@@ -20,44 +20,44 @@ from fieldcam.values.status import AnalysisStatus
 
 
 class CameraState(StrEnum):
-    """Whether a picture can be taken."""
+    """The camera's readiness to capture."""
 
     OPENING = "opening"
     READY = "ready"
     EXPOSING = "exposing"
     LOST = "lost"
-    """The next capture tries to open it again."""
+    """The next capture tries to reopen the camera."""
 
 
 class Stage(StrEnum):
-    """How far a saved picture is."""
+    """The analysis progress of a saved capture."""
 
     ANALYSING = "analysing"
     READ = "read"
     FAILED = "failed"
-    """Without a reading; the picture is kept."""
+    """The analysis failed. The capture is kept."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Shown:
-    """The picture that the operator decides on: the last one of the cluster."""
+    """The cluster's latest capture, on which the operator decides."""
 
     record: CaptureRecord
     left: Path
-    """As the camera gave it, PGM or PPM; PNG or JPEG where it was imported so."""
+    """The raw image as PGM or PPM, or an imported PNG or JPEG."""
     right: Path
     reading: ClusterReading | None
     read_again: bool = False
-    """It is being read once more, whatever came of it before."""
+    """Whether the capture is being analyzed again, regardless of the earlier outcome."""
 
     @property
     def id(self) -> EntryId:
-        """The capture's."""
+        """The capture's ID."""
         return self.record.id
 
     @property
     def stage(self) -> Stage:
-        """A picture that is read again after a failure is being analysed."""
+        """The analysis stage. A failed capture that is being retried counts as analyzing."""
         if self.reading is not None:
             return Stage.READ
         failed = self.record.failure and not self.read_again
@@ -65,105 +65,105 @@ class Shown:
 
     @property
     def status(self) -> Status | None:
-        """The verdict as it was given; None without a reading."""
+        """The status of the original verdict, or None if there is no result."""
         return None if self.reading is None else self.reading.verdict.status
 
     @property
     def target(self) -> tuple[FruitletSeen, ...]:
-        """Fruitlets of the target cluster, with corrections and marks applied."""
+        """The fruitlets of the target cluster, with corrections and marks applied."""
         return () if self.record.result is None else self.record.result.target
 
     @property
     def living(self) -> int | None:
-        """Fruitlets of the target cluster that count."""
+        """The number of living fruitlets in the target cluster."""
         return None if self.record.result is None else self.record.result.living
 
     @property
     def wrong_tag(self) -> int | None:
-        """The tag that was read where another one was due and nobody said which it is."""
+        """The detected tag if it differs from the expected one and was not corrected."""
         read = None if self.record.result is None else self.record.result.tag_read
         return None if self.record.corrected or read in (None, self.record.tag_id) else read
 
 
 @dataclass(frozen=True, slots=True)
 class WalkSummary:
-    """Of one visit."""
+    """The totals of one visit."""
 
     taken: int
-    """Clusters."""
+    """The number of clusters captured."""
     retaken: int
-    """Pictures."""
+    """The number of captures retaken."""
     skipped: int
-    """Clusters."""
+    """The number of clusters skipped."""
     fallen: int
-    """Fruitlets that no picture shows, as the operator said."""
+    """The number of fruitlets that the operator marked as fallen and that no capture shows."""
     hidden: int
     doubtful: tuple[int, ...]
-    """Tags of pictures that were accepted against the verdict, or without one."""
+    """The tags of captures accepted against the verdict or without a verdict."""
     visited_before: bool
-    """There is an earlier day to compare with."""
+    """Whether there is an earlier visit to compare with."""
 
 
 @dataclass(frozen=True, slots=True)
 class Homeward:
-    """How far the sync is that the operator asked for."""
+    """The progress of a sync started by the operator."""
 
     running: bool = False
     done: int = 0
-    """Pictures that this sync brought."""
+    """The number of captures sent so far."""
     of: int = 0
     target: str = ""
     trouble: str = ""
-    """Which place could not be reached, or refused, and what to do."""
+    """The error message if a remote was unreachable or refused the sync."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class WalkState:
-    """A walk of one block on one day."""
+    """The state of a walk through one block on one day."""
 
     block: str
     day: date
     simulated: bool
     tag_id: int | None
-    """Where the operator stands; None: all clusters are done, or a new one is to be learned."""
+    """The current cluster. None if all clusters are done or a new one is to be learned."""
     next_tag: int | None
-    """What comes after it."""
+    """The cluster after the current one."""
     progress: Progress | None
     before: int | None
-    """Living fruitlets of this cluster on the last visit."""
+    """The number of living fruitlets in this cluster on the last visit."""
     shown: Shown | None
     route: WalkRoute
     folder: Path = Path()
-    """The data folder, for screens that look further back."""
+    """The data folder, for screens that query earlier visits."""
     tree: str = ""
-    """Label of the tree that is walked; empty where it is not known."""
+    """The label of the current tree, or empty if it is unknown."""
     learning: bool = False
-    """The next picture's tag joins the route of this tree."""
+    """Whether the next capture's tag is added to this tree's route."""
     marks: tuple[ClusterMark, ...] = ()
-    """Fruitlets of this cluster that no picture of today shows."""
+    """Marks for fruitlets of this cluster that none of today's captures shows."""
     warnings: tuple[str, ...] = ()
-    """What is odd about the picture's tag."""
+    """Warnings about the capture's tag."""
     seconds_per_cluster: float | None = None
     free_bytes: int = 0
     waiting: int = 0
-    """Saved pictures of this visit that are to be read."""
+    """The number of this visit's captures that are waiting for analysis."""
     failed: int = 0
-    """Those that could not be read; the operator may have them read again."""
+    """The number of captures whose analysis failed. The operator can retry them."""
     camera: CameraState = CameraState.READY
     camera_trouble: str = ""
-    """Why the camera is lost, and what to do, in the camera's own words."""
+    """The camera's error message if the connection is lost."""
     afterwards: str = ""
-    """What can be done when all clusters are done, besides to end the walk."""
+    """A hint about what to do, other than ending the walk, once all clusters are done."""
     summary: WalkSummary | None = None
-    """Where no cluster is due any more."""
+    """The totals, once no cluster is left."""
     patience: str = ""
-    """Why this camera takes its time, where it does; for who waits for a picture."""
+    """An explanation shown while waiting for a slow camera."""
     camera_notes: tuple[str, ...] = ()
-    """What was not as it should be when the camera was opened, and stops no picture."""
+    """Nonfatal warnings from opening the camera."""
     uncalibrated: str = ""
-    """Why pictures are saved and not read; empty where they are."""
+    """The reason why captures are saved but not analyzed. Empty if they are analyzed."""
     gps: GpsStatus | None = None
-    """None where there is no GPS receiver."""
+    """The GPS status, or None if there is no receiver."""
     analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
     homeward: Homeward = field(default_factory=Homeward)
 
@@ -174,7 +174,7 @@ class WalkState:
 
     @property
     def told(self) -> int:
-        """How many of the missing were told already."""
+        """The number of missing fruitlets that are already marked."""
         return sum(mark.count for mark in self.marks)
 
 

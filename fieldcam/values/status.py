@@ -8,60 +8,62 @@ from fieldcam.values import Calibration, Settings
 
 
 class AnalysisState(StrEnum):
-    """What the analysis is doing."""
+    """The state of the analysis worker."""
 
     STARTING = "starting"
     """The first process is loading the networks."""
     READY = "ready"
     BUSY = "busy"
-    """A pair is being read."""
+    """A pair is being analyzed."""
     RESTARTING = "restarting"
-    """A process was lost and the next one is loading the networks."""
+    """A process died, and its replacement is loading the networks."""
     STOPPED = "stopped"
-    """Nothing is read any more: closed, or given up."""
+    """The worker was closed or failed too often."""
 
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """What stays the same from pair to pair."""
+    """The worker configuration that applies to all pairs."""
 
     camera: Calibration | Path | None
-    """Of pairs that are already rectified, or the file or folder that describes the camera;
-    None where every picture comes with its own calibration, which goes before this one anyway."""
+    """The calibration of already rectified pairs, or a calibration file or folder.
+
+    None if every capture has its own calibration, which always takes precedence.
+    """
     settings: Settings = field(default_factory=Settings)
     data: Path | None = None
-    """The data folder, where a user's own networks may lie; None for the shipped ones."""
+    """The data folder, which may hold custom networks. None selects the bundled ones."""
     models: Path | None = None
-    """A folder of networks that go before those."""
+    """A folder of networks that takes precedence over all others."""
 
 
 @dataclass(frozen=True, slots=True)
 class AnalysisStatus:
-    """The analysis at one moment."""
+    """A snapshot of the analysis worker's status."""
 
     state: AnalysisState = AnalysisState.STARTING
     pending: int = 0
-    """Pairs that wait or are being read."""
+    """The number of pairs that are queued or being analyzed."""
     restarts: int = 0
-    """Since the app started."""
+    """The number of restarts since the app started."""
     last_error: str = ""
-    """The last sentence about what went wrong with the analysis itself."""
+    """The worker's most recent error message."""
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Times and counts that bound the analysis."""
+    """Timeouts and retry limits for the analysis worker."""
 
     pair_s: float = 10.0
     """How long one pair may take before the process is killed."""
     first_pair_s: float = 60.0
-    """The same for the warm-up and for a process's first pair; a cold disk is slow."""
+    """The timeout for the warm-up and the first pair, which are slow with a cold disk cache."""
     ping_every_s: float = 5.0
-    """How often an idle process is asked whether it still answers."""
+    """The interval between health checks of an idle process."""
     close_s: float = 1.0
-    """How long `close` waits before it kills."""
+    """How long `close` waits before killing the process."""
     tries: int = 2
-    """A pair that ended the process this often is not tried again by itself."""
+    """A pair that crashes the process this many times is not retried automatically."""
     restarts: int = 5
     span_s: float = 60.0
-    """More than `restarts` within this time, and the analysis is given up."""
+    """The worker stops after more than `restarts` restarts within this time."""

@@ -40,7 +40,7 @@ class ReasonCode(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Reason:
-    """One reason of a verdict, with its sentence for the operator."""
+    """One reason for a verdict, with its message for the operator."""
 
     code: ReasonCode
     text: str
