@@ -1,1 +1,1 @@
-"""Files on the disk: written whole or not at all, and what an image file says of itself."""
+"""File input and output: images, tables, exchange formats and atomic writes."""

@@ -13,14 +13,17 @@ CHUNK_BYTES = 1 << 18
 
 
 class SourceUnreadable(OSError):
-    """A file that was to be copied; any other error of a copy is its target's."""
+    """The source of a copy cannot be read. Any other OSError concerns the destination."""
 
 
 def copy_through(source: Path, target: Path) -> None:
-    """A copy that is whole under its name or absent; links are not followed.
+    """Copy a file atomically and sync it, without following symbolic links.
 
-    Its name is durable once `fsync_folder` was called for the folder. Raises SourceUnreadable,
-    or OSError where the target takes no copy.
+    The new name is durable once `fsync_folder` has been called on its folder.
+
+    Raises:
+        SourceReadError: If the source cannot be read.
+        OSError: If the destination cannot be written.
     """
     chunk = memoryview(bytearray(CHUNK_BYTES))
     with replacing(target) as temporary:
@@ -47,7 +50,7 @@ def _reading() -> Iterator[None]:
 
 
 def link_or_copy(source: Path, target: Path) -> None:
-    """The same file under a second name where both lie on one disk, else a copy."""
+    """Hard-link a file if both paths are on the same file system, or else copy it."""
     try:
         with replacing(target) as temporary:
             os.link(source, temporary, follow_symlinks=False)
@@ -56,7 +59,7 @@ def link_or_copy(source: Path, target: Path) -> None:
 
 
 def digest_on_disk(path: Path) -> str:
-    """SHA-256 of a file, read from its disk as far as the system lets go of what it remembers."""
+    """Compute a file's SHA-256 from the disk, bypassing the page cache where possible."""
     with path.open("rb") as stream:
         os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         return file_digest(stream, "sha256").hexdigest()

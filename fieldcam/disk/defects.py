@@ -1,4 +1,4 @@
-"""What is kept of a defect, so that its developers can mend it."""
+"""Logging of unexpected exceptions for bug reports."""
 
 import logging
 import sys
@@ -10,7 +10,7 @@ from fieldcam.user_folders import UserFolder, temporary_folder, user_folder
 
 
 def recorded(error: Exception) -> str:
-    """Append the traceback to the log file; gives the sentence that names both."""
+    """Log the traceback and return a message that names the exception and the log file."""
     return (
         f"a defect of fieldcam itself ({type(error).__name__}); "
         f"please send {_append(error)} to its developers."

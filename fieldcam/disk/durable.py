@@ -1,4 +1,7 @@
-"""Files that survive a crash at any moment: either whole under their name, or absent."""
+"""Atomic, durable file writes and copies, and checks of output paths.
+
+After a crash at any moment, a file is either complete under its name or absent.
+"""
 
 import errno
 import os
@@ -11,7 +14,7 @@ from uuid import uuid4
 from fieldcam.errors import StorageError, StorageFull
 
 PARTS = ".*.part"
-"""What a writer that was killed leaves behind is called so."""
+"""The glob pattern of temporary files left by a killed writer."""
 _NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
 _IN_THE_WAY = {
     errno.EEXIST: "a file",
@@ -31,10 +34,9 @@ _NO_FOLDER_SYNC = (errno.EINVAL, errno.ENOTSUP)
 
 
 def write_durably(path: Path, content: bytes) -> None:
-    """Write a file so that a crash leaves all of it or nothing.
+    """Write a file atomically and durably, creating its folder if necessary.
 
-    Temporary name, fsync, rename, fsync of the folder. The folder is made when
-    it is missing.
+    Writes a temporary file, syncs it, renames it and syncs the folder.
     """
     with disk_errors(path):
         make_folder(path.parent)
@@ -45,26 +47,26 @@ def write_durably(path: Path, content: bytes) -> None:
 
 @contextmanager
 def replacing(path: Path) -> Iterator[Path]:
-    """The name of a file to write, which takes this one's place at the end, or is gone."""
+    """Yield a temporary path that replaces `path` on success and is removed on failure."""
     temporary = part_of(path)
     try:
         yield temporary
         temporary.replace(path)
     finally:
-        # Two names of one file: replacing one by the other leaves both.
+        # If both names are hard links to the same file, the rename leaves both in place.
         with suppress(OSError):
             temporary.unlink(missing_ok=True)
 
 
 def part_of(path: Path) -> Path:
-    """A new name beside it, for what is not whole yet; short, as its own may be the longest."""
+    """Return a new temporary path in the same folder, short enough for any file system."""
     return path.with_name(f".{uuid4().hex}.part")
 
 
 def write_folder_durably(folder: Path, files: Mapping[str, bytes]) -> None:
     """Write a new folder so that a crash leaves all of its files or none.
 
-    The same way as `write_durably`; nothing may lie under its name yet.
+    The folder must not exist yet.
     """
     with new_folder(folder) as write:
         for name, content in files.items():
@@ -73,9 +75,9 @@ def write_folder_durably(folder: Path, files: Mapping[str, bytes]) -> None:
 
 @contextmanager
 def new_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
-    """The same for files that come one after the other; gives what writes one, by its name.
+    """Create a folder atomically, yielding a function that writes one file into it.
 
-    Names may lie in folders of their own. An error, or Ctrl+C, leaves nothing.
+    File names may include subfolders. An error or Ctrl+C leaves nothing behind.
     """
     temporary = part_of(folder)
 
@@ -99,7 +101,7 @@ def new_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
 
 @contextmanager
 def disk_errors(path: Path) -> Iterator[None]:
-    """Turns the system's errors while `path` is written into the operator's sentences."""
+    """Convert an OSError raised while writing `path` to a StorageError."""
     try:
         yield
     except OSError as error:
@@ -114,9 +116,9 @@ def _write_through(path: Path, content: bytes) -> None:
 
 
 def make_folder(*folders: Path) -> None:
-    """Make folders and those above them, each durable in its parent.
+    """Create folders and their parents durably.
 
-    Many at once wait once for their disk, and not each by itself.
+    Passing several folders at once syncs each parent only once.
     """
     wanted = {each for folder in folders for each in (folder, *folder.parents)}
     missing = sorted(each for each in wanted if not each.exists())
@@ -127,7 +129,7 @@ def make_folder(*folders: Path) -> None:
 
 
 def storage_error(path: Path, error: OSError) -> StorageError:
-    """The operator's sentence for an operating-system error while writing `path`."""
+    """Return the StorageError that describes an OSError from writing `path`."""
     if error.errno in _NO_ROOM:
         return StorageFull(f"No room is left to write {path}.", "Free some space and try again.")
     if error.errno in _IN_THE_WAY:
@@ -141,12 +143,12 @@ def storage_error(path: Path, error: OSError) -> StorageError:
 
 
 def fsync_folder(folder: Path) -> None:
-    """Make the names in a folder durable."""
+    """Flush a folder's entries to disk."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     except OSError as error:
-        # Some network file systems know no such thing, and keep names in an order of their own.
+        # Some network file systems do not support syncing a folder.
         if error.errno not in _NO_FOLDER_SYNC:
             raise
     finally:

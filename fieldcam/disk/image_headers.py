@@ -1,8 +1,8 @@
-"""Looks at an image file's own structure before a lenient decoder sees it.
+"""Image header validation, and encoding and decoding of raw PGM and PPM images.
 
-OpenCV's decoders answer a truncated file with a half-grey picture and a warning
-on stderr; sizes read from such a picture would look right. So the end of every
-file is checked here first.
+OpenCV decodes a truncated file to a half-gray image with only a warning on stderr, and sizes
+measured in it would look plausible. Every file's structure is therefore checked first. This module
+does not need OpenCV.
 """
 
 import re
@@ -15,7 +15,7 @@ from fieldcam.foreign.bounds import MAX_IMAGE_PARTS, MAX_JPEG_SCANS, MAX_PNM_HEA
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 JPEG_SIGNATURE = b"\xff\xd8"
 RAW_SUFFIXES = (".pgm", ".ppm")
-"""Of files that hold their pixels as a camera gave them."""
+"""The suffixes of files that hold unprocessed sensor pixels."""
 PNM_CHANNELS = {b"P5": 1, b"P6": 3}
 
 _GAP = rb"(?:\s|#[^\n]*\n)+"
@@ -23,7 +23,7 @@ PNM_HEADER = re.compile(
     rb"(P[56])" + _GAP + rb"(\d{1,6})" + _GAP + rb"(\d{1,6})" + _GAP + rb"(\d{1,6})\s"
 )
 JPEG_MARKER = re.compile(rb"\xff[^\x00\xd0-\xd7\xff]")
-"""In compressed data 0xFF is followed by 0x00 or a restart code; it may be repeated."""
+"""In compressed data, 0xFF is followed by 0x00 or a restart code. It may also be repeated."""
 END_OF_IMAGE, START_OF_SCAN = 0xD9, 0xDA
 
 TRUNCATED = "is truncated"
@@ -33,24 +33,24 @@ TOO_MANY_PARTS = "has more parts than a picture needs"
 
 @dataclass(frozen=True, slots=True)
 class ImageHeader:
-    """What a complete image file says about itself."""
+    """The header of a complete image file."""
 
     width_px: int
     height_px: int
     bits: int
-    """Per channel."""
+    """Bits per channel."""
     channels: int = 0
-    """Only where the pixels lie in the file as they are."""
+    """The channel count, set only for uncompressed formats."""
     pixels_at: int = 0
-    """Offset of the first pixel in such a file."""
+    """The offset of the first pixel, set only for uncompressed formats."""
 
 
 class BrokenImage(Exception):
-    """Its text goes on after the file's name, as in `is truncated`."""
+    """An image file is malformed. The message follows the file name, as in `is truncated`."""
 
 
 def image_header(data: bytes) -> ImageHeader | None:
-    """The header of a complete PNG, JPEG, PGM or PPM file; None for other files."""
+    """Return the header of a complete PNG, JPEG, PGM or PPM file, or None for other formats."""
     if data.startswith(PNG_SIGNATURE):
         return _png_header(data)
     if data.startswith(JPEG_SIGNATURE):
@@ -61,7 +61,7 @@ def image_header(data: bytes) -> ImageHeader | None:
 
 
 def _png_header(data: bytes) -> ImageHeader:
-    """Walks all chunks, with their checksums, up to the end mark."""
+    """Verify all chunks and their checksums up to the end marker."""
     header = None
     position = len(PNG_SIGNATURE)
     for _ in range(MAX_IMAGE_PARTS):
@@ -86,14 +86,14 @@ def _png_header(data: bytes) -> ImageHeader:
 
 
 def _jpeg_header(data: bytes) -> ImageHeader:
-    """Walks all segments and scans up to the end mark.
+    """Verify all segments and scans up to the end marker.
 
-    Looking for the end mark's bytes alone would find that of a thumbnail.
+    Searching only for the end marker could find that of an embedded thumbnail.
     """
     header = None
     position, scans = 2, 0
     for _ in range(MAX_IMAGE_PARTS):
-        found = JPEG_MARKER.search(data, position)  # past any compressed data
+        found = JPEG_MARKER.search(data, position)  # Skips compressed data.
         if found is None:
             raise BrokenImage(TRUNCATED)
         position, marker = found.end(), found[0][-1]

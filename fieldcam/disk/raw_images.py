@@ -8,19 +8,19 @@ from fieldcam.values import ImageU8
 
 
 def raw_suffix(image: ImageU8) -> str:
-    """File name ending for this image: `.pgm` for (H, W), `.ppm` for (H, W, 3)."""
+    """Return `.pgm` for an (H, W) image or `.ppm` for an (H, W, 3) image."""
     return RAW_SUFFIXES[image.ndim == 3]
 
 
 def encode_raw(image: ImageU8) -> bytes:
-    """A uint8 image (H, W) or (H, W, 3) as a PGM or PPM file."""
+    """Encode an (H, W) or (H, W, 3) uint8 image as binary PGM or PPM."""
     magic = b"P5" if image.ndim == 2 else b"P6"
     height, width = image.shape[:2]
     return b"%s\n%d %d\n255\n" % (magic, width, height) + np.ascontiguousarray(image).tobytes()
 
 
 def decode_raw(content: bytes, name: str) -> ImageU8:
-    """(H, W) of a PGM file, (H, W, 3) of a PPM one; `name` is for the error's sentence."""
+    """Decode a PGM file to (H, W) or a PPM file to (H, W, 3), using `name` in errors."""
     try:
         header = image_header(content)
     except BrokenImage as error:

@@ -16,11 +16,11 @@ _MISNAMED = {
     errno.ENOTDIR,
     errno.EPERM,
 }
-"""Another name helps; all else is the disk's."""
+"""Errors that a different path would avoid. All others are disk errors."""
 
 
 def check_target(path: Path, suffix: str, why: str) -> None:
-    """Raise BadInput where a file of this ending could not be written."""
+    """Raise InputError unless `path` is a valid output file with the given suffix."""
     if path.suffix.lower() != suffix:
         raise BadInput(f"{path} must end in {suffix}: {why}.")
     if path.is_dir():
@@ -30,7 +30,7 @@ def check_target(path: Path, suffix: str, why: str) -> None:
 
 
 def check_new_target(path: Path, suffix: str, why: str) -> None:
-    """The same for a file that takes no other one's place."""
+    """Raise InputError unless `path` is a valid, writable output file that does not exist."""
     check_target(path, suffix, why)
     if path.exists():
         raise BadInput(f"{path} is there already.", "Name a file that does not exist.")
@@ -38,7 +38,7 @@ def check_new_target(path: Path, suffix: str, why: str) -> None:
 
 
 def check_new_targets(paths: Iterable[Path], suffix: str, why: str) -> None:
-    """The same for several, of which each must be a file of its own."""
+    """Raise InputError unless all paths are valid, new and distinct output files."""
     seen: set[str] = set()
     for path in paths:
         check_new_target(path, suffix, why)
@@ -48,7 +48,7 @@ def check_new_targets(paths: Iterable[Path], suffix: str, why: str) -> None:
 
 
 def check_new_folder(path: Path) -> None:
-    """Raise BadInput where a folder of this name could not be made; an empty one may be there."""
+    """Raise InputError unless `path` is an empty folder or one that can be created."""
     if os.path.lexists(path) and not _is_empty_folder(path):
         raise BadInput(f"{path} is there already.", "Name a folder that does not exist.")
     if not path.absolute().parent.is_dir():
@@ -64,21 +64,23 @@ def _check_access(path: Path) -> None:
 def _is_empty_folder(path: Path) -> bool:
     try:
         return not path.is_symlink() and not any(path.iterdir())
-    except OSError:  # a file, or a folder that may not be looked into
+    except OSError:  # A file or an unreadable folder.
         return False
 
 
 def write_target(path: Path, content: bytes) -> None:
-    """Write it, in place of what was there only once it is whole.
+    """Write an output file, replacing an existing one atomically.
 
-    Raises BadInput where the name is at fault, StorageError where the disk is.
+    Raises:
+        InputError: If the path is invalid.
+        StorageError: If the disk fails.
     """
     try:
         target = Path(os.path.realpath(path))
         if not target.parent.is_dir():
             raise BadInput(f"{path} cannot be written: there is no folder {target.parent}.")
         if target.exists() and not target.is_file():
-            target.write_bytes(content)  # a pipe or a device, whose place no file may take
+            target.write_bytes(content)  # Do not replace a pipe or device.
         else:
             write_durably(target, content)
     except (OSError, StorageError) as error:

@@ -1,4 +1,4 @@
-"""A stored block as tables: its readings, what was said of it, and its pictures."""
+"""Export of a stored block as tables of fruitlets, annotations and captures."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -29,37 +29,37 @@ READING_COLUMNS = (
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
     "capture", "result", "left_file", "right_file", "without_tag",
 )  # fmt: skip
-"""A row for each fruitlet of each picture."""
+"""The columns of the table with one row per fruitlet and capture."""
 WORD_COLUMNS = (
     "block", "tree", "cluster", "date", "at", "operator", "reason", "kind", "text", "capture",
     "other_capture",
 )  # fmt: skip
-"""A row for each word that stands: a decision, mark, correction, name, match or note."""
+"""The columns of the table of active decisions, marks, corrections, names, matches and notes."""
 CAPTURE_COLUMNS = (
     "block", "tree", "cluster", "without_tag", "date", "view", "retake_of", "decision", "taken_at",
     "operator", "tag_expected", "tag_read", "verdict", "result", "duration_ms", "failure",
     "pixel_format", "left_serial", "right_serial", "left_timestamp_ns", "right_timestamp_ns",
     "trigger_ordinal", "calibration", "left_file", "right_file", "source", "simulated", "capture",
 )  # fmt: skip
-"""A row for each picture, discarded ones and those without a reading too."""
+"""The columns of the table of all captures, including discarded and unanalyzed ones."""
 SEVERAL = "; "
-"""Between the words of one cell."""
+"""The separator between multiple values in one cell."""
 TableRow = dict[str, object]
-"""Cells by their columns; what is not known is left out."""
+"""Cell values by column. Unknown values are omitted."""
 
 
 @dataclass(frozen=True, slots=True)
 class BlockRows:
-    """Makes the rows of one block."""
+    """A builder of the table rows of one block."""
 
     block: BlockSummary
     tree_of: Mapping[int, str]
-    """Labels by tag."""
+    """The tree labels by tag."""
     calipers_mm: Mapping[tuple[int | None, date | None, str], float]
-    """By tag, day and name of the fruit."""
+    """The caliper diameters by tag, date and fruit name."""
 
     def tags(self, records: Iterable[CaptureRecord]) -> Sequence[int]:
-        """Of all clusters that are planned or have a picture, rising."""
+        """Return the sorted tags of all planned or captured clusters."""
         taken = {record.tag_id for record in records if record.tag_id is not None}
         return sorted(taken | set(self.tree_of))
 
@@ -70,9 +70,9 @@ class BlockRows:
         names: Mapping[int, str] | None = None,
         colours: Mapping[int, ColourRatio] | None = None,
     ) -> Iterator[TableRow]:
-        """One for each fruitlet; a single one without a fruitlet where it shows none.
+        """Yield a row for each fruitlet of a capture, or a single row if it has none.
 
-        `names` are those of fruit, and `colours` what was looked up, by the ids of fruitlets.
+        `names` and `colors` hold the fruit names and color ratios by fruitlet ID.
         """
         picture = self._place(record.tag_id, record.day) | _of_capture(record)
         if record.result is None or form is None:
@@ -97,12 +97,12 @@ class BlockRows:
             yield picture
 
     def of_mark(self, tag_id: int, day: date, mark: ClusterMark) -> Iterator[TableRow]:
-        """One for each fruitlet that no picture of the visit shows."""
+        """Yield a row for each marked fruitlet that none of the visit's captures shows."""
         for _ in range(mark.count):
             yield self._place(tag_id, day) | {"in_target": True, "marks": mark.mark}
 
     def of_word(self, tag_id: int | None, word: StandingWord) -> TableRow:
-        """Of a cluster, or with None of a visit."""
+        """Return the row of an annotation. `tag_id` is None if it is about a visit."""
         return self._place(tag_id, word.day) | {
             "at": word.at.isoformat(),
             "operator": word.who,
@@ -114,7 +114,7 @@ class BlockRows:
         }
 
     def of_capture(self, row: Mapping[str, Any]) -> TableRow:
-        """Of the columns of `store.queries.history.capture_rows`."""
+        """Convert a row of the store's capture history query to a table row."""
         tag_id: int | None = row["cluster"]
         return {
             **row,

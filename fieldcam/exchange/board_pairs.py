@@ -21,7 +21,7 @@ EXPECTED = (
     " left and right."
 )
 INNER = "data"
-"""Below each camera's folder, in recordings of robots."""
+"""The subfolder of each camera's folder in robotics data sets."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,15 +35,15 @@ class PairPaths:
 
 @dataclass(frozen=True, slots=True)
 class PairFolder:
-    """What was found in a folder."""
+    """The pairs and problems found in a folder."""
 
     pairs: tuple[PairPaths, ...]
-    """Sorted by name, numbers by their value."""
+    """The pairs in natural sort order."""
     problems: tuple[FolderProblem, ...]
 
 
 def read_pair_folder(folder: Path, namings: Sequence[Naming] = NAMINGS) -> PairFolder:
-    """All pairs in a folder; odd files are listed, not refused."""
+    """Find all untagged pairs in a folder. Unexpected files are reported, not rejected."""
     if not folder.is_dir():
         raise BadInput(f"There is no folder {folder}.", "Give the folder that holds the pairs.")
     try:
@@ -60,11 +60,11 @@ def read_pair_folder(folder: Path, namings: Sequence[Naming] = NAMINGS) -> PairF
 
 
 Image = tuple[str, str, Path]
-"""Its name that both eyes share, its eye, and where it lies."""
+"""An image's pair name, side and path."""
 
 
 def _why_no_pairs(images: Counter[str]) -> str:
-    """By the images of each eye."""
+    """Explain why there are no pairs, given the number of images per side."""
     if not images:
         return "no pairs"
     if len(images) == len(EYES):
@@ -75,7 +75,7 @@ def _why_no_pairs(images: Counter[str]) -> str:
 
 
 def _pairs_of(images: list[Image]) -> tuple[int, int]:
-    """How many names both eyes share; where none is shared, how many are of an eye at all."""
+    """Score a naming scheme by its complete pairs, and then by its recognized images."""
     eyes = [{name for name, each, _ in images if each == eye} for eye in EYES]
     return len(eyes[0] & eyes[1]), len(images)
 
@@ -94,7 +94,7 @@ def _named(folder: Path, naming: Naming) -> Iterator[Image]:
 
 
 def _inside(naming: Naming, path: Path, eye: str) -> str:
-    """The eye may be named once more within its folder: left/left01.jpg."""
+    """Return the pair name, removing a repeated side as in left/left01.jpg."""
     told = naming.told(path.stem)
     return told[0] if told is not None and told[1] == eye else path.stem
 
@@ -106,6 +106,6 @@ def _images(folder: Path) -> list[Path]:
 
 
 def _order(pair: PairPaths) -> tuple[list[tuple[int, str]], str]:
-    """10 comes after 9."""
+    """Return a natural sort key, so that 10 follows 9."""
     parts = re.findall(r"\d+|\D+", pair.name)
     return [(int(part), "") if part.isdecimal() else (-1, part) for part in parts], pair.name

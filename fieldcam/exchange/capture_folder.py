@@ -1,10 +1,13 @@
-"""Reads a folder of captures, in fieldcam's own layout or in the authors' tree.
+"""Discovery of stereo pairs in folders of captures or calibration board images.
 
-Own: `DIR/<YYYY-MM-DD>/<tag>_<n>_left.png` with `…_right.png`, n counting the
-views; `calibration.yml` in the day's folder, else in DIR.
+fieldcam's layout is `DIR/<YYYY-MM-DD>/<tag>_<n>_left.png` and `..._right.png`, where n is the view
+number. `calibration.yml` is in the day's folder or in DIR.
 
-Authors': `DIR/<tag>_<YYYY-MM-DD-HH-MM-SS>/COLOR/*LEFT*.png` with the same name in
-RIGHT; calibrations `<YYYY_MM_DD>.yml` in DIR or in DIR/camera_info.
+The authors' layout is `DIR/<tag>_<YYYY-MM-DD-HH-MM-SS>/COLOR/*LEFT*.png`, with RIGHT in place of
+LEFT for the other image. Calibrations are named `<YYYY_MM_DD>.yml`, in DIR or in DIR/camera_info.
+
+In a folder of board images, the two names of a pair differ only in the side, or are equal in a left
+and a right subfolder. An optional `head.json` holds `left_serial` and `right_serial`.
 """
 
 import re
@@ -33,32 +36,32 @@ CALIBRATION_FOLDER = "camera_info"
 
 NO_CHECKSUMS = Checksums()
 DAY_STARTS_AT_HOUR = 4
-"""The authors recorded by night; before this hour it is still the day before."""
+"""The authors recorded at night, so earlier hours belong to the previous day."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class CaptureFile:
-    """One stereo pair of files."""
+    """The files of one stereo pair."""
 
     day: date
     tag_id: int
     view: int
-    """Counts the pairs of one tag on one day, from 1."""
+    """The number of the pair for its tag and day, starting at 1."""
     left: Path
     right: Path
     calibration: Path | None
-    """None where the folder holds none for that day."""
+    """None if the folder has no calibration for that day."""
     taken_at: datetime | None = None
-    """By the recording's own clock; None where only the day is known."""
+    """The recording's own timestamp, or None if only the day is known."""
 
     @property
     def local_time(self) -> datetime:
-        """When it was taken; midnight where only the day is known."""
+        """The capture time, or midnight if only the day is known."""
         return (self.taken_at or datetime.combine(self.day, time())).astimezone()
 
     @property
     def obstacle(self) -> str:
-        """Why it cannot be used, whatever its images show; empty where it can."""
+        """The reason why the pair cannot be imported whatever it shows, or an empty string."""
         if self.tag_id > HIGHEST_TAG_ID:
             return f"There is no tag {self.tag_id}: they end at {HIGHEST_TAG_ID}."
         if self.calibration:
@@ -69,30 +72,30 @@ class CaptureFile:
 
 @dataclass(frozen=True, slots=True, order=True)
 class FolderProblem:
-    """A file or folder that does not fit, with a sentence that says why."""
+    """A file or folder that does not fit the layout, with an explanation."""
 
     path: Path
     text: str
     unpaired: bool = False
-    """It is one eye's image without the other's."""
+    """Whether it is an image without its stereo partner."""
 
 
 @dataclass(frozen=True, slots=True)
 class CaptureFolder:
-    """What was found in a folder of captures."""
+    """The captures and problems found in a folder."""
 
     captures: tuple[CaptureFile, ...]
     """Sorted by day, tag and view."""
     problems: tuple[FolderProblem, ...]
     checksums: Checksums = NO_CHECKSUMS
-    """What lists beside the files say of them."""
+    """The checksums listed for its files."""
 
 
 Found = Iterator[CaptureFile | FolderProblem]
 
 
 def read_capture_folder(folder: Path) -> CaptureFolder:
-    """All captures in a folder; odd files are listed, not refused."""
+    """Find all captures in a folder. Unexpected files are reported, not rejected."""
     if not folder.is_dir():
         raise BadInput(f"There is no folder {folder}.", "Give the folder that holds the captures.")
     try:
@@ -115,21 +118,21 @@ def read_capture_folder(folder: Path) -> CaptureFolder:
 
 
 def visible(folder: Path) -> list[Path]:
-    """A folder's members by name, without hidden ones."""
+    """Return a folder's entries sorted by name, without hidden ones."""
     return sorted(path for path in folder.iterdir() if not path.name.startswith("."))
 
 
 def is_image(path: Path) -> bool:
-    """By its name."""
+    """Return whether a path is a file with an image suffix."""
     return path.suffix.lower() in IMAGE_SUFFIXES and path.is_file()
 
 
 def paired(
     images: Iterable[tuple[_Shared, str, Path]],
 ) -> tuple[list[tuple[_Shared, Path, Path]], list[FolderProblem]]:
-    """Left and right image by what both share, and the images that have no place in a pair.
+    """Pair left and right images by their shared key, and report those left over.
 
-    Each is given with what it shares with the other eye's, and with its eye, `left` or `right`.
+    Each image is given as its key, its side (`left` or `right`) and its path.
     """
     eyes: dict[_Shared, dict[str, Path]] = {}
     problems = []
@@ -175,7 +178,7 @@ def _time(text: str, form: str) -> datetime | None:
 
 
 def _is_beside(path: Path) -> bool:
-    """Whether a file that is no image may lie beside images."""
+    """Return whether a file is a calibration or a checksum list."""
     return path.name in CALIBRATION_NAMES or is_list(path)
 
 
@@ -199,7 +202,7 @@ def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
 
 
 def _read_recordings(folder: Path, recordings: Iterable[tuple[datetime, int, Path]]) -> Found:
-    """In the order of their times, so that views count upwards."""
+    """Read recordings in time order, so that views are numbered chronologically."""
     views: Counter[tuple[date, int]] = Counter()
     calibrations = _dated_calibrations(folder)
     for started, tag_id, path in sorted(recordings):
@@ -213,12 +216,12 @@ def _read_recordings(folder: Path, recordings: Iterable[tuple[datetime, int, Pat
 
 
 def recording_day(started: datetime) -> date:
-    """The day that a recording counts for."""
+    """Return the day that a recording belongs to."""
     return (started - timedelta(hours=DAY_STARTS_AT_HOUR)).date()
 
 
 def _dated_calibrations(folder: Path) -> dict[date, Path]:
-    """Calibrations by day; those in the folder itself come before camera_info's."""
+    """Return calibrations by day, preferring the folder's own to those in camera_info."""
     named = (
         (_time(path.stem, "%Y_%m_%d"), path)
         for place in (folder / CALIBRATION_FOLDER, folder)

@@ -1,7 +1,6 @@
-"""Lists of checksums that lie beside recorded files, such as `SHA256SUMS`.
+"""Verification of files against checksum lists such as `SHA256SUMS`.
 
-As `sha256sum` and its like write them, one file a line, in the form of GNU
-(`<sum>  <name>`) or of BSD (`SHA256 (<name>) = <sum>`), and the manifests of BagIt bags.
+Supported formats are GNU (`<sum>  <name>`), BSD (`SHA256 (<name>) = <sum>`) and BagIt manifests.
 """
 
 import re
@@ -18,28 +17,28 @@ LIST_NAME = re.compile(
 GNU_LINE = re.compile(r"\\?([0-9a-fA-F]{32,128}) [ *]?(.+)")
 BSD_LINE = re.compile(r"[A-Za-z0-9-]+ \((.+)\) = ([0-9a-fA-F]{32,128})")
 ALGORITHMS = {32: "md5", 40: "sha1", 56: "sha224", 64: "sha256", 96: "sha384", 128: "sha512"}
-"""By the length of a sum."""
+"""The hash algorithm by digest length."""
 MAX_BYTES = 1 << 24
-"""A longer file is no list of a season's pictures."""
+"""The most that is read from a list, which is ample for a season's images."""
 
 
 @dataclass(frozen=True, slots=True)
 class Listed:
-    """What a list says about one file."""
+    """A checksum list's entry for one file."""
 
     sum: str
-    """Lower-case hexadecimal."""
+    """The digest in lowercase hexadecimal."""
     list_name: str
 
 
 @dataclass(frozen=True, slots=True)
 class Checksums:
-    """What all lists of a folder say, by absolute path."""
+    """The entries of all checksum lists for a folder, by absolute path."""
 
     files: Mapping[Path, Listed] = field(default_factory=dict)
 
     def check(self, path: Path, content: bytes) -> None:
-        """Raises ImageUnreadable where a list names the file and its content is another one."""
+        """Raise ImageReadError if a file is listed and its content does not match."""
         listed = self.files.get(path.absolute())
         if listed is None:
             return
@@ -51,21 +50,21 @@ class Checksums:
             )
 
     def missing(self) -> Iterator[tuple[Path, str]]:
-        """Files that are listed and not there, each with the name of its list."""
+        """Yield each listed file that does not exist, with the name of its list."""
         for path, listed in self.files.items():
             if not path.exists():
                 yield path, listed.list_name
 
 
 def is_list(path: Path) -> bool:
-    """By its name."""
+    """Return whether a file is named like a checksum list."""
     return LIST_NAME.fullmatch(path.name) is not None
 
 
 def read_checksums(folder: Path) -> Checksums:
-    """What all lists in a folder, below it and beside it say of its files.
+    """Read the checksums of a folder's files from lists in, below or next to it.
 
-    What a list names is meant from where it lies.
+    File names are relative to their list's location.
     """
     inside = folder.absolute()
     lists = (p for p in sorted([*inside.parent.iterdir(), *inside.rglob("*")]) if is_list(p))
@@ -83,7 +82,7 @@ def _read(path: Path) -> Iterator[tuple[Path, Listed]]:
 
 
 def _parsed(line: str) -> tuple[str, str]:
-    """The file and its sum; both empty where the line says neither."""
+    """Return the file name and digest in a line, or empty strings if it has none."""
     if bsd := BSD_LINE.fullmatch(line):
         return bsd[1], bsd[2]
     if gnu := GNU_LINE.fullmatch(line):

@@ -1,8 +1,8 @@
-"""Pictures with the masks of their fruitlets as COCO, which labelling and training programs read.
+"""Export of images and fruitlet masks in COCO format for labeling and training tools.
 
-Masks are polygons, since every one of these programs takes them, and a person can drag their
-corners. Coordinates are pixel edges: pixel i covers i to i + 1. Pictures are cut to the part that
-was looked at: fruit beyond it has no mask, and would be taken for leaves.
+Masks are polygons, which all such tools accept and which are easy to edit. Coordinates are pixel
+edges: pixel i spans i to i + 1. Images are cropped to the searched region, because fruit outside it
+has no mask and would be learned as background.
 """
 
 import json
@@ -18,20 +18,20 @@ from fieldcam.values import CheckedPicture, Fruitlet, ImageU8, Mask
 
 ANNOTATIONS = "annotations/instances_default.json"
 IMAGES = "images/default"
-"""As CVAT lays out a task of its own."""
+"""The layout of a CVAT task export."""
 CATEGORY = "fruitlet"
 ZOOM = 4
-"""Outlines are found to a quarter of a pixel."""
+"""Outlines are traced to a quarter of a pixel."""
 EDGE = 0.375
-"""The zoomed mask is cut so low that the middles of the cells on its border lie on the edge."""
+"""The threshold that puts the centers of the upsampled border cells on the mask's edge."""
 STRAIGHT_PX = 0.25
-"""Corners may lie so far off a line: drawn again, the polygons are the mask to a pixel."""
+"""The polygon simplification tolerance. Rasterized polygons match the mask to within a pixel."""
 
 
 def coco_files(pictures: Iterable[tuple[CheckedPicture, ImageU8]]) -> Iterator[tuple[str, bytes]]:
-    """Names and contents of a data set's files.
+    """Yield the name and content of each file in a COCO data set.
 
-    Pictures come with their rectified left image (H, W, 3).
+    Each capture comes with its rectified (H, W, 3) left image.
     """
     images: list[Json] = []
     annotations: list[Json] = []
@@ -98,7 +98,7 @@ def _of_fruitlet(picture: CheckedPicture, fruitlet: Fruitlet) -> Json:
 
 
 def polygons(mask: Mask) -> list[list[float]]:
-    """x, y, x, y and so on around each piece of a mask; holes in it are filled."""
+    """Return flat x, y polygons around each component of a mask, with holes filled."""
     window = np.pad(mask.window, 1).astype(np.float32)
     height, width = window.shape
     zoomed = cv2.resize(window, (width * ZOOM, height * ZOOM), interpolation=cv2.INTER_LINEAR)

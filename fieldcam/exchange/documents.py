@@ -1,20 +1,21 @@
-"""What the documents that commands print with `--json` are made of.
+"""Helpers for JSON and CSV output.
 
-Where one takes over a value by `asdict`, the names of its fields are a contract.
+If a JSON document is built with `asdict`, the value's field names are part of the public contract.
+CSV cells are escaped so that spreadsheet programs do not run them as formulas.
 """
 
 from collections.abc import Iterable
 from typing import Any
 
 Json = dict[str, Any]
-"""A JSON object, in Python's own values."""
+"""A JSON object as Python values."""
 
 
 def rounded(value: float | None, digits: int) -> float | None:
-    """None where nothing is known."""
+    """Round a number, passing None through."""
     return None if value is None else round(float(value), digits)
 
 
 def each_rounded(values: Iterable[float], digits: int) -> list[float]:
-    """One after the other; numpy's numbers become Python's."""
+    """Round each value, converting NumPy scalars to Python floats."""
     return [round(float(value), digits) for value in values]

@@ -10,26 +10,26 @@ _BETWEEN = "_-. *"
 
 @dataclass(frozen=True, slots=True)
 class Naming:
-    """One way to tell the eyes apart."""
+    """A naming scheme that distinguishes left from right images."""
 
     pattern: re.Pattern[str]
-    """Its group `eye` names the eye."""
+    """A pattern whose named group matches the side."""
     eyes: Mapping[str, str]
-    """Left or right, by what that group found, in lower case."""
+    """The side for each lowercase match of that group."""
 
     def told(self, stem: str) -> tuple[str, str] | None:
-        """What both eyes' names share, and the eye; None where the name tells none."""
+        """Return the pair name and the side in a file stem, or None if it has no side."""
         found = list(self.pattern.finditer(stem))
         if not found:
             return None
         last = found[-1]
         shared = f"{stem[: last.start()]}*{stem[last.end() :]}".strip(_BETWEEN)
-        # Nothing is left of `LEFT.JPG`: it is the only pair.
+        # A name like `LEFT.JPG` leaves nothing, so it is the only pair.
         return shared or "pair", self.eyes[last["eye"].lower()]
 
 
 WORDS = Naming(
-    # Not as a part of another word, such as bright; but camLeft is of two words.
+    # Do not match inside a word such as "bright", but do match camel case such as camLeft.
     re.compile(
         r"(?:(?<![A-Za-z])(?=(?i:left|right))|(?<=[a-z])(?=L|R))"
         r"(?P<eye>(?i:left|right))(?![a-z])"
@@ -49,4 +49,4 @@ NAMINGS = (
     ),
     Naming(re.compile(r"(?<![A-Za-z])(?P<eye>[LlRr])(?![A-Za-z])"), {"l": "left", "r": "right"}),
 )
-"""The first one by which there are pairs counts."""
+"""The supported schemes, in order of precedence."""

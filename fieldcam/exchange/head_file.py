@@ -20,12 +20,12 @@ class _Head(msgspec.Struct):
 
 
 def encode_head(serials: tuple[str, str]) -> bytes:
-    """The file's content, from the serial numbers of the left and the right eye."""
+    """Encode the left and right serial numbers as the content of `head.json`."""
     return msgspec.json.encode(_Head(*serials)) + b"\n"
 
 
 def read_head(folder: Path) -> tuple[str, str] | None:
-    """The serial numbers of the left and the right eye; None where nobody wrote them down."""
+    """Read the left and right serial numbers, or return None if there is no `head.json`."""
     path = folder / FILE_NAME
     if not path.exists():
         return None

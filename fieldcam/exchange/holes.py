@@ -16,32 +16,34 @@ from fieldcam.values import BoolMask, ImageU8
 
 Values = npt.NDArray[np.uint8]
 Run = tuple[int, int]
-"""The first value, and the one behind the last, as they lie in the file."""
+"""A half-open range of byte offsets."""
 
 MIN_BYTES = 2048
-"""Four sectors: less than this hides no fruitlet."""
+"""Four disk sectors. A smaller gap cannot hide a fruitlet."""
 PERIOD = 48
-"""Bytes: a fill of 1, 2, 4, 8 or 16, or a pixel of 3, comes again after so many."""
+"""A fill pattern of 1, 2, 3, 4, 8 or 16 bytes repeats with this period."""
 ABRUPT = 0.05
-"""Share of the values beside a hole that differ from it; in whole pictures, darkened until half
-of each is black or lightened until much of it is white, 0.031 at most do."""
+"""The fraction of values next to a gap that must differ from it.
+
+Intact images reach at most 0.031, even when half black or largely saturated.
+"""
 FADING = 0.75
-"""Where a lens sees the dark begin, each row differs in fewer values than the one beyond it."""
+"""At a natural fade to dark, each row has fewer differing values than the next one out."""
 DIFFERENT = 2
-"""Grey levels: more than what a smooth gradient changes from row to row."""
+"""In gray levels. A smooth gradient changes less than this from row to row."""
 MAX_MARGIN_ROWS = 64
-"""Of a sensor, at the beginning or end of its image."""
+"""The largest sensor margin at the top or bottom of an image."""
 MIN_ROWS = 8
-"""Of one content, one after the other."""
+"""The minimum number of consecutive identical rows."""
 LIVELY = 0.5
-"""Share of neighbouring values that differ in a picture; in a drawing few do."""
+"""The fraction of adjacent values that differ in a photo. Few differ in a drawing."""
 MIN_TELLING = 32
-"""Values of a row; fewer that are neither black nor white say nothing about it."""
+"""A row with fewer values that are neither black nor white is inconclusive."""
 
 
 def torn_eyes(eyes: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
-    """The names of those that lack a part, each given as its file and its image (H, W[, 3])."""
-    # What is no raw image may have been rectified, or cut out, before it was stored.
+    """Return the sides whose image is incomplete, given each file and (H, W[, 3]) image."""
+    # An image that is not raw may have been rectified or cropped before it was stored.
     return tuple(
         name
         for name, (path, image) in eyes.items()
@@ -50,7 +52,7 @@ def torn_eyes(eyes: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
 
 
 def has_hole(image: ImageU8) -> bool:
-    """Of (H, W) or (H, W, 3), as stored or developed; a black margin is no hole."""
+    """Return whether an (H, W) or (H, W, 3) image has a gap, ignoring black margins."""
     rows = _stored_rows(image)
     return _has_repeated_rows(rows) or any(
         _is_abrupt(rows, run) for run in _repeating_runs(rows) if run[0] > 0 and run[1] < rows.size
@@ -58,9 +60,10 @@ def has_hole(image: ImageU8) -> bool:
 
 
 def is_cut_short(image: ImageU8) -> bool:
-    """Whether beginning or end is missing; (H, W) or (H, W, 3), only as the sensor gave it.
+    """Return whether the start or end of a raw (H, W) or (H, W, 3) image is missing.
 
-    A rectified one has black margins, and a sensor's own margin is narrow and ends with a row.
+    This does not work for rectified images, which have black margins. A sensor's own margin is
+    narrow and ends at a row boundary.
     """
     rows = _stored_rows(image)
     return any(
@@ -71,17 +74,17 @@ def is_cut_short(image: ImageU8) -> bool:
 
 
 def _stored_rows(image: ImageU8) -> Values:
-    """(H, bytes of a row): grey that was read as colour is one value a pixel in its file."""
+    """Return (H, bytes per row), with one byte per pixel for grayscale decoded as RGB."""
     if image.ndim == 3 and (image == image[..., :1]).all():
         image = image[..., 0]
     return np.ascontiguousarray(image).reshape(image.shape[0], -1)
 
 
 def _repeating_runs(rows: Values) -> list[Run]:
-    """Where a fill comes again and again, for long enough to judge."""
+    """Return the runs of a repeating fill pattern that are long enough to matter."""
     flat = rows.reshape(-1)
     blocks = flat[: len(flat) // PERIOD * PERIOD].reshape(-1, PERIOD)
-    # Each run holds so many blocks that are the same; pictures with any are few.
+    # Quick rejection: a run implies many identical blocks, which few images have.
     if not _longest((blocks[1:] == blocks[:-1]).all(axis=1), MIN_BYTES // PERIOD - 2):
         return []
     starts, ends = _stretches(flat[PERIOD:] == flat[:-PERIOD])
@@ -91,9 +94,9 @@ def _repeating_runs(rows: Values) -> list[Run]:
 
 
 def _is_abrupt(rows: Values, run: Run) -> bool:
-    """Whether what lies above its first row and below its last is something else.
+    """Return whether the data just above and below a run differs abruptly from it.
 
-    Of a hole over whole rows one end does: the other may lie in the dark.
+    For a run of whole rows one abrupt end is enough, because the other may be in a dark area.
     """
     start, end = run
     width = rows.shape[1]
@@ -113,9 +116,9 @@ def _ends_at_once(length: int, beside: int, beyond: int) -> bool:
 
 
 def _differing(rows: Values, run: Run, first: int, length: int) -> int:
-    """How many values from `first` on the run, going on there, would not have.
+    """Count the values from `first` onward that differ from the run's fill pattern.
 
-    Those of a drawing, which repeat themselves, are none: its figures end with a row.
+    Values that repeat, as in a drawing, are not counted, because shapes end at row boundaries.
     """
     flat = rows.reshape(-1)
     places = np.arange(max(first, 0), min(first + length, len(flat)))
@@ -125,7 +128,7 @@ def _differing(rows: Values, run: Run, first: int, length: int) -> int:
 
 
 def _is_margin(rows: Values, run: Run) -> bool:
-    """Whether it may end with a row: a picture's own dark may join the margin to the row's end."""
+    """Return whether a run could be a sensor margin, possibly adjoining a dark area."""
     start, end = run
     width = rows.shape[1]
     if end - start > MAX_MARGIN_ROWS * width:
@@ -138,18 +141,18 @@ def _is_margin(rows: Values, run: Run) -> bool:
 
 
 def _has_repeated_rows(rows: Values) -> bool:
-    """Rows that a transfer gave again; a Bayer filter's come in pairs."""
+    """Return whether a transfer repeated rows, singly or in Bayer pairs."""
     return any(_repeats(rows, apart) for apart in (1, 2))
 
 
 def _repeats(rows: Values, apart: int) -> bool:
-    # Few columns do to see that no two rows are the same.
+    # A few columns are enough to rule out identical rows.
     few = rows[:, :: max(rows.shape[1] // 64, 1)]
     again = (few[apart:] == few[:-apart]).all(axis=1)
     if not _longest(again, MIN_ROWS):
         return False
     changed = rows[apart:] != rows[:-apart]
-    # Black stays black and white stays white, whatever the noise.
+    # Clipped black and white values repeat despite noise.
     telling = (rows > 0) & (rows < 255)
     lively = _share((rows[:, 1:] != rows[:, :-1]).sum(axis=1), telling.sum(axis=1))
     again = ~changed.any(axis=1) & (lively[apart:] >= LIVELY)
@@ -157,17 +160,17 @@ def _repeats(rows: Values, apart: int) -> bool:
 
 
 def _share(of: npt.NDArray[np.int64], telling: npt.NDArray[np.int64]) -> npt.NDArray[np.float64]:
-    """None of a row that says nothing."""
+    """Return each row's fraction, or 0 for inconclusive rows."""
     return np.where(telling >= MIN_TELLING, of / np.maximum(telling, 1), 0.0)
 
 
 def _longest(marked: BoolMask, least: int) -> bool:
-    """Whether so many in a row are marked."""
+    """Return whether at least `min_length` consecutive entries are marked."""
     starts, ends = _stretches(marked)
     return bool((ends - starts >= least).any())
 
 
 def _stretches(marked: BoolMask) -> tuple[npt.NDArray[np.intp], npt.NDArray[np.intp]]:
-    """The first of each stretch of marked ones, and the one behind its last."""
+    """Return the starts and exclusive ends of all runs of marked entries."""
     edges = np.flatnonzero(np.diff(marked, prepend=False, append=False))
     return edges[::2], edges[1::2]

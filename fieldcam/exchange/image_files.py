@@ -20,21 +20,21 @@ from fieldcam.foreign.files import read_foreign
 
 @dataclass(frozen=True, slots=True)
 class ImageFile:
-    """One file whose structure was checked up to its end."""
+    """An image file whose whole structure has been validated, but not decoded."""
 
     name: str
-    """For sentences about it."""
+    """The name used in messages."""
     content: bytes
     header: ImageHeader
 
     @property
     def size_px(self) -> tuple[int, int]:
-        """Width and height."""
+        """The image width and height."""
         return self.header.width_px, self.header.height_px
 
     @property
     def suffix(self) -> str:
-        """The ending that fits its content, whatever it was called."""
+        """The suffix that matches the content, regardless of the file's name."""
         if self.content.startswith(PNG_SIGNATURE):
             return ".png"
         if self.content.startswith(JPEG_SIGNATURE):
@@ -43,12 +43,12 @@ class ImageFile:
 
 
 def read_image_file(path: Path) -> ImageFile:
-    """A PNG, JPEG, PGM or PPM file."""
+    """Read and validate a PNG, JPEG, PGM or PPM file."""
     return checked_image(read_foreign(path, IMAGE), str(path))
 
 
 def checked_image(content: bytes, name: str) -> ImageFile:
-    """The same, of what was read already."""
+    """Validate the content of a PNG, JPEG, PGM or PPM file."""
     if not content:
         raise ImageUnreadable(f"{name} is empty.")
     try:
@@ -62,7 +62,7 @@ def checked_image(content: bytes, name: str) -> ImageFile:
 
 
 def check_same_size(left: ImageFile, right: ImageFile) -> None:
-    """Refuses two images that cannot be of one exposure."""
+    """Raise PairMismatchError if two images differ in size."""
     if left.size_px != right.size_px:
         raise PairMismatch(
             f"{left.name} has {_text(left.size_px)}, {right.name} {_text(right.size_px)}.",

@@ -1,4 +1,9 @@
-"""Reads and writes image files."""
+"""Reading and writing of image files, and detection of partly corrupted images.
+
+A memory card or cable loses bytes in file order. The gap is filled with a constant or a pattern, or
+repeats a row, so it continues across rows and ends abruptly. A uniform area in a real scene, such
+as the night sky or a saturated card, fades out or ends independently of the rows.
+"""
 
 from pathlib import Path
 
@@ -14,50 +19,50 @@ from fieldcam.values import Calibration, ImageU8
 
 
 def read_image(path: Path) -> ImageU8:
-    """RGB (H, W, 3) from an 8-bit PNG, JPEG, PGM or PPM file.
+    """Read an 8-bit PNG, JPEG, PGM or PPM file as (H, W, 3) RGB.
 
-    Grey becomes three equal channels, transparency is dropped, and a turn noted
-    in the file's metadata is not applied: a calibration holds for the sensor.
+    Grayscale becomes three equal channels, and transparency is dropped. EXIF orientation is ignored
+    because the calibration refers to the sensor.
     """
     return _pixels(read_image_file(path))
 
 
 def decode_image(content: bytes, name: str) -> ImageU8:
-    """The same (H, W, 3), of what was read already; `name` is for the error's sentence."""
+    """Decode file content to (H, W, 3) like `read_image`, using `name` in errors."""
     return _pixels(checked_image(content, name))
 
 
 def read_pair(left_path: Path, right_path: Path) -> tuple[ImageU8, ImageU8]:
-    """Both eyes' images (H, W, 3), checked to have the same size."""
+    """Read the (H, W, 3) left and right images and check that their sizes match."""
     left, right = read_image_file(left_path), read_image_file(right_path)
     check_same_size(left, right)
     return _pixels(left), _pixels(right)
 
 
 def check_against(calibration: Calibration, image: ImageU8) -> None:
-    """Refuses an image (H, W, 3) whose size is not the calibration's."""
+    """Raise PairMismatchError if an (H, W, 3) image's size differs from the calibration's."""
     check_size((image.shape[1], image.shape[0]), calibration.size_px)
 
 
 def check_png_target(path: Path) -> None:
-    """Raise BadInput where `write_png` could not write; found out before the work, not after."""
+    """Raise InputError if `write_png` could not write to this path."""
     check_target(path, ".png", "the picture is written as PNG")
 
 
 def write_png(path: Path, image: ImageU8) -> None:
-    """Writes RGB (H, W, 3) or grey (H, W)."""
+    """Write an (H, W, 3) RGB or (H, W) grayscale image as PNG."""
     write_target(path, encode_png(image))
 
 
 def encode_png(image: ImageU8) -> bytes:
-    """A file of RGB (H, W, 3) or grey (H, W)."""
+    """Encode an (H, W, 3) RGB or (H, W) grayscale image as PNG."""
     stored = image if image.ndim == 2 else np.ascontiguousarray(image[..., ::-1])
     _done, encoded = cv2.imencode(".png", stored)
     return encoded.tobytes()
 
 
 def _pixels(file: ImageFile) -> ImageU8:
-    """(H, W, 3)."""
+    """Decode a validated file to (H, W, 3) RGB."""
     if file.header.pixels_at:
         return as_rgb(decode_raw(file.content, file.name)).copy()
     flags = cv2.IMREAD_COLOR_RGB | cv2.IMREAD_IGNORE_ORIENTATION

@@ -1,4 +1,4 @@
-"""The files of one recorded pair, checked before any of them is kept."""
+"""Loading and validation of a recorded pair's files before they are imported."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,14 +17,14 @@ from fieldcam.values import PixelFormat
 
 @dataclass(frozen=True, slots=True, eq=False)
 class PairFiles:
-    """Both images and their calibration, byte for byte."""
+    """The unmodified contents of both images and their calibration."""
 
     left: ImageFile
     right: ImageFile
     calibration: bytes
 
     def contents(self, file: CaptureFile) -> Iterator[tuple[Path, bytes]]:
-        """What was read from each of the capture's files."""
+        """Yield the path and content of each of the capture's files."""
         yield file.left, self.left.content
         yield file.right, self.right.content
         if file.calibration is not None:
@@ -32,12 +32,12 @@ class PairFiles:
 
     @property
     def pixel_format(self) -> PixelFormat:
-        """A PGM that was exported is grey; nothing in it says which colour filter it had."""
+        """The pixel format. A PGM counts as grayscale because it does not record a Bayer pattern."""
         return PixelFormat.MONO8 if self.left.suffix == ".pgm" else PixelFormat.RGB8
 
 
 def read_pair_files(file: CaptureFile) -> PairFiles:
-    """Raises BadInput where the pair could not be sized."""
+    """Load a pair's files, raising InputError if the pair could not be analyzed."""
     if file.calibration is None or file.obstacle:
         raise BadInput(file.obstacle)
     left, right = read_image_file(file.left), read_image_file(file.right)
@@ -49,7 +49,7 @@ def read_pair_files(file: CaptureFile) -> PairFiles:
 
 @lru_cache(maxsize=4)
 def _checked_calibration(path: Path, size_px: tuple[int, int]) -> bytes:
-    """Its content, if it describes a camera that gives images of this size."""
+    """Return a calibration file's content after checking it against the image size."""
     found = load_camera(path, size_px)
     check_size(size_px, found.size_px)
     return read_foreign(path, CALIBRATION)

@@ -1,4 +1,4 @@
-"""Point clouds as PLY, which CloudCompare, MeshLab, Open3D and others read."""
+"""Export of point clouds as PLY for CloudCompare, MeshLab, Open3D and similar tools."""
 
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -18,14 +18,14 @@ VERTEX = np.dtype(
         ("target", "u1"),
     ]
 )
-"""`fruitlet` is -1 where there is none, and `target` 1 on fruitlets of the tagged cluster."""
+"""The vertex layout. `fruitlet` is -1 for background, and `target` is 1 in the tagged cluster."""
 _TYPES = {"<f4": "float", "|u1": "uchar", "<i2": "short"}
 
 
 def ply_files(pictures: Iterable[tuple[CheckedPicture, ImageU8]]) -> Iterator[tuple[str, bytes]]:
-    """A name and a content for each picture with depth.
+    """Yield a file name and content for each capture that has depth.
 
-    Pictures come with their rectified left image (H, W, 3).
+    Each capture comes with its rectified (H, W, 3) left image.
     """
     for picture, left in pictures:
         if picture.reading.window is not None:
@@ -33,9 +33,9 @@ def ply_files(pictures: Iterable[tuple[CheckedPicture, ImageU8]]) -> Iterator[tu
 
 
 def picture_ply(picture: CheckedPicture, window: DisparityWindow, left: ImageU8) -> bytes:
-    """All that a picture's disparity shows, in the colours of its rectified left image (H, W, 3).
+    """Encode a capture's point cloud, colored from its rectified (H, W, 3) left image.
 
-    Points are in the camera frame, mm.
+    Points are in the camera frame, in mm.
     """
     reading, region, disparity_px = picture.reading, window.region, window.disparity_px.copy()
     disparity_px[depth_edges(disparity_px, CloudParameters().jump_ratio)] = np.nan
@@ -54,7 +54,7 @@ def picture_ply(picture: CheckedPicture, window: DisparityWindow, left: ImageU8)
 
 
 def encode_ply(vertices: npt.NDArray[Any], comments: Iterable[str]) -> bytes:
-    """A file of points (N,) whose fields are those of VERTEX."""
+    """Encode (N,) vertices of dtype `VERTEX` as a PLY file."""
     lines = [
         "ply",
         "format binary_little_endian 1.0",

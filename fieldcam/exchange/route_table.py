@@ -1,8 +1,8 @@
-"""Reads a planned route: a table with the columns `tree` and `tag`, in walking order.
+"""Reading of a planned route from a table of `tree` and `tag` in walking order.
 
-Spreadsheets differ, so a CSV table with any separator, a workbook and a title above the heading
-will do, other columns are passed over, an empty tree repeats the one above, and a table of just
-two columns needs no heading.
+The table can be a workbook or a CSV file with any separator, and may have a title above its header.
+Other columns are ignored, an empty tree repeats the one above, and a two-column table needs no
+header.
 """
 
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ _WHAT_IS_NEEDED = "It needs the columns tree and tag, in walking order."
 
 
 def read_route(path: Path) -> PlannedRoute:
-    """Raises BadInput with the line, or the sheet and row, that is wrong."""
+    """Read a route, raising InputError with the location of any problem."""
     table = _table(path)
     problems = Problems(path.name)
     problems.add(*table.bad_rows)
@@ -42,7 +42,7 @@ def read_route(path: Path) -> PlannedRoute:
 
 
 def _table(path: Path) -> Table:
-    """Of the only sheet that holds a route."""
+    """Return the table of the only sheet that contains a route."""
     filled = [sheet for sheet in read_sheets(path) if sheet.rows]
     if not filled:
         raise BadInput(f"{path.name} is empty.", _WHAT_IS_NEEDED)
@@ -75,7 +75,7 @@ def _rows(table: Table) -> tuple[list[TableRow], str]:
 
 
 def _check_together(trees: Sequence[StandingTree]) -> None:
-    """A tree that comes again may be another one, numbered anew in its row."""
+    """Reject a tree number that recurs, since it could be a tree in another row."""
     left: dict[str, str] = {}
     before = ""
     for each in trees:

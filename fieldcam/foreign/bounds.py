@@ -1,4 +1,4 @@
-"""What a file from elsewhere may cost to read; every reader takes its bounds from here."""
+"""Resource limits for untrusted files, and readers that enforce them."""
 
 from dataclasses import dataclass
 
@@ -15,86 +15,86 @@ MIB = 2**20
 
 @dataclass(frozen=True, slots=True)
 class Bound:
-    """One kind of file."""
+    """The resource limits for one kind of file."""
 
     what: str
-    """For sentences, as in "There is no calibration file …"."""
+    """The name used in messages, such as "calibration file"."""
     most_bytes: int
     refusal: type[BadInput] = BadInput
     most_cpu_s: int = 5
-    """Of a reader in a process of its own; the interpreter's start is part of it."""
+    """The CPU time limit of a parser subprocess, including interpreter startup."""
     most_memory_bytes: int = 400 * MIB
-    """Of the same."""
+    """The memory limit of a parser subprocess."""
 
     @property
     def one(self) -> str:
-        """With its article."""
+        """The name with its indefinite article."""
         return f"{'an' if self.what[0] in 'aeiou' else 'a'} {self.what}"
 
     def refuse(self, sentence: str, hint: str = "") -> BadInput:
-        """The error that readers of this kind raise."""
+        """Return an error of the type that this kind of file raises."""
         return self.refusal(sentence, hint)
 
 
 CALIBRATION = Bound("calibration file", MIB, CalibrationInvalid)
 TARBALL = Bound("calibration file", 512 * MIB, CalibrationInvalid)
-"""With the pictures that it was made from."""
+"""A calibration archive includes its source images."""
 HEAD = Bound("file about a head", MIB)
 CAMERA_SETTINGS = Bound("file of camera settings", MIB, CameraSettingsInvalid)
 FEATURES = Bound("feature file", 16 * MIB, FeatureFileInvalid)
-"""GenICam XML, packed or unpacked; the largest seen has 4 MiB."""
+"""GenICam XML, compressed or not. The largest known file is 4 MiB."""
 IMAGE = Bound("image", 128 * MIB, ImageUnreadable)
 TABLE = Bound("table", 64 * MIB)
-"""The largest that anybody measured has some 10,000 rows."""
+"""The largest known table has about 10,000 rows."""
 LOG = Bound("file of rows", 256 * MIB)
-"""25 readings of some 100 KB each are 3 MB."""
+"""25 results of about 100 KB each take 3 MB."""
 RECEIPT = Bound("receipt of an office", 64 * MIB)
-"""Some 130 bytes for each 25 readings of a device."""
+"""About 130 bytes per 25 results of a device."""
 PLACE = Bound("file that names a place", 64)
 PUBLIC_KEY = Bound("public key", 16 * 1024)
 
 MAX_PIXELS = 25_000_000
-"""Of one picture; a stereo head's has 1.6 million. Outlining fruit in so many takes 2.4 GB."""
+"""Per image. The stereo camera has 1.6 million, and segmenting at this limit takes 2.4 GB."""
 MAX_IMAGE_PARTS = 100_000
-"""Chunks of a PNG, segments of a JPEG; 10,000 are many."""
+"""PNG chunks or JPEG segments. 10,000 is already unusual."""
 MAX_JPEG_SCANS = 100
-"""Each is a pass over all pixels; a progressive picture has about ten."""
+"""Each scan is a pass over all pixels. A progressive JPEG has about ten."""
 MAX_PNM_HEADER_BYTES = 4096
 
 MAX_YAML_PARTS = 50_000
-"""Scalars, lists and mappings of a calibration, each use of an alias counted."""
+"""Scalars, lists and mappings in a calibration file, counting each use of an alias."""
 DEEPEST_YAML = 20
 
 MAX_FEATURE_ELEMENTS = 100_000
-"""Of a feature file, structures spelt out; the largest seen has 29,000."""
+"""Per feature file, with structures expanded. The largest known file has 29,000."""
 DEEPEST_ELEMENTS = 32
-"""Of a feature file, and of a workbook's XML."""
+"""The nesting limit for feature files and workbook XML."""
 MAX_FORMULA_CHARS, MAX_FORMULA_TEXT = 20_000, 500_000
-"""Characters, of one and of all; the longest one seen in a camera's file has 2,052."""
+"""Characters per formula and in all formulas. The longest known formula has 2,052."""
 MAX_VISITS = 100_000
-"""Of a feature file's nodes, for one answer; the hungriest feature seen takes 1,141."""
+"""Node visits per feature access. The most expensive known feature takes 1,141."""
 MAX_LISTING_CPU_S = 3.0
-"""For a list of all features; a camera's takes half a second."""
+"""For listing all features, which takes half a second for a real camera."""
 
 MAX_TEXT_BYTES = 16 * MIB
-"""Of a CSV table."""
+"""Per CSV table."""
 MAX_UNPACKED_BYTES = 64 * MIB
-"""Of all parts of a workbook together."""
+"""For all parts of a workbook together."""
 MAX_ROWS = 200_000
-"""Of a table, that hold something."""
+"""Nonempty rows per table."""
 LAST_ROW = 1_048_576
-"""Of a sheet; spreadsheet programs end there."""
+"""The last row that spreadsheet programs support."""
 MAX_CELLS = 2_000_000
-"""Of a sheet, empty ones before a filled one counted."""
+"""Per sheet, counting empty cells that precede a filled one."""
 MAX_SHEETS = 400
-"""A day of the year each, and a few more."""
+"""Enough for one sheet per day of the year."""
 MAX_TITLE_ROWS = 20
-"""That may stand above a table's heading."""
+"""Rows allowed above a table's header."""
 MAX_NAME_CHARS = 100
 """Length of a tree, row or fruitlet name in a table."""
 MAX_FRUITS = 30_000
-"""Of a caliper table: 4,000 clusters take seconds, and room grows with their number."""
+"""Per caliper table. 4,000 clusters take seconds, and memory grows with their number."""
 MAX_WORKBOOK_ELEMENTS = 500_000
-"""Of a workbook's XML; 10,000 rows of 12 cells are 250,000, which take seconds."""
+"""XML elements per workbook. 10,000 rows of 12 cells have 250,000 and take seconds."""
 MAX_HOLLOW_ELEMENTS = 100_000
-"""Of these, such as hold nothing: rows and cells that were only formatted."""
+"""Empty XML elements per workbook, such as rows and cells that have only formatting."""

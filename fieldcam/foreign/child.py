@@ -1,8 +1,8 @@
-"""Runs a reader in a process of its own, which the kernel ends where it costs too much.
+"""Parsing of untrusted files in a subprocess with CPU and memory limits.
 
-For readers that can keep no bounds themselves, as libraries that unpack, or build a whole
-document, before they can be asked about it: `python -m fieldcam.foreign.child MODULE
-FUNCTION PATH CPU_S MEMORY_BYTES PARENT_PID`.
+This is for libraries that cannot enforce limits themselves, such as those that unpack or build a
+whole document at once. The subprocess runs as `python -m fieldcam._util.sandbox MODULE FUNCTION
+PATH CPU_S MEMORY_BYTES PARENT_PID`.
 """
 
 import importlib
@@ -25,19 +25,19 @@ from fieldcam.safe_path import PYTHON
 Found = TypeVar("Found")
 
 WAIT_PER_CPU_S = 6
-"""A busy machine gives a process no more than a part of its time."""
+"""Wall-clock seconds allowed per CPU second, because the machine may be busy."""
 _STOPPED_BY_KERNEL = (-signal.SIGXCPU, -signal.SIGKILL)
 _LAST_WORDS = 2000
-"""Characters of a reader that broke off, for the log."""
+"""The number of trailing stderr characters to log when the parser crashes."""
 
 log = logging.getLogger(__name__)
 
 
 def read_in_child(read: Callable[[Path], Found], path: Path, bound: Bound) -> Found:
-    """What `read`, a function of a module, makes of the file.
+    """Call the module-level function `read` on a file in a subprocess and return its result.
 
-    Raises what it raises of our own errors, and the bound's where it takes too long, needs
-    too much memory, or breaks off.
+    A FieldcamError from `read` is raised again. The limits' error is raised if the subprocess takes
+    too long, uses too much memory or crashes.
     """
     command = [*PYTHON, "-m", __name__, read.__module__, read.__qualname__, str(path)]
     command += [str(bound.most_cpu_s), str(bound.most_memory_bytes), str(os.getpid())]
@@ -56,7 +56,7 @@ def read_in_child(read: Callable[[Path], Found], path: Path, bound: Bound) -> Fo
     if done.returncode != 0:
         log.warning("%s: %s", path, done.stderr[-_LAST_WORDS:].decode(errors="replace"))
         raise bound.refuse(f"{path} is damaged: its reader broke off.")
-    answer = pickle.loads(done.stdout)  # of a process of ours
+    answer = pickle.loads(done.stdout)  # From our own subprocess.
     if isinstance(answer, FieldcamError):
         raise answer
     if isinstance(answer, MemoryError):
@@ -75,7 +75,7 @@ def _main(module: str, function: str, path: str, *numbers: str) -> None:
     resource.setrlimit(resource.RLIMIT_CPU, (cpu_s, cpu_s + 1))
     resource.setrlimit(resource.RLIMIT_DATA, (memory_bytes, memory_bytes))
     answers = os.dup(1)
-    os.dup2(2, 1)  # what a library prints is no answer
+    os.dup2(2, 1)  # Keep library output out of the result.
     answer: object
     try:
         answer = getattr(importlib.import_module(module), function)(Path(path))

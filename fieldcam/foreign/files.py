@@ -11,7 +11,7 @@ from fieldcam.foreign.bounds import Bound
 
 
 def read_foreign(path: Path, bound: Bound) -> bytes:
-    """The whole file; raises the bound's error where it is none, cannot be read, or is too long."""
+    """Read a whole file, raising the limits' error if it is missing, unreadable or too large."""
     with open_foreign(path, bound) as file:
         content = file.read(bound.most_bytes + 1)
     if len(content) > bound.most_bytes:
@@ -21,12 +21,12 @@ def read_foreign(path: Path, bound: Bound) -> bytes:
 
 @contextmanager
 def open_foreign(path: Path, bound: Bound) -> Iterator[BinaryIO]:
-    """The file, opened to be read; raises the same.
+    """Open a regular file for reading, with the same checks as `read_untrusted`.
 
-    A pipe or a device is no file: it may have no end, or never begin.
+    Pipes and devices are rejected because they may block or never end.
     """
     try:
-        # Without O_NONBLOCK, opening a pipe waits for somebody to write into it.
+        # Without O_NONBLOCK, opening a pipe blocks until there is a writer.
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
         with open(descriptor, "rb") as file:  # noqa: PTH123 (it is a descriptor)
             found = os.fstat(descriptor)
@@ -40,12 +40,12 @@ def open_foreign(path: Path, bound: Bound) -> Iterator[BinaryIO]:
         raise _no_folder(path, bound) from error
     except OSError as error:
         raise bound.refuse(f"{path} cannot be read: {error.strerror}.") from error
-    except ValueError as error:  # a NUL in the path
+    except ValueError as error:  # The path contains a NUL.
         raise bound.refuse(f"{path} cannot be read: {error}.") from error
 
 
 def too_large(name: str, bound: Bound) -> Exception:
-    """For readers that find out only while unpacking."""
+    """Return the error for a file that exceeds its size limit, such as while unpacking."""
     return bound.refuse(f"{name} is too large for {bound.one}.")
 
 

@@ -1,7 +1,6 @@
-"""Caliper tables, read in every shape that is in use.
+"""Reading of caliper tables in all common layouts, and writing of the wide layout.
 
-What had to be assumed to read a table is told in notes, a sentence each; what has more
-than one meaning is refused.
+Every assumption made while reading is reported in a note. Ambiguous input is rejected.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -34,15 +33,15 @@ from fieldcam.words import number_of, spelled_out
 
 @dataclass(frozen=True, slots=True)
 class CaliperTable:
-    """A block as somebody measured it with calipers."""
+    """A block's caliper measurements, read from a table."""
 
     record: BlockRecord
     notes: tuple[str, ...]
-    """What was assumed when it was read."""
+    """The assumptions made while reading it."""
     named: bool
     """True if the table names its fruitlets; otherwise they are named by size rank."""
     alternatives: Mapping[BlankMeaning, BlockRecord]
-    """Other plausible readings of the blank cells; empty if the table is unambiguous."""
+    """Other plausible interpretations of the blank cells; empty if the table is unambiguous."""
     cells: Mapping[SizeKey, str]
     """The location of each size in the file, such as "gala.csv, line 3, column 5/18"."""
 
@@ -87,7 +86,7 @@ def read_calipers(
     interpreted = interpret(block or group or spelled_out(path.stem), named, blank)
     places = {(each.cluster, each.fruit, each.day): each.place for each in named}
     if problems:
-        # Typos alone only get a warning, but whoever edits the file should hear of them now.
+        # Typos alone only cause a warning, but list them since the file needs editing anyway.
         problems.add(
             *(BadInput(describe_typo(each, places)) for each in find_typos(interpreted.record))
         )

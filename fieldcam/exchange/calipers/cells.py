@@ -60,8 +60,8 @@ def size_of(text: str, place: str) -> SizeCell:
     """Parse a size cell; a diameter may have a decimal point or comma.
 
     Raises:
-        BadInput: If the text is not a diameter, a known word or a placeholder. The message starts
-            with `place`.
+        InputError: If the text is not a diameter, a known word or a placeholder. The message starts
+            with `location`.
     """
     word = "_".join(text.lower().split())
     if word in PLACEHOLDERS:
@@ -80,7 +80,7 @@ def size_of(text: str, place: str) -> SizeCell:
 
 
 def stated(size: SizeCell, text: str, place: str) -> SizeCell:
-    """The same where a column of states says what became of the fruit."""
+    """Apply the value of a state column to a size cell."""
     if text not in list(Presence):
         raise BadInput(f"{place}: {text!r} is none of {', '.join(Presence)}.")
     if (text == Presence.SIZED) != (size.diameter_mm is not None):
@@ -89,7 +89,7 @@ def stated(size: SizeCell, text: str, place: str) -> SizeCell:
 
 
 def certainty_of(text: str, place: str) -> float:
-    """That a fruit is the one of the visits before."""
+    """Parse a match confidence from 0 to 1."""
     with suppress(ValueError):
         if 0.0 <= (value := float(text)) <= 1.0:
             return value

@@ -23,9 +23,10 @@ SHAPES = (
 
 
 def caliper_table(sheet: Sheet) -> Table | None:
-    """The table of a sheet, None where it has no heading of this kind.
+    """Return a sheet's caliper table, or None if it has no matching header.
 
-    Raises BadInput for a table in centimetres and the like.
+    Raises:
+        InputError: If the sizes are in a unit other than millimeters.
     """
     table = find_table(sheet, _is_heading)
     if table is not None:
@@ -34,7 +35,7 @@ def caliper_table(sheet: Sheet) -> Table | None:
 
 
 def visit_columns(table: Table) -> dict[str, str]:
-    """Columns of sizes by what tells their visit: a date, or a number."""
+    """Return the size columns, keyed by their visit's date or number."""
     found: dict[str, str] = {}
     for name in table.columns:
         if (visit := _visit(name)) is not None:
@@ -46,12 +47,12 @@ def visit_columns(table: Table) -> dict[str, str]:
 
 
 def is_visit_number(visit: str) -> bool:
-    """Whether a visit is told by its number; one of five digits counts days."""
+    """Return whether a visit label is a number. Five digits are a spreadsheet date instead."""
     return whole_number(visit) is not None and visit.isdigit() and not is_day(visit)
 
 
 def authors_fruit(table: Table) -> list[str]:
-    """The columns fl1, fl2 and so on."""
+    """Return the columns fl1, fl2 and so on."""
     found = [name for name in table.columns if _OF_AUTHORS.fullmatch(name)]
     for name in found:
         table.check_once(name)
@@ -65,7 +66,7 @@ def is_known_column(name: str) -> bool:
 
 
 def _is_heading(names: Sequence[str]) -> bool:
-    """Two things of a caliper table at least, so that a missing one can be named."""
+    """Accept a header with any two caliper columns, so that a missing one can be reported."""
     kinds = (
         any(name in CLUSTER for name in names),
         any(name in FRUIT for name in names),

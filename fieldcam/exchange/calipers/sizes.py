@@ -1,4 +1,4 @@
-"""The sizes that a caliper table holds, whatever its shape."""
+"""Validation and normalization of a caliper table's sizes, independent of its layout."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -20,29 +20,29 @@ STRAY_FRACTION = 0.01
 """A date with at most this fraction of the fullest date's sizes is probably mistyped."""
 SIZES_MM = (1.0, 100.0)
 MIN_MEDIAN_MM = 3.5
-"""Of a day: below it the sizes are most likely in centimetres."""
+"""If a day's median is below this, its sizes are probably in centimeters."""
 
 
 @dataclass(frozen=True, slots=True)
 class FruitOnDay:
-    """One cell: a fruit on one day."""
+    """One size cell: a fruit on one day."""
 
     place: str
-    """Where it stands, for complaints."""
+    """The cell's location, for error messages."""
     tree: str
-    """Empty where the table names none."""
+    """Empty if the table has no trees."""
     cluster: int
     fruit: str
-    """Empty where fruits have no names."""
+    """Empty if the fruit have no names."""
     day: date
     written: str
     diameter_mm: float | None
     presence: Presence | None
-    """Where a word, or a column of states, says it."""
+    """The state given by a keyword or a state column."""
     source: SizeSource
     placeholder: Placeholder | None
     certainty: float
-    """Of the match, where a camera measured."""
+    """The match confidence, for camera sizes."""
 
 
 def sizes_of(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[FruitOnDay], str]:
@@ -215,6 +215,6 @@ def _renumbered(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay
 
 
 def _end_of(place: str, here: str) -> str:
-    """A place without what the complaint's own place said already."""
+    """Omit the file name from a location if the message already contains it."""
     file, _, rest = place.partition(", ")
     return rest if here.startswith(f"{file}, ") and rest else place

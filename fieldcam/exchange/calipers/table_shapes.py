@@ -1,4 +1,8 @@
-"""Cells out of the shapes that caliper tables have: long, wide, the peers', the authors'."""
+"""Recognition of a caliper table's layout and columns, and parsing of its cells.
+
+The layouts have one row per measurement (long), per fruitlet (wide), or per cluster and visit (the
+paper's authors).
+"""
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -33,19 +37,19 @@ from fieldcam.words import number_of
 
 @dataclass(frozen=True, slots=True)
 class CaliperCell:
-    """One cell of a size, before the whole file says what its date and trees mean."""
+    """One size cell, before its date and tree name are resolved against the whole file."""
 
     place: str
     tree: StandingTree
     cluster: int
     fruit: str
-    """Empty where fruits have no names."""
+    """Empty if the fruit have no names."""
     day: WrittenDate
     text: str
     size: SizeCell
     source: SizeSource
     certainty: float = 1.0
-    """Of the match, 0 to 1, where the table was made from a camera's sizes."""
+    """The match confidence from 0 to 1, in a table exported from camera sizes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +104,7 @@ def cells_of(
 
 
 def has_dates(table: Table) -> bool:
-    """Whether it can be told when it was measured."""
+    """Return whether a table has dates in a column, its headers or its sheet title."""
     named = table.sheet.title is not None and is_day(table.sheet.title)
     return named or bool(visit_columns(table)) or table.column(DATE) is not None
 
@@ -153,7 +157,7 @@ def _wide(
 
 
 def _said(table: Table, prefix: str) -> dict[str, str]:
-    """Columns of one kind beside the sizes, by what tells their visit."""
+    """Return the columns with a prefix, keyed by the visit that follows the prefix."""
     names = (name for name in table.columns if name.startswith(prefix))
     return {name.removeprefix(prefix): name for name in names}
 
@@ -185,7 +189,7 @@ def _cell(
 
 
 def _day(table: Table, row: TableRow) -> WrittenDate:
-    """From the column of dates, else from the name of the sheet."""
+    """Return a row's date from the date column, or else from the sheet title."""
     column = table.column(DATE)
     if column is not None:
         return _written(table, row.cells[column], row.cell_place(column))

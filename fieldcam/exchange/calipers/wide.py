@@ -15,12 +15,12 @@ Cell = Callable[[FruitletRecord], str]
 
 
 def wide_table(record: BlockRecord) -> str:
-    """The block as CSV `tree,cluster,fruit,diam.<date>...`, one row for each fruitlet.
+    """Format a block as CSV `tree,cluster,fruit,diam.<date>...`, one row per fruitlet.
 
-    Where empty cells would not say enough, as for a fruitlet that a camera could not see,
-    columns `state.<date>` follow, and where a camera measured, `measured_by` says so. Where it is
-    not sure enough that a fruitlet is the one of before, `sure.<date>` holds the certainty, and
-    `doubt` says so, and of growth that no fruitlet has. Sizes are written to 0.01 mm.
+    `state.<date>` columns are added if empty cells would be ambiguous, such as for a fruitlet that
+    the camera could not see. `measured_by` marks camera sizes. `sure.<date>` holds the confidence
+    of uncertain matches, and `doubt` describes those and any implausible growth. Sizes are rounded
+    to 0.01 mm.
     """
     columns = dict(_columns(record))
     rows = ([cell(each) for cell in columns.values()] for each in record.fruitlets)
@@ -56,7 +56,7 @@ def _state(day: date, fruitlet: FruitletRecord) -> str:
 
 
 def _certainty(day: date, fruitlet: FruitletRecord) -> str:
-    """Where it is doubtful; rounded down, so that it stays so."""
+    """Format an uncertain match's confidence, rounding down so that it stays uncertain."""
     seen = fruitlet.sightings.get(day)
     if seen is None or not is_doubtful(seen):
         return ""

@@ -1,1 +1,1 @@
-"""Tables that people keep in spreadsheets: any separator, title rows, workbooks of all kinds."""
+"""Reading of hand-made spreadsheets: CSV with any separator, Excel and OpenDocument."""

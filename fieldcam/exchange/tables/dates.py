@@ -1,7 +1,7 @@
-"""What written dates mean: decided by all dates of a file together, never by one alone.
+"""Parsing of a table's dates, using all of them together to resolve the day order.
 
-5/10/2026 may be the fifth of October or the tenth of May; 5/14/2026 beside it says which.
-Where two readings remain, both are said, and nothing is guessed.
+5/10/2026 could be October 5 or May 10, but 5/14/2026 in the same file decides it. If the order
+stays ambiguous, the error lists both interpretations instead of guessing.
 """
 
 import re
@@ -17,38 +17,38 @@ from fieldcam.exchange.tables.problems import Problems, quote
 
 
 class Order(StrEnum):
-    """In which order numbers say a date."""
+    """The order of the numbers in a date."""
 
     DAY_FIRST = "the day first"
     MONTH_FIRST = "the month first"
     YEAR_FIRST = "the year first"
-    """Of two digits; one of four digits needs no guessing."""
+    """Applies only to two-digit years, since four-digit ones are unambiguous."""
 
 
 @dataclass(frozen=True, slots=True)
 class WrittenDate:
-    """A date as it stands in a table."""
+    """A date as written in a table."""
 
     text: str
     place: str
     typed: bool = True
-    """False for a cell that a spreadsheet program took for a date itself."""
+    """False if the spreadsheet program had already converted the cell to a date."""
 
 
 @dataclass(frozen=True, slots=True)
 class Calendar:
-    """What the dates of a file mean."""
+    """The parsed dates of a file."""
 
     days: Mapping[str, date]
-    """By what is written."""
+    """The dates by their text."""
     notes: tuple[str, ...]
-    """What was assumed, a sentence each."""
+    """The assumptions made while parsing."""
 
 
 _CLOCK = r"\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d+)?)?(?: ?[ap]\.?m\.?)?"
 _ZONE = r"z|(?:utc|gmt)?[+-]\d{1,2}(?::?\d{2})?|utc|gmt"
 _TIME = re.compile(rf"(?:t| |, )({_CLOCK}) ?({_ZONE})?$")
-"""Behind a date, as spreadsheets, ODK and Field Book write it."""
+"""A time after a date, as written by spreadsheets, ODK and Field Book."""
 _UTC = re.compile(r"z|(?:utc|gmt)(?:[+-]0{1,2}(?::?00)?)?|[+-]0{1,2}(?::?00)?")
 _WEEKDAY = re.compile(r"^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*\.?,? ")
 _ISO = re.compile(r"(?P<year>\d{4})([-./])(?P<month>\d{1,2})\2(?P<day>\d{1,2})")
@@ -63,12 +63,12 @@ _PLAIN = (
     re.compile(rf"(?P<day>\d{{1,2}})(?:\.|st|nd|rd|th)?[-/ ]?{_MONTH},?[-/ ]?{_YEAR}"),
     re.compile(rf"{_MONTH}[-/ ]?(?P<day>\d{{1,2}})(?:st|nd|rd|th)?,?[-/ ]{_YEAR}"),
 )
-"""These need no guessing."""
+"""Unambiguous date formats."""
 _NO_YEAR = re.compile(
     rf"\d{{1,2}}[-./ ]+{_NAME}|{_NAME}[-/ ]+\d{{1,2}}|\d{{1,2}}(?:[-/]\d{{1,2}}|\.\d{{1,2}}\.)"
 )
 _PLACEHOLDER_YEAR = 2001
-"""Stands in for a missing year until the day order is known."""
+"""A substitute for a missing year until the day order is known."""
 _YEAR_IN_TITLE = re.compile(r"(?<!\d)20\d{2}(?!\d)")
 _SERIAL = re.compile(r"\d{5}(?:\.\d+)?")
 _FIRST_SERIAL, _LAST_SERIAL = 36526, 73050
@@ -95,14 +95,14 @@ _MONTHS = {
     )
     for name in names.split()
 }
-"""As English, German, French, Spanish, Italian and Portuguese begin them, without accents."""
+"""Unaccented month prefixes in English, German, French, Spanish, Italian and Portuguese."""
 _ONE_SEASON = timedelta(days=366)
 HOW_TO_WRITE = "Write dates as 2026-05-21."
 Readings = Mapping[Order, date]
 
 
 def is_day(text: str) -> bool:
-    """Whether it is written like a date, be there such a day or not."""
+    """Return whether text looks like a date, even an invalid one."""
     written = strip_time(text)
     forms = (_ISO, _COMPACT, _NUMBERS)
     return (
@@ -189,7 +189,7 @@ def _order(
 
 
 def _of_one_season(orders: Sequence[Order], read: Mapping[str, Readings]) -> Sequence[Order]:
-    """With years of two digits nearly all orders read; those that spread over years do not."""
+    """Prefer the orders that put all dates in one season, since two-digit years fit most."""
     near = [
         order
         for order in orders
@@ -219,7 +219,10 @@ def _mixed(first: Mapping[str, WrittenDate], read: Mapping[str, Readings]) -> Ba
 def _refuse_swapped(
     first: Mapping[str, WrittenDate], read: Mapping[str, Readings], days: Mapping[str, date]
 ) -> None:
-    """A program of the other order leaves as text what it cannot read, and swaps the rest."""
+    """Reject dates that a spreadsheet program with the other day order has swapped.
+
+    Such a program leaves the dates that it cannot parse as text and swaps the rest.
+    """
     taken = [text for text, each in first.items() if not each.typed]
     left = [text for text, each in first.items() if each.typed and len(read[text]) < len(Order)]
     if not taken or not left:
@@ -252,7 +255,7 @@ def _notes(read: Mapping[str, Readings], days: Mapping[str, date], order: Order)
 
 
 def _readings(text: str) -> Readings:
-    """The date in each order that gives one; the same in all where it needs no guessing."""
+    """Parse text in each valid order. An unambiguous date is the same in all orders."""
     written = strip_time(text)
     if _lacks_year(text):
         separator = "" if written.endswith(".") else next((c for c in "/-" if c in written), " ")
@@ -273,7 +276,7 @@ def _in_any_order(year: str, month: str, day: str) -> Readings:
 
 
 def _by_order(one: str, two: str, three: str, dotted: bool) -> Readings:
-    """Between dots the day always comes first."""
+    """Parse three numbers in each order. Dot-separated dates always have the day first."""
     if dotted:
         return _in_any_order(three, two, one)
     found = {Order.DAY_FIRST: _day(three, two, one), Order.MONTH_FIRST: _day(three, one, two)}
@@ -299,7 +302,7 @@ def strip_time(text: str) -> str:
 
 
 def _month(name: str) -> str:
-    """Its number; none of the calendar where it is no month."""
+    """Return a month's number, or "0" if the name is not a month."""
     return name if name.isdigit() else str(_MONTHS.get(name[:4]) or _MONTHS.get(name[:3]) or 0)
 
 
@@ -314,7 +317,7 @@ def _serial(text: str) -> bool:
 
 
 def _lacks_year(text: str) -> bool:
-    """Such as 10-May, as Excel shows what was typed as 5/10."""
+    """Return whether a date has no year, such as 10-May, which Excel shows for 5/10."""
     found = _NO_YEAR.fullmatch(strip_time(text))
     return found is not None and all(int(_month(name)) for name in found.groups() if name)
 

@@ -13,12 +13,12 @@ from fieldcam.foreign.bounds import MAX_TEXT_BYTES, MAX_TITLE_ROWS
 
 _SEPARATORS = ";\t,|"
 _SAID = re.compile(r"\"?sep=(.)\"?[;,\t]*", re.IGNORECASE)
-"""A first line by which Excel is told what parts the cells."""
+"""Excel's optional first line that declares the separator."""
 _UTF_16 = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
 def csv_sheet(name: str, data: bytes) -> Sheet:
-    """Raises BadInput for what is no text, and for a line that is none of a table."""
+    """Parse CSV data, raising InputError if it is not text or has a malformed line."""
     if len(data) > MAX_TEXT_BYTES:
         raise too_large(name, f"more than {MAX_TEXT_BYTES >> 20} MB of text")
     lines = _text(name, data).splitlines()
@@ -40,7 +40,7 @@ def _rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple[int
 
 
 def _separator(lines: Sequence[str]) -> str:
-    """The one that most of the first lines have most of; a title has few of the right one."""
+    """Return the separator with the highest median count per line, which ignores titles."""
     first = [line for line in lines if line.strip()][:MAX_TITLE_ROWS]
     if not first:
         return ","

@@ -1,4 +1,8 @@
-"""A table's file: its content says of which kind it is, whatever its name ends in."""
+"""Readers for CSV, Excel and OpenDocument (ODF 1.2) files, detected by their content.
+
+Workbook libraries take about 20 microseconds per XML element. A pre-scan that takes one microsecond
+per element therefore checks the size first.
+"""
 
 from io import BytesIO
 from pathlib import Path
@@ -16,14 +20,15 @@ from fieldcam.words import spelled_out
 
 _ZIP = b"PK\x03\x04"
 _OLD_OFFICE = b"\xd0\xcf\x11\xe0"
-"""How Excel 97 to 2003 files begin, and encrypted ones of today."""
+"""The signature of Excel 97-2003 files and of encrypted modern ones."""
 _AS_WHAT = "Save it as .xlsx, .ods or CSV (UTF-8)."
 
 
 def read_sheets(path: Path) -> list[Sheet]:
-    """The sheets of a CSV table, an Excel workbook or an OpenDocument spreadsheet.
+    """Read the sheets of a CSV table, Excel workbook or OpenDocument spreadsheet.
 
-    Raises BadInput when the file cannot be read, is none of these, or is too large.
+    Raises:
+        InputError: If the file is unreadable, too large or in another format.
     """
     data, name = read_foreign(path, TABLE), spelled_out(path.name)
     if data.startswith(_ZIP):

@@ -1,4 +1,7 @@
-"""Finds a sheet's heading, which titles may stand above and a second row may complete."""
+"""Detection of a sheet's header, filling of merged cells, and unique tree names.
+
+A header may have titles above it and may span two rows.
+"""
 
 import re
 from collections.abc import Callable, Iterator, Sequence
@@ -16,32 +19,32 @@ UNITS = {
     **dict.fromkeys(("in", "inch", "inches", '"', "\u2033"), "inches"),
     **dict.fromkeys(("um", "\u00b5m", "\u03bcm"), "micrometres"),
 }
-"""Of lengths, as headings name them and as people say them; mm need no name."""
+"""The names of the length units other than mm that headers may contain."""
 _ANY_UNIT = "|".join(("mm", *UNITS))
 _UNIT = re.compile(rf"[(\[]?({_ANY_UNIT})[)\]]?")
 _UNIT_BEHIND = re.compile(rf"(?: in)?(?:[._, ]*[(\[]|[., ]+)({_ANY_UNIT})[)\]]?$")
 _NUMBER_BEHIND = re.compile(r"_(?:no|nr|num|number|#)\.?$|#$")
 IsHeading = Callable[[Sequence[str]], bool]
-"""Of the names that `column_names` gives."""
+"""A predicate on the normalized names from `column_names`."""
 
 
 @dataclass(frozen=True, slots=True)
 class TableRow:
-    """One row below the heading."""
+    """One row below the header."""
 
     sheet: Sheet
     columns: dict[str, int]
     number: int
     cells: dict[str, str]
-    """By column."""
+    """The cell texts by column name."""
 
     @property
     def place(self) -> str:
-        """Of the row, for complaints about it."""
+        """The row's location, for error messages."""
         return self.sheet.row_place(self.number)
 
     def cell_place(self, column: str) -> str:
-        """Where the row's cell in this column stands, for a sentence."""
+        """Return the location of the row's cell in a column, for error messages."""
         return self.sheet.cell_place(self.number, self.columns[column], column)
 
     def name(self, column: str) -> str:
@@ -55,7 +58,7 @@ class TableRow:
         return text
 
     def whole(self, column: str, what: str) -> int:
-        """The number in this column, such as a tag's; raises BadInput for anything else."""
+        """Return the whole number in a column, such as a tag, or raise InputError."""
         text = self.cells[column]
         number = whole_number(text)
         if number is None:
@@ -66,38 +69,39 @@ class TableRow:
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """A heading and the rows below it."""
+    """A header and the rows below it."""
 
     sheet: Sheet
     heading: int
-    """Number of its row."""
+    """The header's row number."""
     columns: dict[str, int]
-    """Where each stands, by its name: lower case, without units. The first of equal names."""
+    """The index of the first column with each name, in lowercase and without units."""
     twice: frozenset[str]
-    """Names that more than one column has."""
+    """The names that occur in more than one column."""
     rows: tuple[TableRow, ...]
     titles: tuple[str, ...]
-    """What stands above the heading."""
+    """The text above the header."""
     bad_rows: tuple[BadInput, ...]
     """An error for each row with more cells than headings; such rows are not in `rows`."""
 
     @property
     def name(self) -> str:
+        """The name of the file and sheet."""
         return self.sheet.name
 
     def heading_place(self, column: str) -> str:
-        """Where this column's heading stands, for a sentence."""
+        """Return the location of a column's header, for error messages."""
         return self.sheet.cell_place(self.heading, self.columns[column], column)
 
     def column(self, names: Sequence[str]) -> str | None:
-        """The first of these names that there is; raises BadInput where two columns have it."""
+        """Return the first of these columns that exists, raising InputError if it is duplicated."""
         found = next((name for name in names if name in self.columns), None)
         if found is not None:
             self.check_once(found)
         return found
 
     def check_once(self, name: str) -> None:
-        """Raises BadInput where more than one column has this name."""
+        """Raise InputError if more than one column has this name."""
         if name in self.twice:
             place = self.sheet.row_place(self.heading)
             raise BadInput(f"{place}: there are two columns {name}.")
@@ -112,7 +116,7 @@ def find_table(sheet: Sheet, is_heading: IsHeading) -> Table | None:
 
 
 def column_names(cells: Sequence[str]) -> list[str]:
-    """In lower case with underscores; a unit other than mm behind a name becomes a part of it."""
+    """Normalize headers to lowercase with underscores, keeping units other than mm."""
     return [_column_name(cell) for cell in cells]
 
 
@@ -127,10 +131,10 @@ def _column_name(cell: str) -> str:
 def _candidates(
     rows: Sequence[SheetRow], is_heading: IsHeading
 ) -> Iterator[tuple[int, int, list[str]]]:
-    """Where a heading may begin, how many rows it has, and its names."""
+    """Yield each possible header as its start index, row count and column names."""
     for place, row in enumerate(rows[: MAX_TITLE_ROWS + 1]):
         below = rows[place + 1].cells if place + 1 < len(rows) else ()
-        # What stands above a whole heading, and is no date, is a title.
+        # A row above a complete header is a title unless it contains a date.
         is_title = is_heading(column_names(below)) and not any(map(is_day, row.cells))
         if below and not is_title and (names := _joined(row.cells, below)):
             yield place, 2, names
@@ -138,9 +142,10 @@ def _candidates(
 
 
 def _joined(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
-    """Names that two rows say together: units below names, measures below dates, or the reverse.
+    """Combine a two-row header of names and units, or of measures and dates.
 
-    Empty where the lower row is no second row of a heading.
+    Returns:
+        The column names, or an empty list if the lower row is not part of the header.
     """
     width = max(len(upper), len(lower))
     above = [*upper, *[""] * (width - len(upper))]
@@ -156,7 +161,7 @@ def _joined(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
 
 
 def _with_dates(above: Sequence[str], below: Sequence[str]) -> Iterator[str]:
-    """The upper name goes for all columns up to the next one, as merged cells are written."""
+    """Combine two header rows, extending each upper name rightward as in merged cells."""
     carried = ""
     for one, two in zip(above, below, strict=True):
         carried = one if one else carried
@@ -169,7 +174,7 @@ def _with_dates(above: Sequence[str], below: Sequence[str]) -> Iterator[str]:
 
 
 def _measured_on(name: str, day: str) -> str:
-    """Such as diam.2026-05-10; a unit goes behind."""
+    """Build a name such as diam.2026-05-10, with any unit at the end."""
     unit = _UNIT_BEHIND.search(name.lower())
     return f"{_UNIT_BEHIND.sub('', name.lower())}.{day}{unit[0] if unit else ''}"
 
@@ -179,12 +184,12 @@ def _is_number(cell: str) -> bool:
 
 
 def table_of(sheet: Sheet, place: int, length: int, names: list[str]) -> Table:
-    """The table whose heading is `length` rows from the one at `place` on, with these names."""
+    """Build the table whose header has `length` rows starting at index `start`."""
     heading = sheet.rows[place].number
     columns = {name: names.index(name) for name in names if name}
     twice = frozenset(name for name in columns if names.count(name) > 1)
     width = len(names)
-    # Lists of many sheets of paper repeat their heading.
+    # Skip headers that are repeated on each printed page.
     below = [row for row in sheet.rows[place + length :] if column_names(row.cells) != names]
     rows = tuple(_row(sheet, columns, width, row) for row in below if len(row.cells) <= width)
     bad_rows = tuple(_too_long(sheet, width, row) for row in below if len(row.cells) > width)

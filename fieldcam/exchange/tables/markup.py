@@ -16,9 +16,9 @@ _COPY_IT = "Copy the filled cells into a new workbook, and save that."
 
 
 def check_markup(name: str, archive: ZipFile) -> None:
-    """Raises BadInput where the parts hold too many elements together, or nest them too deep.
+    """Raise InputError if a workbook's XML has too many elements or is nested too deeply.
 
-    A part that is no XML, a picture say, is none of its concern.
+    Parts that are not XML, such as images, are ignored.
     """
     count = _Count(name)
     for part in archive.infolist():
@@ -27,7 +27,7 @@ def check_markup(name: str, archive: ZipFile) -> None:
 
 
 class _Count:
-    """Elements of a workbook's parts, as they come."""
+    """A streaming counter of a workbook's XML elements."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -72,5 +72,5 @@ class _Count:
 
 
 def _leave(*_declared: object) -> None:
-    """The reader refuses it: entities may grow without end."""
+    """Stop at an entity declaration, which could expand without limit. The reader rejects it."""
     raise expat.ExpatError

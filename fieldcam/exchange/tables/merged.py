@@ -8,18 +8,21 @@ from fieldcam.exchange.tables.headings import Table, TableRow
 
 @dataclass(frozen=True, slots=True)
 class Repeated:
-    """Columns whose empty cells take what stands above."""
+    """The columns whose empty cells repeat the value above."""
 
     whole: Sequence[str]
-    """From the widest to the narrowest: within a new tree no cluster goes on."""
+    """Nested columns from widest to narrowest. A cluster does not carry over to a new tree."""
     alone: Sequence[str] = ()
-    """Whatever the others say."""
+    """Columns that repeat regardless of the others."""
     last: str | None = None
-    """Repeated only where the narrowest of `whole` is, on another of `alone`: a fruit."""
+    """A column, such as the fruit, that repeats conditionally.
+
+    It repeats only if the narrowest nested column does and an independent one changes.
+    """
 
 
 def filled_down(table: Table, repeated: Repeated) -> tuple[list[TableRow], str]:
-    """The rows with their empty cells filled, and a note where there were any."""
+    """Fill empty cells from the row above, and return a note if any were filled."""
     rows = list(_filled(table.rows, repeated))
     pairs = zip(table.rows, rows, strict=True)
     changed = [(old, new) for old, new in pairs if old.cells != new.cells]
@@ -45,7 +48,7 @@ def _filled(rows: Sequence[TableRow], repeated: Repeated) -> Iterator[TableRow]:
 def _taken(
     cells: dict[str, str], above: dict[str, str], repeated: Repeated
 ) -> Iterator[tuple[str, str]]:
-    """What empty cells take from the line above."""
+    """Yield the values that a row's empty cells inherit from the row above."""
     for name in repeated.alone:
         if not cells[name] and above[name]:
             yield name, above[name]

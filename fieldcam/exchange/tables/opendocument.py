@@ -22,7 +22,7 @@ _CELLS = (f"{_TABLE}table-cell", f"{_TABLE}covered-table-cell")
 
 
 def opendocument_sheets(name: str, data: bytes) -> list[Sheet]:
-    """All sheets; raises BadInput for what cannot be read."""
+    """Read all sheets of an OpenDocument file, or raise InputError."""
     try:
         with ZipFile(BytesIO(data)) as archive, archive.open("content.xml") as content:
             return list(_sheets(name, content))
@@ -41,13 +41,13 @@ def _sheets(name: str, content: IO[bytes]) -> Iterator[Sheet]:
             read.append(_Rows(name, element.get(f"{_TABLE}name", "").strip()))
         elif event == "end" and element.tag == f"{_TABLE}table-row" and read:
             read[-1].add(element)
-            # Else the whole document would be held at once.
+            # Free the row so that the whole document is never in memory.
             element.clear()
     return (rows.sheet() for rows in read)
 
 
 class _Rows:
-    """The rows of one sheet, as they come."""
+    """A collector of the rows of one OpenDocument sheet."""
 
     def __init__(self, file: str, title: str) -> None:
         self.file, self.title = file, title
@@ -58,7 +58,7 @@ class _Rows:
         self._cells = 0
 
     def add(self, row: Element) -> None:
-        """Once for each time that it is repeated, unless it is empty."""
+        """Add a nonempty row once for each repetition."""
         texts, times = self._texts(row), _times(row, "rows")
         self._count(len(texts) * times)
         if texts and len(self._rows) + times > MAX_ROWS:
@@ -72,7 +72,7 @@ class _Rows:
         return Sheet(self.file, self.title, rows, frozenset(self.dates))
 
     def _texts(self, row: Element) -> list[str]:
-        """Up to the last filled cell."""
+        """Return a row's cell texts up to the last filled cell."""
         texts: list[str] = []
         empty = 0
         for cell in (each for each in row if each.tag in _CELLS):
@@ -90,7 +90,7 @@ class _Rows:
 
 
 def _text(cell: Element, dates: set[str]) -> str:
-    """What the cell is, not how it is shown; a date is written as in ISO 8601."""
+    """Return a cell's underlying value rather than its display text, with ISO 8601 dates."""
     kind = cell.get(f"{_OFFICE}value-type", "")
     if kind == "date" and (day := cell.get(f"{_OFFICE}date-value", "").partition("T")[0]):
         dates.add(day)
@@ -101,5 +101,5 @@ def _text(cell: Element, dates: set[str]) -> str:
 
 
 def _times(element: Element, what: str) -> int:
-    """How often a cell or row stands there; raises ValueError for what is no number."""
+    """Return a cell's or row's repeat count, raising ValueError if it is not a number."""
     return max(1, int(element.get(f"{_TABLE}number-{what}-repeated", "1")))

@@ -1,4 +1,4 @@
-"""One sheet of cells as text, wherever it came from, and where in it each cell stands."""
+"""A format-independent sheet of text cells, and a collector of a table's problems."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,12 +10,12 @@ from fieldcam.values import letter_of
 
 @dataclass(frozen=True, slots=True)
 class SheetRow:
-    """A row that is not empty."""
+    """A nonempty row."""
 
     number: int
-    """Counted from 1, as the program shows it."""
+    """The row number as displayed, starting at 1."""
     cells: tuple[str, ...]
-    """Stripped, without the empty ones at the end."""
+    """The stripped cell texts, without trailing empty cells."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,30 +24,31 @@ class Sheet:
 
     file: str
     title: str | None
-    """Of the sheet; None for a CSV file."""
+    """The sheet title, or None for a CSV file."""
     rows: tuple[SheetRow, ...]
     real_dates: frozenset[str] = frozenset()
-    """Texts of cells that the program took for dates; the others are as somebody typed them."""
+    """The texts of the cells that the spreadsheet program stored as dates."""
     separator: str = ""
-    """Between the cells of a CSV file."""
+    """The separator of a CSV file."""
 
     @property
     def name(self) -> str:
+        """The file name, with the sheet title if there is one."""
         return self.file if self.title is None else f"{self.file}, sheet {self.title}"
 
     def row_place(self, number: int) -> str:
-        """Such as "gala.csv, line 3" and "gala.xlsx, sheet May, row 3"."""
+        """Return a location such as "gala.csv, line 3" or "gala.xlsx, sheet May, row 3"."""
         return f"{self.name}, {'line' if self.title is None else 'row'} {number}"
 
     def cell_place(self, number: int, index: int, heading: str) -> str:
-        """Such as "gala.csv, line 3, column fruit" and "gala.xlsx, sheet May, cell C3"."""
+        """Return a location such as "gala.csv, line 3, column fruit" or "..., cell C3"."""
         if self.title is None:
             return f"{self.row_place(number)}, column {heading}"
         return f"{self.name}, cell {letter_of(index)}{number}"
 
 
 def filled_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[SheetRow, ...]:
-    """Rows that hold something; raises BadInput where they are too many."""
+    """Return the nonempty rows, raising InputError if there are too many."""
     found: list[SheetRow] = []
     for number, cells in rows:
         stripped = [cell.strip() for cell in cells]
@@ -62,23 +63,23 @@ def filled_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[S
 
 
 def too_large(name: str, what: str) -> BadInput:
-    """`what` it holds, such as "more than 5 rows"."""
+    """Return the error for a table that has `excess`, such as "more than 5 rows"."""
     return BadInput(f"{name} holds {what}: that is no table of one block.")
 
 
 def whole_number(text: str) -> int | None:
-    """Of nine digits at most; None for anything else."""
+    """Parse a whole number of up to nine digits, or return None."""
     digits = _digits(text)
     return int(digits) if 0 < len(digits) < 10 else None
 
 
 def label_of(text: str) -> str:
-    """A tree's name; "01" is 1."""
+    """Normalize a tree label, so that "01" becomes "1"."""
     digits = _digits(text)
     return (digits.lstrip("0") or "0") if digits else text
 
 
 def _digits(text: str) -> str:
-    """Of a whole number, empty for anything else; spreadsheets write 17.0 for 17 at times."""
+    """Return a whole number's digits, allowing 17.0 for 17, or "" for other text."""
     digits = text.removesuffix(".0")
     return digits if digits.isascii() and digits.isdigit() else ""

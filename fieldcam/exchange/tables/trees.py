@@ -13,26 +13,29 @@ TREE = ("tree", "tree_id")
 
 @dataclass(frozen=True, slots=True)
 class StandingTree:
-    """A tree as one line of a table calls it."""
+    """A tree as named in one line of a table."""
 
     place: str
-    """Of the line."""
+    """The line's location."""
     row: str
-    """Of trees in the orchard; empty where the table says none."""
+    """The orchard row, or empty if the table has none."""
     tree: str
 
 
 def tree_of(table: Table, row: TableRow) -> StandingTree:
-    """As far as the table says it, in the columns `row` and `tree`."""
+    """Read the tree from the `row` and `tree` columns, where they exist."""
     columns = (table.column(names) for names in (ROW, TREE))
     said = (label_of(row.name(column)) if column else "" for column in columns)
     return StandingTree(row.place, *said)
 
 
 def tree_names(trees: Sequence[StandingTree]) -> tuple[list[str], str]:
-    """A name for each, such as 2-1 for tree 1 of row 2 where each row has a tree 1; and a note.
+    """Return a unique name for each tree, and a note if any was changed.
 
-    Raises BadInput where it is unclear whether a column counts rows of trees, or lines.
+    If tree numbers restart in each row, tree 1 of row 2 becomes 2-1.
+
+    Raises:
+        InputError: If the `row` column could be either orchard rows or line numbers.
     """
     rows_of: dict[str, set[str]] = {}
     for each in trees:

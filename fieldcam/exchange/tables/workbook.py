@@ -32,11 +32,11 @@ DAMAGED = (
     TypeError,
     ValueError,
 )
-"""What openpyxl, and the modules that it reads with, raise for a damaged workbook."""
+"""The exceptions that openpyxl and its dependencies raise for a corrupted workbook."""
 
 
 def workbook_sheets(name: str, data: bytes) -> list[Sheet]:
-    """All sheets with cells; raises BadInput for what cannot be read."""
+    """Read all worksheets of an Excel workbook, or raise InputError."""
     from openpyxl.utils.exceptions import InvalidFileException
 
     try:
@@ -50,7 +50,7 @@ def workbook_sheets(name: str, data: bytes) -> list[Sheet]:
 def _sheets(name: str, data: bytes) -> list[Sheet]:
     from openpyxl import load_workbook
 
-    # Formulas twice: as they are written, and what they came to when last computed.
+    # Load twice, to get both the formulas and their cached values.
     with (
         closing(load_workbook(BytesIO(data), read_only=True, data_only=True)) as values,
         closing(load_workbook(BytesIO(data), read_only=True)) as written,
@@ -73,8 +73,8 @@ def _sheet(file: str, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet) -> 
 
 
 def _rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, tuple[object, ...]]]:
-    """With their numbers; those without any cell are left out."""
-    # What a sheet says of its size is often wrong, and each row would be filled up to it.
+    """Yield the rows that have cells, with their numbers."""
+    # A sheet's declared size is often wrong, and every row would be padded to it.
     sheet.reset_dimensions()
     cells = 0
     for number, row in enumerate(sheet.values, start=1):
