@@ -1,1 +1,1 @@
-"""What all parts know of pictures in memory: grey, colours, mosaics, sizes."""
+"""Image analysis: pure functions from a rectified stereo pair to a cluster's result."""

@@ -6,28 +6,29 @@ import numpy as np
 import numpy.typing as npt
 
 CLIPPED = 250
-"""Grey levels from which a channel may have been brighter than it says."""
+"""The level at which a channel may be saturated."""
 MIN_PIXELS = 20
-"""Fewer say nothing of a surface."""
+"""The minimum number of pixels for a meaningful color ratio."""
 
 
 @dataclass(frozen=True, slots=True)
 class ColourRatio:
-    """Red over green, pixel by pixel.
+    """Statistics of the per-pixel ratio of red to green.
 
-    The flash, the filters of the sensor and its white balance are in it, so that it compares
-    pictures of one camera at one setting, and is no measure of ripeness.
+    The ratio depends on the flash, the sensor's filters and the white balance. It is comparable
+    only for one camera at one setting, and does not measure ripeness.
     """
 
     median: float
     spread: float
-    """Between the quarters of the pixels: the 75th less the 25th percentile."""
+    """The interquartile range."""
 
 
 def red_over_green(pixels: npt.NDArray[np.uint8]) -> ColourRatio | None:
-    """Of RGB pixels (N, 3); saturated and black ones are left out.
+    """Compute the red/green ratio of (N, 3) RGB pixels, ignoring saturated and black ones.
 
-    None where too few are left, and of pictures without colours.
+    Returns:
+        The ratio, or None if too few pixels remain or the image is monochrome.
     """
     red, green = pixels[:, 0].astype(np.float64), pixels[:, 1].astype(np.float64)
     known = (red < CLIPPED) & (green < CLIPPED) & (green > 0)

@@ -1,4 +1,4 @@
-"""Grey pictures, which tags, boards, sharpness and SGBM are read from."""
+"""Grayscale conversion for tag and board detection, sharpness and SGBM."""
 
 import cv2
 import numpy as np
@@ -7,5 +7,5 @@ from fieldcam.values import ImageU8
 
 
 def as_grey(image: ImageU8) -> ImageU8:
-    """(H, W) luminance of an RGB image (H, W, 3); one of one channel as it is."""
+    """Convert an (H, W, 3) RGB image to (H, W) luminance. Grayscale is returned unchanged."""
     return image if image.ndim == 2 else np.asarray(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY))

@@ -1,1 +1,1 @@
-"""From one rectified pair to what it says about a cluster: pure functions on arrays."""
+"""Image analysis: pure functions from a rectified stereo pair to a cluster's result."""

@@ -1,7 +1,6 @@
-"""Fruitlets as points in space (paper section III-E, "Fruitlet Clustering").
+"""Point clouds of fruitlets (paper Section III-E, "Fruitlet Clustering").
 
-Disparity is smoothed and cleared of depth edges inside each fruitlet's own
-window only; the rest of the image is never touched.
+Disparity is smoothed and depth edges are removed only within each fruitlet's window.
 """
 
 from dataclasses import dataclass
@@ -14,29 +13,29 @@ from fieldcam.values import BoolMask, Calibration, DisparityWindow, FloatMap, Ma
 
 NO_POINTS: Points = np.zeros((0, 3), dtype=np.float32)
 FAR_PX = 50.0
-"""Unknown disparities are set this far below the others, out of the filter's reach."""
+"""Unknown disparities are set this far below the others, so that the filter ignores them."""
 NEIGHBOURS_PX = 2
-"""Pixels around a mask that the filters look at; further ones lie on other surfaces."""
+"""The margin around a mask that the filters use. More distant pixels belong to other surfaces."""
 
 
 @dataclass(frozen=True, slots=True)
 class CloudParameters:
-    """Filter settings; the authors' values where they are known."""
+    """Filter settings, using the authors' values where they are known."""
 
     bilateral_diameter_px: int = 15
     bilateral_color_px: float = 1.0
     bilateral_space_px: float = 10.0
     jump_ratio: float = 0.004
-    """Depth step to a neighbour, over depth, that counts as an edge."""
+    """The relative depth difference between neighbors that counts as an edge."""
     min_points: int = 60
     max_from_median_mm: float = 20.0
     max_range_iqr_mm: float = 20.0
-    """Range between the quartiles from which on a cloud is smeared: its median is no depth."""
+    """A cloud with a larger interquartile depth range is smeared, and its median is unreliable."""
     max_view_axis: float = 1.0
-    """A cloud whose longest axis is more parallel than this to the line of sight is smeared.
+    """A cloud is smeared if the cosine between its longest axis and the line of sight exceeds this.
 
-    The authors' 0.8 also drops small fruitlets whose median is right to a pixel; at
-    1 nothing is dropped for it.
+    The authors' 0.8 also rejects small fruitlets whose median is accurate to a pixel. 1 disables
+    the test.
     """
     grid_mm: float = 1.0
 
@@ -46,14 +45,14 @@ PAPER_CLOUDS = CloudParameters(min_points=100, max_range_iqr_mm=np.inf, max_view
 
 @dataclass(frozen=True, slots=True, eq=False)
 class FruitletCloud:
-    """The visible surface of one fruitlet; empty where its depth is unusable."""
+    """The visible surface of one fruitlet, which is empty if its depth is unusable."""
 
     points_mm: Points
-    """Thinned to the grid."""
+    """The points, downsampled to the grid."""
     centroid_mm: tuple[float, float, float] | None
-    """Median point before thinning."""
+    """The median point before downsampling."""
     known: BoolMask
-    """Over the mask's window: pixels with a trusted disparity."""
+    """The pixels of the mask's window that have a reliable disparity."""
 
 
 def fruitlet_cloud(
@@ -62,7 +61,7 @@ def fruitlet_cloud(
     calibration: Calibration,
     parameters: CloudParameters | None = None,
 ) -> FruitletCloud:
-    """Points of one fruitlet's visible surface in the camera frame."""
+    """Compute the points of one fruitlet's visible surface in the camera frame."""
     parameters = parameters or CloudParameters()
     tight = mask.tight
     region = tight.region.grown(NEIGHBOURS_PX)
@@ -81,13 +80,12 @@ def fruitlet_cloud(
 
 
 def bilateral(disparity: FloatMap, parameters: CloudParameters) -> FloatMap:
-    """Bilateral filter of a disparity map (H, W); unknown pixels stay so and lend nothing."""
+    """Apply a bilateral filter to an (H, W) disparity map, ignoring unknown pixels."""
     known = np.isfinite(disparity)
     if not known.any():
         return disparity.copy()
     low, high = float(disparity[known].min()), float(disparity[known].max())
-    # The filter tabulates its weights over the whole range of values, so a few
-    # wild disparities must not stretch it.
+    # The filter tabulates its weights over the whole value range, so clip outliers first.
     middle = float(np.median(disparity[known]))
     low, high = max(low, middle - 2 * FAR_PX), min(high, middle + 2 * FAR_PX)
     filled = np.where(known, np.clip(disparity, low, high), low - FAR_PX).astype(np.float32)
@@ -102,7 +100,7 @@ def bilateral(disparity: FloatMap, parameters: CloudParameters) -> FloatMap:
 
 
 def depth_edges(disparity: FloatMap, jump_ratio: float) -> BoolMask:
-    """Pixels (H, W) whose depth jumps to a neighbour; unknown neighbours do not count."""
+    """Return an (H, W) mask of depth discontinuities, ignoring unknown neighbors."""
     known = np.isfinite(disparity)
     depth = (1.0 / np.where(known, disparity, 1.0)).astype(np.float32)
     kernel = np.ones((3, 3), np.uint8)
@@ -116,7 +114,7 @@ def depth_edges(disparity: FloatMap, jump_ratio: float) -> BoolMask:
 def back_project(
     disparity: FloatMap, region: Region, calibration: Calibration
 ) -> tuple[Points, tuple[npt.NDArray[np.intp], npt.NDArray[np.intp]]]:
-    """Points (N, 3) in mm of the known pixels of a region, and their rows and columns."""
+    """Return the (N, 3) points in mm of a region's known pixels, with their rows and columns."""
     rows, columns = np.nonzero(disparity > 0)
     places = np.stack([columns + region.x0, rows + region.y0], axis=1).astype(np.float64)
     range_mm = calibration.range_mm(disparity[rows, columns])
@@ -124,7 +122,7 @@ def back_project(
 
 
 def keep_consistent(points: Points, parameters: CloudParameters) -> BoolMask | None:
-    """Which points (N,) belong to one compact surface; None where there is none."""
+    """Return an (N,) mask of the points on one compact surface, or None if there is none."""
     if len(points) < parameters.min_points:
         return None
     middle = np.median(points, axis=0)
@@ -141,7 +139,7 @@ def keep_consistent(points: Points, parameters: CloudParameters) -> BoolMask | N
 
 
 def thinned(points: Points, grid_mm: float) -> Points:
-    """One mean point (M, 3) for each occupied cell of a grid fixed to the camera frame."""
+    """Return the (M, 3) means of the occupied cells of a voxel grid in the camera frame."""
     if len(points) == 0:
         return NO_POINTS
     cells = np.floor(points / grid_mm).astype(np.int64)

@@ -1,10 +1,9 @@
-"""Which fruitlets grow from one bud: Algorithm 1 of the paper, section III-E.
+"""Grouping of fruitlets into clusters (Algorithm 1 in Section III-E of the paper).
 
-Louvain communities of the fruitlets nearer than tau1, pairs merged into their
-nearest community, the same again with tau2 for what is left over, then single
-fruitlets added. Everything is worked in a fixed order of the centroids, so the
-order of the input does not matter; centroids are computed anew after each
-merge; a distance of exactly tau makes no edge; the seed is fixed.
+The algorithm finds Louvain communities among fruitlets closer than tau1, merges pairs into their
+nearest community, repeats this with tau2 for the remaining fruitlets, and then adds single
+fruitlets. Centroids are sorted and the seed is fixed, so the input order does not matter. Community
+centroids are recomputed after each merge. A distance of exactly tau makes no edge.
 """
 
 from collections.abc import Sequence
@@ -17,23 +16,23 @@ from fieldcam.values import Floats
 
 Community = tuple[int, ...]
 TARGET_CAP_MM = 150.0
-"""No fruitlet cluster further than this from the tag is the tagged one."""
+"""The maximum distance from the tag to the target cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterParameters:
-    """Thresholds of Algorithm 1, with the authors' values but for `merge_mm`."""
+    """The thresholds of Algorithm 1. All but `merge_mm` have the authors' values."""
 
     tau1_mm: float = 36.0
     tau2_mm: float = 50.0
     merge_mm: float = 38.0
-    """d_c: members of a merged community lie nearer than this to its centroid.
+    """d_c: the maximum distance of a merged community's members from its centroid.
 
-    Tighter than the authors': of a neighbouring cluster often only two fruitlets
-    can be seen, which 50 mm joins to the tagged one.
+    This is tighter than the authors' 50 mm, which merges a neighboring cluster into the target when
+    only two of its fruitlets are visible.
     """
     single_mm: float = 40.0
-    """d_u: the same after a single fruitlet was added."""
+    """d_u: the same limit after adding a single fruitlet."""
     seed: int = 0
 
 
@@ -43,7 +42,7 @@ PAPER_CLUSTERS = ClusterParameters(merge_mm=50.0)
 def clusters(
     centroids_mm: Floats, parameters: ClusterParameters | None = None
 ) -> tuple[Community, ...]:
-    """Group fruitlets by their centroids (N, 3); each is in one community at most."""
+    """Group fruitlets by their (N, 3) centroids. Each joins at most one community."""
     parameters = parameters or ClusterParameters()
     order = np.lexsort(centroids_mm.T[::-1])
     points = centroids_mm[order]
@@ -60,9 +59,9 @@ def clusters(
 def target_cluster(
     communities: Sequence[Community], centroids_mm: Floats, tag_mm: Sequence[float]
 ) -> int | None:
-    """Index of the tagged community: the one nearest the tag, if any is within the cap.
+    """Return the index of the community nearest the tag, or None if it is too far away.
 
-    Members are indices of `centroids_mm`, (N, 3); the tag is at (3,).
+    Community members are indices into the (N, 3) `centroids_mm`. `tag_mm` has shape (3,).
     """
     if not communities:
         return None
@@ -72,10 +71,10 @@ def target_cluster(
 
 
 def with_singles(communities: Sequence[Community], certain: Sequence[int]) -> tuple[Community, ...]:
-    """The communities and each unassigned one of the `certain` fruitlets as one of its own.
+    """Add each unassigned fruitlet in `certain` as a community of its own.
 
-    A cluster that has dropped all but one fruitlet must not hand its tag to
-    the next community; a doubtful detection beside the tag is no such fruitlet.
+    Otherwise a cluster with only one fruitlet left would lose its tag to the next community.
+    Low-confidence detections near the tag must not be in `certain`.
     """
     return tuple(sorted([*communities, *((i,) for i in _unassigned(certain, communities))]))
 
@@ -83,15 +82,14 @@ def with_singles(communities: Sequence[Community], certain: Sequence[int]) -> tu
 def rejoined(
     communities: Sequence[Community], centroids_mm: Floats, merge_mm: float
 ) -> tuple[Community, ...]:
-    """Communities of any size joined, nearest first, while their union fits one bud.
+    """Merge communities of any size, nearest first, while their union fits one bud.
 
-    Members, indices of `centroids_mm` (N, 3), of one bud lie nearer than `merge_mm` to their
-    common centroid.
+    Members are indices into the (N, 3) `centroids_mm`. A union fits if all its members are closer
+    than `merge_mm` to its centroid.
 
-    Louvain splits large clusters of large fruitlets into halves of three or
-    more, which the paper's merging of pairs does not mend. On 170 simulated
-    clusters this raises the share of the tagged fruitlets that are found from
-    0.88 to 0.95, with as few foreign ones.
+    Louvain splits large clusters of large fruitlets into halves of three or more, which the paper's
+    merging of pairs does not fix. On 170 simulated clusters, this step raises the recall of target
+    fruitlets from 0.88 to 0.95 without adding false positives.
     """
     groups = sorted(sorted(c) for c in communities)
     while True:
@@ -108,17 +106,17 @@ def rejoined(
 
 
 def tag_distance_mm(members: Floats, tag: Floats) -> float:
-    """How far fruitlets at (N, 3) hang from the tag at (3,).
+    """Return the distance from a (3,) tag position to a group of (N, 3) fruitlets.
 
-    The mean of the distance to their centroid and to the nearest one: the centroid alone
-    favours small communities, the nearest fruitlet alone a neighbour's straggler.
+    This is the mean of the distances to the centroid and to the nearest member. The first alone
+    favors small communities, and the second a neighboring cluster's outlier.
     """
     nearest = np.linalg.norm(members - tag, axis=1).min()
     return float(nearest + np.linalg.norm(members.mean(axis=0) - tag)) / 2
 
 
 def _communities(points: Floats, nodes: Sequence[int], tau_mm: float, seed: int) -> list[list[int]]:
-    """Louvain communities of at least two; a closer pair has a heavier edge."""
+    """Find Louvain communities of two or more, weighting closer pairs more heavily."""
     graph: nx.Graph[int] = nx.Graph()
     for position, i in enumerate(nodes):
         for j in nodes[position + 1 :]:
@@ -132,7 +130,7 @@ def _communities(points: Floats, nodes: Sequence[int], tau_mm: float, seed: int)
 
 
 def _merge_pairs(points: Floats, groups: Sequence[list[int]], limit_mm: float) -> list[list[int]]:
-    """Join communities of two to their nearest one, the closest first (MergeCommunities)."""
+    """Merge communities of two into their nearest neighbors, closest first (MergeCommunities)."""
     groups = list(groups)
     while (pair := _closest_pair(points, groups, limit_mm)) is not None:
         groups = _joined(groups, pair)
@@ -140,7 +138,7 @@ def _merge_pairs(points: Floats, groups: Sequence[list[int]], limit_mm: float) -
 
 
 def _joined(groups: Sequence[list[int]], pair: tuple[int, int]) -> list[list[int]]:
-    """With two of them, given by their places, as one."""
+    """Return the groups with the two at the given indices merged."""
     one, other = (groups[k] for k in pair)
     return sorted([*(g for k, g in enumerate(groups) if k not in pair), sorted(one + other)])
 
@@ -148,7 +146,7 @@ def _joined(groups: Sequence[list[int]], pair: tuple[int, int]) -> list[list[int
 def _closest_pair(
     points: Floats, groups: Sequence[list[int]], limit_mm: float
 ) -> tuple[int, int] | None:
-    """A community of two and its nearest, of those whose union is compact enough."""
+    """Find the closest community of two and neighbor whose union is compact enough."""
     centers = [points[g].mean(axis=0) for g in groups]
     candidates = []
     for small, group in enumerate(groups):
@@ -164,7 +162,7 @@ def _closest_pair(
 def _merge_singles(
     points: Floats, groups: Sequence[list[int]], everyone: Sequence[int], limit_mm: float
 ) -> list[list[int]]:
-    """Add unassigned fruitlets to communities, the nearest first (MergeUnassigned)."""
+    """Add unassigned fruitlets to communities, nearest first (MergeUnassigned)."""
     groups = [list(g) for g in groups]
     while True:
         centers = [points[g].mean(axis=0) for g in groups]
@@ -181,7 +179,7 @@ def _merge_singles(
 
 
 def _compact(points: Floats, members: Sequence[int], limit_mm: float) -> bool:
-    """Whether all members lie nearer than a limit to their common centroid."""
+    """Return whether all members are within a limit of their centroid."""
     chosen = points[list(members)]
     return bool((np.linalg.norm(chosen - chosen.mean(axis=0), axis=1) < limit_mm).all())
 

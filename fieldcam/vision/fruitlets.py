@@ -1,4 +1,4 @@
-"""Puts together what the stages say about one fruitlet."""
+"""The analysis pipeline, from a rectified stereo pair to an `AnalysisResult`."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -9,7 +9,7 @@ from fieldcam.vision.clustering import Community
 from fieldcam.vision.sizing.diameters import SizedOutline
 
 UNRELATED_EYES = {ReasonCode.SWAPPED_EYES, ReasonCode.MISPAIRED}
-"""Reasons for which a disparity means nothing."""
+"""Verdict reasons that make the disparity meaningless."""
 
 
 def make_fruitlet(
@@ -21,7 +21,7 @@ def make_fruitlet(
     groups: Sequence[Community],
     target: Community,
 ) -> Fruitlet:
-    """The fruitlet behind an instance; `groups` and `target` hold instances' indices."""
+    """Build the fruitlet for an instance. `groups` and `target` hold instance indices."""
     center = size.outline.center_px if size.outline else instance.visible.center_px
     cluster = next((k for k, group in enumerate(groups) if index in group), None)
     return Fruitlet(
@@ -45,7 +45,7 @@ def make_fruitlet(
 
 
 def as_trusted(fruitlets: tuple[Fruitlet, ...], verdict: Verdict) -> tuple[Fruitlet, ...]:
-    """The fruitlets; without anything that rests on depth where the eyes do not belong together."""
+    """Remove all depth-based values if the left and right images do not belong together."""
     if UNRELATED_EYES.isdisjoint(reason.code for reason in verdict.reasons):
         return fruitlets
     return tuple(_as_one_eye_sees(fruitlet) for fruitlet in fruitlets)

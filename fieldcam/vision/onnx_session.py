@@ -1,4 +1,4 @@
-"""ONNX networks, opened when they are first needed."""
+"""Lazily loaded ONNX networks."""
 
 import functools
 from collections.abc import Mapping
@@ -26,23 +26,23 @@ from fieldcam.images.pixels import as_rgb
 from fieldcam.values import ImageU8
 
 THREADS = 2
-"""A laptop's cores; more threads than cores make every run slower."""
+"""The number of cores on the field laptop. More threads than cores slow down every run."""
 FLOAT32 = "tensor(float)"
-"""As onnxruntime calls it."""
+"""onnxruntime's name for the float32 type."""
 Arrays = Mapping[str, npt.NDArray[Any]]
 
 
 @dataclass(frozen=True, slots=True)
 class Signature:
-    """What a graph must take, as float32, and give; it may give more outputs than these."""
+    """The float32 inputs and the outputs that a graph must have. Extra outputs are allowed."""
 
     inputs: frozenset[str]
     outputs: frozenset[str]
     channels_at: int
-    """Of each input: so many axes come before its three channels, and two after them."""
+    """The index of each input's channel axis, which is followed by two spatial axes."""
 
     def objection(self, session: onnxruntime.InferenceSession) -> str:
-        """Why a network is another one; empty where it takes and gives what is wanted."""
+        """Describe how a network differs from this signature, or return "" if it matches."""
         inputs = {each.name for each in session.get_inputs()}
         outputs = {each.name for each in session.get_outputs()}
         if self.inputs != inputs or not self.outputs <= outputs:
@@ -50,7 +50,7 @@ class Signature:
         wanted = (*["1"] * self.channels_at, "3", "h", "w")
         for each in session.get_inputs():
             shape = [str(side) for side in each.shape]
-            # A length that is named, or unknown, is any.
+            # A symbolic or unknown dimension matches any size.
             fits = len(shape) == len(wanted) and (
                 shape[self.channels_at] == "3" or not shape[self.channels_at].isdecimal()
             )
@@ -63,15 +63,15 @@ class Signature:
 
 
 class Network(Protocol):
-    """Something that turns named arrays into named arrays."""
+    """A function from named input arrays to named output arrays."""
 
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
-        """Arrays by name; their shapes are the graph's."""
+        """Run the network. The arrays' names and shapes are those of the graph."""
         ...
 
 
 class OnnxModel:
-    """One network in one file; the file is opened on the first run."""
+    """A network in an ONNX file, which is loaded on the first run."""
 
     def __init__(self, path: Path, signature: Signature, threads: int = THREADS) -> None:
         self.path = path
@@ -130,13 +130,13 @@ def _options(threads: int) -> onnxruntime.SessionOptions:
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = threads
     options.inter_op_num_threads = 1
-    # Spinning threads keep a core busy between two runs, which the screen needs.
+    # Spinning threads would occupy a core between runs, which the UI needs.
     options.add_session_config_entry("session.intra_op.allow_spinning", "0")
     options.log_severity_level = 3
     return options
 
 
 def network_image(image: ImageU8) -> npt.NDArray[np.float32]:
-    """Channels first: (H, W, 3) or (H, W) uint8 to (3, H, W) float32, 0 to 255."""
+    """Convert an (H, W, 3) or (H, W) uint8 image to (3, H, W) float32 from 0 to 255."""
     rgb = as_rgb(image)
     return np.ascontiguousarray(rgb.transpose(2, 0, 1), dtype=np.float32)

@@ -61,21 +61,24 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Parameters:
-    """Thresholds of the stages that have some."""
+    """The thresholds of the pipeline's stages."""
 
     clouds: CloudParameters = field(default_factory=CloudParameters)
     clustering: ClusterParameters = field(default_factory=ClusterParameters)
     sizing: SizingParameters = field(default_factory=SizingParameters)
     max_width_sd: float = math.inf
-    """A box whose outline the network knows worse, as a share of its width, joins no cluster:
-    mostly it is bark or sepals. The limit belongs to a network, and stands in its manifest."""
+    """The largest relative width uncertainty of a detection that may join a cluster.
+
+    Worse ones are usually bark or sepals. The limit depends on the network and comes from its
+    manifest.
+    """
 
 
 PAPER = Parameters(PAPER_CLOUDS, PAPER_CLUSTERS)
 
 
 class Pipeline:
-    """Sizes tagged clusters; holds the two networks and nothing about any capture."""
+    """The analysis stages (paper Fig. 2a). It holds the networks but no per-capture state."""
 
     def __init__(
         self,
@@ -93,7 +96,7 @@ class Pipeline:
 
     @classmethod
     def from_models(cls, models: Models) -> Self:
-        """The pipeline on the networks of an installation."""
+        """Create a pipeline that uses the given networks."""
         masks = models.segmentation
         sizing = SizingParameters(uncertainty=masks.uncertainty, edge_bias_px=masks.edge_bias_px)
         return cls(
@@ -172,7 +175,7 @@ class Pipeline:
         window: DisparityWindow,
         clock: _Clock,
     ) -> tuple[Fruitlet, ...]:
-        """All that follows from what the two networks found."""
+        """Compute point clouds, clusters and sizes from the two networks' outputs."""
         calibration, method = task.calibration, task.settings.method
         parameters = PAPER if method is Method.PAPER else self.parameters
         with clock.stage("clouds"):
@@ -190,7 +193,7 @@ class Pipeline:
         )
 
     def sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
-        """Of all fruitlets of one picture, in their order."""
+        """Size all fruitlets of one capture, preserving their order."""
         if method is Method.PAPER:
             return [size_by_paper(each) for each in observed]
         return [size_fruitlet(each, self.parameters.sizing) for each in observed]
@@ -217,7 +220,7 @@ def _clustered(
     clouds: Sequence[FruitletCloud],
     parameters: Parameters,
 ) -> tuple[tuple[Community, ...], Community]:
-    """Communities of fruitlets, by their indices, and the one that is meant (empty if none)."""
+    """Return the clusters as fruitlet indices, and the target cluster (empty if none)."""
     placed = [
         (k, cloud.centroid_mm)
         for k, cloud in enumerate(clouds)
@@ -240,7 +243,7 @@ def _clustered(
 
 
 class _Clock:
-    """Wall-clock time of each stage."""
+    """A wall-clock timer for the pipeline's stages."""
 
     def __init__(self) -> None:
         self.timing_ms: dict[str, float] = {}

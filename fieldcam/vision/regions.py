@@ -5,21 +5,21 @@ import math
 from fieldcam.values import BEST_RANGE_MM, Calibration, Region, TagPose
 
 REGION_MM = 180.0
-"""Side of the square around the tag: its cluster mostly hangs within 90 mm of it."""
+"""The side of the search square. A cluster usually hangs within 90 mm of its tag."""
 MULTIPLE_PX = 32
 MIN_SIDE_PX = 256
 SEARCH_SHARE = 1 / 11
-"""Disparities are looked for this share of the square's side around the tag's.
+"""The disparity search radius around the tag's disparity, as a fraction of the square's side.
 
-The stereo network sees each square with 352 px a side then, near or far: it takes the same time for
-all, holds memory for one size, and finds fruitlets as large as it learnt them.
+With this value the stereo network sees every square at 352 px, whatever its range. Run time and
+memory use are then constant, and fruitlets appear at the size used in training.
 """
 
 
 def around_tag(tag: TagPose, calibration: Calibration, width_px: int, height_px: int) -> Region:
-    """A square of 180 mm at the tag's range around the tag, clipped to the image.
+    """Return a 180 mm square around the tag at its range, clipped to the image.
 
-    Its sides are multiples of 32 px before clipping, as the networks like them.
+    Before clipping, the sides are multiples of 32 px to suit the networks.
     """
     range_mm = tag.range_mm
     if range_mm is None:
@@ -28,13 +28,13 @@ def around_tag(tag: TagPose, calibration: Calibration, width_px: int, height_px:
 
 
 def in_the_middle(calibration: Calibration, width_px: int, height_px: int) -> Region:
-    """Where the cluster is that a picture without a tag is of, as large as from the best range."""
+    """Return the central square for an untagged capture, sized for the best working range."""
     whole = Region.whole(width_px, height_px)
     return _square((width_px / 2, height_px / 2), BEST_RANGE_MM[0], calibration, whole)
 
 
 def search_px(range_mm: float, calibration: Calibration) -> float:
-    """How far from the disparity of a tag at this range others are looked for."""
+    """Return the disparity search radius around a tag at this range."""
     return SEARCH_SHARE * _side_px(range_mm, calibration)
 
 

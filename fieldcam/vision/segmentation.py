@@ -1,8 +1,7 @@
-"""Instance masks from the Mask R-CNN graph (paper section III-D).
+"""Instance segmentation with Mask R-CNN (paper Section III-D).
 
-The graph gives each instance's mask as logits on a small grid of cells spread
-evenly over `mask_box`. Nothing is pasted into full-size images: logits are
-resampled onto the pixels of the mask's own window only.
+The graph outputs each mask as logits on a small grid spread evenly over `mask_box`. The logits are
+resampled only onto the mask's own window, never onto a full-size image.
 """
 
 import math
@@ -24,44 +23,44 @@ SIGNATURE = Signature(
     channels_at=0,
 )
 FAINT_FROM = 0.2
-"""From this score on something may be a fruitlet, though it is not called one."""
+"""The minimum score of a faint detection, which is noted but not counted as a fruitlet."""
 MIN_AREA_PX = 30
 """Smaller visible masks are specks, about 1.4 mm across at working distance."""
 MAX_COVERED = 0.6
-"""An instance that a better one covers by more than this share is its double."""
+"""An instance is a duplicate if a higher-scoring one covers more than this fraction of it."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Segmented:
-    """What was found in an image, in image pixels."""
+    """The detections in an image, in image coordinates."""
 
     instances: tuple[Instance, ...]
-    """Fruitlets; best score first."""
+    """The fruitlets, highest score first."""
     faint_px: tuple[tuple[float, float], ...]
-    """Middles (x, y) of what looks like one, but not enough to be called one."""
+    """The centers (x, y) of detections that scored below the threshold."""
 
 
 class Segmentation(Protocol):
-    """What finds fruitlets in an image."""
+    """A fruitlet detector."""
 
     def segment(self, image: ImageU8, region: Region | None = None) -> Segmented:
-        """Fruitlets of an image (H, W, 3) or (H, W), or of a region of it."""
+        """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         ...
 
 
 class Segmenter:
-    """The Mask R-CNN graph; `scale` resizes images before they enter it."""
+    """The Mask R-CNN detector, which resizes images by `scale` first."""
 
     def __init__(self, network: Network, score_threshold: float, scale: float = 1.0) -> None:
         self._network, self._score_threshold, self._scale = network, score_threshold, scale
 
     @classmethod
     def from_model(cls, model: SegmentationModel) -> Self:
-        """For a network's file and what the manifest says about it."""
+        """Create a segmenter from a model file and its manifest entry."""
         return cls(OnnxModel(model.path, SIGNATURE), model.score_threshold, model.scale)
 
     def segment(self, image: ImageU8, region: Region | None = None) -> Segmented:
-        """Fruitlets of an image (H, W, 3) or (H, W), or of a region of it."""
+        """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         height, width = image.shape[:2]
         region = region or Region.whole(width, height)
         crop = image[region.slices]
@@ -85,20 +84,20 @@ class Segmenter:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class RawInstances:
-    """The graph's outputs, boxes in image pixels."""
+    """The graph's outputs, with boxes in image pixels."""
 
     boxes_px: npt.NDArray[np.floating]
-    """(N, 4) x0, y0, x1, y1 of the visible parts; edges, so pixel i spans i to i + 1."""
+    """(N, 4) x0, y0, x1, y1 of the visible parts, as edges: pixel i spans i to i + 1."""
     scores: npt.NDArray[np.floating]
     """(N,)."""
     mask_boxes_px: npt.NDArray[np.floating]
-    """(N, 4): what the mask cells cover; edges as above."""
+    """(N, 4) extents of the mask grids, in the same edge coordinates."""
     mask_logits: npt.NDArray[np.floating]
-    """(N, C, M, M); channel 0 visible, channel 1, where there is one, whole."""
+    """(N, C, M, M). Channel 0 is the visible mask, and the optional channel 1 the amodal mask."""
     seen_fractions: npt.NDArray[np.floating] | None = None
-    """(N,) share of each fruitlet that shows; None from a network that does not say."""
+    """(N,) visible fractions, or None if the network does not predict them."""
     width_sds: npt.NDArray[np.floating] | None = None
-    """(N,) relative standard deviation of the whole mask's width; None likewise."""
+    """(N,) relative standard deviations of the amodal width, or None if they are not predicted."""
 
 
 def instances(raw: RawInstances, region: Region, score_threshold: float) -> tuple[Instance, ...]:
@@ -113,7 +112,7 @@ def instances(raw: RawInstances, region: Region, score_threshold: float) -> tupl
 def faint(
     raw: RawInstances, found: Sequence[Instance], score_threshold: float
 ) -> tuple[tuple[float, float], ...]:
-    """Middles of the boxes that score too low, but for those in the middle of a fruitlet."""
+    """Return the centers of low-scoring boxes, except those inside a fruitlet's box."""
     low = (raw.scores >= FAINT_FROM) & (raw.scores < score_threshold)
     middles = (raw.boxes_px[low, :2] + raw.boxes_px[low, 2:]) / 2
     return tuple((float(x), float(y)) for x, y in middles if not _within(x, y, found))
@@ -144,11 +143,10 @@ def _instance(raw: RawInstances, index: int, region: Region) -> Instance | None:
 
 
 def resample(cells: npt.NDArray[np.floating], box: Sequence[float], window: Region) -> FloatMap:
-    """Mask logits at the pixels of a window, bilinear between cell centres.
+    """Interpolate mask logits bilinearly at the pixels of a window.
 
-    `cells` is (M, M); cell k of an axis is centred at x0 + (k + 1/2) / M of the
-    box's width, and pixel i at i + 1/2, as in RoIAlign. Beyond the outermost
-    cell centres the outermost value holds.
+    `cells` is (M, M). As in RoIAlign, cell k is centered at (k + 1/2) / M of the box's width and
+    pixel i at i + 1/2. Values are clamped beyond the outermost cell centers.
     """
     rows = _weights(cells.shape[0], box[1], box[3], window.y0, window.y1)
     columns = _weights(cells.shape[1], box[0], box[2], window.x0, window.x1)
@@ -156,7 +154,7 @@ def resample(cells: npt.NDArray[np.floating], box: Sequence[float], window: Regi
 
 
 def _weights(cells: int, low: float, high: float, first: int, last: int) -> npt.NDArray[np.float64]:
-    """Linear interpolation weights (pixels, cells) along one axis."""
+    """Return the (pixels, cells) linear interpolation weights along one axis."""
     position = (np.arange(first, last) + 0.5 - low) / (high - low) * cells - 0.5
     position = np.clip(position, 0, cells - 1)
     below = np.minimum(position.astype(int), cells - 2)
@@ -168,11 +166,11 @@ def _weights(cells: int, low: float, high: float, first: int, last: int) -> npt.
 
 
 def disjoint(found: Sequence[Instance]) -> list[Instance]:
-    """Give each pixel to the instance with the highest probability there.
+    """Assign each pixel to the instance with the highest probability there.
 
-    The loser's logit becomes its lead over the winner, so that the edge between
-    two fruitlets stays where the two are equal, to a fraction of a pixel. (The
-    authors give the pixel to the higher score of the whole detection.)
+    Each logit is capped at its lead over the other instances, which preserves the boundary between
+    two fruitlets with subpixel accuracy. The authors instead assign the pixel to the detection with
+    the higher score.
     """
     lead = [f.visible_logits.copy() for f in found]
     for i, first in enumerate(found):
@@ -188,7 +186,7 @@ def disjoint(found: Sequence[Instance]) -> list[Instance]:
 
 
 def is_cut(instance: Instance, region: Region) -> bool:
-    """Whether the visible mask runs into the border of the region that was searched."""
+    """Return whether the visible mask touches the border of the searched region."""
     seen = instance.visible.tight
     return seen.area_px > 0 and seen.region.overlap(region.grown(-1)) != seen.region
 

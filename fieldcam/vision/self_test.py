@@ -1,4 +1,4 @@
-"""A drawn pair with a tag in it, to time the whole pipeline without a camera."""
+"""Self-tests without a camera: a synthetic stereo pair and a trial run of a network."""
 
 import cv2
 import numpy as np
@@ -11,11 +11,11 @@ TAG_ID = 17
 RANGE_MM = 440.0
 CAMERA = Calibration(1440, 1080, 1716.0, 720.0, 540.0, 60.0)
 _QUIET_SHARE = 0.25
-"""Width of the white margin around the tag's border, of its side."""
+"""The width of the tag's white margin, as a fraction of its side."""
 
 
 def drawn_pair() -> StereoPair:
-    """A tag before a noisy wall, both at RANGE_MM, as both eyes would see them."""
+    """Render a stereo pair of a tag in front of a noisy wall, both at `RANGE_MM`."""
     shift = round(CAMERA.disparity_px(RANGE_MM))
     width, height = CAMERA.width_px, CAMERA.height_px
     rng = np.random.default_rng(0)
@@ -26,7 +26,7 @@ def drawn_pair() -> StereoPair:
     x, y = width // 2, height // 2
     scene[y : y + len(card), x : x + len(card)] = card
     rgb = as_rgb(scene)
-    # The right eye stands to the right, so it sees the same things further left.
+    # The right camera sees the same scene shifted to the left.
     return StereoPair(rgb[:, :width].copy(), rgb[:, shift:].copy())
 
 

@@ -1,4 +1,4 @@
-"""One pair and how it is to be read: where in it fruitlets are looked for, and how deep."""
+"""Selection of the image region and disparity range in which to search for fruitlets."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -31,19 +31,20 @@ from fieldcam.vision.stereo.matching import (
 )
 
 MOVED_SHARE = 1 / 3
-"""Of the way from the tag to the square's edge: 30 mm, so that its other side stays in view."""
+"""How far a second pass moves toward the square's edge: 30 mm, which keeps the other side in view.
+"""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Task:
-    """Around the tag where there is one, in the middle of the image where none is expected."""
+    """A pair to analyze, with the search region around the tag or, if untagged, the center."""
 
     pair: StereoPair
     calibration: Calibration
     expectation: Expectation
     settings: Settings
     center_px: tuple[float, float] | None = None
-    """Of the square that is searched, where that is not the tag's."""
+    """The center of the search region, if it differs from the tag's."""
 
     @property
     def everywhere(self) -> bool:
@@ -51,7 +52,7 @@ class Task:
         return self.settings.whole_image or self.settings.method is Method.PAPER
 
     def region(self, tag: TagPose | None) -> Region:
-        """What is searched of the left image."""
+        """Return the region of the left image to search."""
         size_px = self.pair.size_px
         if self.everywhere:
             return Region.whole(*size_px)
@@ -63,9 +64,10 @@ class Task:
         return around_tag(middle, self.calibration, *size_px)
 
     def after(self, first: ClusterReading) -> Self | None:
-        """The task of a second reading, where the square cut fruitlets of the tagged cluster.
+        """Return a shifted task if the region cut off target fruitlets, or else None.
 
-        None after RETAKE: with the tag's own cluster out of sight, a neighbour's would be sized.
+        There is no second pass after RETAKE: if the tag's cluster is out of view, it could size a
+        neighboring one.
         """
         if first.verdict.status is Status.RETAKE:
             return None
@@ -79,7 +81,7 @@ class Task:
     def matched(
         self, matcher: StereoMatcher, tag: TagPose | None, instances: Sequence[Instance]
     ) -> DisparityWindow:
-        """Disparities of the region; coarse ones where nothing says how far the cluster is."""
+        """Compute the region's disparity, or a coarse map if the cluster's range is unknown."""
         bound = default_max_disparity(self.pair.size_px[0])
         range_mm = None if tag is None else tag.range_mm
         likely_px = None if range_mm is None else round(self.calibration.disparity_px(range_mm))
@@ -92,19 +94,19 @@ class Task:
         return match_region(self.pair, self.region(tag), likely_px, near)
 
     def off_middle_px(self, instances: Sequence[Instance]) -> float:
-        """How far from the middle of the image the middle of some fruitlets is."""
+        """Return the distance from the image center to the centroid of the given instances."""
         places = np.array([each.visible.center_px for each in instances])
         return float(np.linalg.norm(places.mean(axis=0) - np.array(self.pair.size_px) / 2))
 
     def _closer(
         self, matcher: StereoMatcher, coarse: DisparityWindow, instances: Sequence[Instance]
     ) -> DisparityWindow:
-        """Around the range of the fruitlet in the middle, which stands in for the tag's."""
+        """Match around the range of the most central fruitlet, which substitutes for the tag."""
         for instance in sorted(instances, key=lambda each: self.off_middle_px([each])):
             seen = coarse.over(instance.visible.region)[instance.visible.window]
             if np.isfinite(seen).any():
                 offset_px = round(float(np.nanmedian(seen)))
-                search = search_px(BEST_RANGE_MM[0], self.calibration)  # as the region was cut
+                search = search_px(BEST_RANGE_MM[0], self.calibration)  # As for the region.
                 near = matcher.spanning(search)
                 return match_region(self.pair, self.region(None), offset_px, near)
         return coarse

@@ -13,14 +13,14 @@ from fieldcam.vision.onnx_session import OnnxModel, network_image
 from fieldcam.vision.stereo import raft
 
 ANY = None
-"""A length that the network chooses."""
+"""A dimension of any size."""
 _Shape = tuple[int | None, ...]
 
 
 def try_network(model: ModelFile, pair: StereoPair) -> None:
-    """Raise ModelMissing unless the network works on two cut-outs of a pair.
+    """Raise ModelError unless the network gives valid outputs for two crops of a pair.
 
-    Two, since a network that was exported for one size takes no other.
+    The crops differ in size to detect a network that was exported with a fixed input size.
     """
     height, width = pair.left.shape[:2]
     for rows, columns in ((height // 2, width // 2), (height // 3, width // 2 - 37)):

@@ -18,16 +18,16 @@ from fieldcam.vision.judging.findings import Finding, confirm
 from fieldcam.words import number_of
 
 Middle = tuple[float, float]
-"""x and y in the image, px."""
+"""An x, y position in image pixels."""
 
 REACH_MM = 45.0
-"""How far from the middle of the target's fruitlets a missed one can hang."""
+"""The maximum distance of a missed fruitlet from the center of the target's fruitlets."""
 DEPTH_REACH_MM = 35.0
 MAX_UNSURE = 0.5
-"""Unsure places for each fruitlet of the target, beyond which it is asked."""
+"""The number of uncertain spots per target fruitlet above which the operator is asked."""
 AROUND_PX = 4
 SURELY_FARTHER = 1.25
-"""Of 48 rendered pairs for tuning the next cluster hung at least 1.29 times as far from the tag."""
+"""In 48 rendered tuning pairs, the next cluster was at least 1.29 times as far from the tag."""
 
 
 def judge_doubt(evidence: Evidence, unsure_px: Sequence[Middle]) -> Iterator[Finding]:
@@ -40,7 +40,7 @@ def judge_doubt(evidence: Evidence, unsure_px: Sequence[Middle]) -> Iterator[Fin
 
 
 def judge_cluster(evidence: Evidence) -> Iterator[Finding]:
-    """A question where another cluster hangs about as near to the tag as the measured one."""
+    """Ask the operator if another cluster is about as close to the tag as the target."""
     distances_mm = _distances_mm(evidence)
     measured = {f.cluster for f in evidence.target}
     own = min((d for k, d in distances_mm.items() if k in measured), default=np.inf)
@@ -51,7 +51,7 @@ def judge_cluster(evidence: Evidence) -> Iterator[Finding]:
 
 
 def _distances_mm(evidence: Evidence) -> dict[int, float]:
-    """How far each cluster hangs from the tag, by its number."""
+    """Return each cluster's distance from the tag, by cluster index."""
     if evidence.tag is None or evidence.tag.translation_mm is None:
         return {}
     members: defaultdict[int, list[tuple[float, float, float]]] = defaultdict(list)
@@ -75,12 +75,12 @@ def unsure_places(evidence: Evidence) -> tuple[Middle, ...]:
 
 
 def lacks_only_depth(fruitlet: Fruitlet) -> bool:
-    """What has neither depth nor a fruit's outline is mostly a leaf far behind."""
+    """Return whether a fruitlet has a good outline but no depth, unlike a distant leaf."""
     return Flag.NO_DEPTH in fruitlet.flags and Flag.BAD_OUTLINE not in fruitlet.flags
 
 
 def _unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
-    """Hidden ones are usual, until most of a cluster is without a size."""
+    """Return the suspicious unsized fruitlets. Occluded ones count only if most are unsized."""
     without = [f for f in target if f.diameter_mm is None]
     if len(without) > MAX_UNSURE * len(target):
         return without
@@ -88,7 +88,7 @@ def _unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
 
 
 def _range_at(evidence: Evidence, place: Middle) -> float | None:
-    """Median range around a place of the image; None where nothing is known."""
+    """Return the median range around an image position, or None if it is unknown."""
     column, row = round(place[0]), round(place[1])
     near = evidence.window.over(Region(column, row, column + 1, row + 1).grown(AROUND_PX))
     known = near[np.isfinite(near)]
@@ -96,7 +96,7 @@ def _range_at(evidence: Evidence, place: Middle) -> float | None:
 
 
 def _beside(place: Middle, range_mm: float | None, evidence: Evidence) -> bool:
-    """Whether something at a place of the image can belong to the target."""
+    """Return whether an object at an image position could belong to the target cluster."""
     target = evidence.target
     middle = np.median([f.center_px for f in target], axis=0)
     cluster_mm = _cluster_range_mm(target, evidence.tag)

@@ -9,53 +9,55 @@ from fieldcam.vision.judging.eye_matches import EyeMatches
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Quality:
-    """Measures of one pair, from its pixels; greys are 0 to 255 of the left eye."""
+    """The image quality of one pair. Gray levels are 0 to 255 in the left image."""
 
     fruit_brightness: float | None
-    """Median grey of the target's fruitlets, else of all; None where there are none."""
+    """The median gray level of the target's fruitlets, or else of all. None if there are none."""
     white_level: float
-    """Grey that 5 % of the region around the tag reach, or of the middle without a tag."""
+    """The 95th percentile around the tag, or in the image center if there is no tag."""
     right_white_ratio: float
-    """That level of the whole right eye over that of the whole left eye."""
+    """The white level of the whole right image divided by that of the left."""
     clipped_share: float
-    """Share of clipped pixels: of the fruitlets, or of all that is lit where there are none."""
+    """The fraction of saturated pixels on the fruitlets, or on all lit areas if there are none."""
     tag_blur_px: float | None
     """Standard deviation of the blur across the tag's edges, in its worst direction."""
     edge_blur_px: float | None
-    """The same of the region's sharpest edges; None where the tag tells it or nothing is seen,
-    infinite where what is seen has no edge."""
+    """The blur of the region's sharpest edges.
+
+    None if the tag's blur is known or the image is blank, and infinite if it has no edges.
+    """
     depth_share: float
-    """Share of the fruitlets' pixels that have a disparity."""
+    """The fraction of fruitlet pixels that have a disparity."""
     eyes: EyeMatches
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Evidence:
-    """All that the verdict may rest on."""
+    """All inputs to the verdict."""
 
     tag: TagPose | None
-    """The tag that counts, in the left eye."""
+    """The selected tag in the left image."""
     right_tag: TagPose | None
-    """The same tag in the right eye."""
+    """The same tag in the right image."""
     tags_seen: tuple[TagPose, ...]
     expectation: Expectation
     fruitlets: tuple[Fruitlet, ...]
     faint_px: tuple[tuple[float, float], ...]
-    """Middles (x, y) of what looks a little like a fruitlet."""
+    """The centers (x, y) of detections that scored below the threshold."""
     window: DisparityWindow
     calibration: Calibration
     quality: Quality
     tag_size_mm: float
     torn: tuple[str, ...] = ()
-    """Eyes whose image lacks a part."""
+    """The sides whose image is incomplete."""
     other_family: str = ""
-    """Of a tag that was seen where none of ours was read; empty where there is none."""
+    """The family of an unsupported tag that was seen instead of a tag36h11, or empty."""
     other_camera: bool = False
-    """The calibration file names other cameras than those that took the pair."""
+    """Whether the calibration file names different cameras than those that took the pair."""
 
     @property
     def tag_size_error(self) -> float | None:
-        """(measured - printed) / printed side; None where it was not triangulated."""
+        """The tag side's (measured - printed) / printed, or None if it was not triangulated."""
         if self.tag is None or self.right_tag is None:
             return None
         return tag_size_error((self.tag, self.right_tag), self.calibration, self.tag_size_mm)

@@ -14,55 +14,55 @@ import numpy.typing as npt
 from fieldcam.values import Floats, ImageU8, Region
 
 COARSE = 4
-"""Resolution of the first search is a fourth."""
+"""The downsampling factor of the first search."""
 PATCH_PX, FINE_PATCH_PX = 19, 41
-"""Side of a spot at the coarse and at the full resolution."""
+"""The patch side at coarse and at full resolution."""
 REACH_X, REACH_Y = 110, 12
-"""Of the coarse search, in coarse px: 440 by 48 px."""
+"""The coarse search radius in coarse pixels, or 440 by 48 px at full resolution."""
 FINE_REACH_PX = 6
 SPOTS = 24
 MIN_SCORE, MIN_FINE_SCORE = 0.75, 0.8
-"""Normalised correlation of a spot that was found again."""
+"""The minimum normalized cross-correlation of a match."""
 MIN_SPOTS = 8
 PARALLAX_GAIN = 0.6
-"""How much better than a turned eye a moved camera must explain the rows."""
+"""Camera motion must explain the row offsets this much better than a rotated camera does."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EyeMatches:
-    """Spots that both eyes see."""
+    """Patches matched between the left and right images."""
 
     looked_for: int
     shifts_px: Floats
-    """(N, 2): left minus right position, x and y, of the spots that were found."""
+    """(N, 2) left minus right x and y of the matched patches."""
 
     @property
     def found_share(self) -> float:
-        """Of the places that were looked for, 0 to 1."""
+        """The fraction of the searched patches that were matched."""
         return len(self.shifts_px) / max(self.looked_for, 1)
 
     @property
     def swapped_share(self) -> float:
-        """Share of the found spots that lie further right in the right eye."""
+        """The fraction of matches with negative disparity."""
         return float((self.shifts_px[:, 0] < 0).mean()) if len(self.shifts_px) else 0.0
 
     @property
     def rows_px(self) -> float | None:
-        """Median offset of the rows, left minus right; None without spots."""
+        """The median row offset, left minus right, or None without matches."""
         return float(np.median(self.shifts_px[:, 1])) if len(self.shifts_px) else None
 
     @property
     def rows_spread_px(self) -> float | None:
-        """Median deviation from the median offset of the rows."""
+        """The median absolute deviation of the row offsets."""
         if not len(self.shifts_px):
             return None
         return float(np.median(np.abs(self.shifts_px[:, 1] - np.median(self.shifts_px[:, 1]))))
 
     @property
     def nearer_is_farther_off(self) -> bool:
-        """Whether the rows' offset grows with the disparity, as when the camera moved.
+        """Whether the row offset grows with disparity, as it does when the rig has moved.
 
-        An eye that turned on its mount shifts near and far things alike.
+        A camera that rotated on its mount shifts near and far objects equally.
         """
         ahead = self.shifts_px[self.shifts_px[:, 0] > 0]
         if len(ahead) < MIN_SPOTS:
@@ -74,7 +74,7 @@ class EyeMatches:
 
 
 def match_eyes(left: ImageU8, right: ImageU8, region: Region) -> EyeMatches:
-    """Match spots of a region of the left eye; both images (H, W) grey."""
+    """Match patches from a region of the left image. Both images are (H, W) grayscale."""
     size = (left.shape[1] // COARSE, left.shape[0] // COARSE)
     small = [
         np.asarray(cv2.resize(i, size, interpolation=cv2.INTER_AREA), np.uint8)
@@ -86,7 +86,7 @@ def match_eyes(left: ImageU8, right: ImageU8, region: Region) -> EyeMatches:
 
 
 def _spots(small: ImageU8, region: Region) -> list[tuple[int, int]]:
-    """Places with texture, in coarse px."""
+    """Return textured locations in coarse pixels."""
     half = PATCH_PX // 2
     inside = np.zeros(small.shape, np.uint8)
     rows, columns = (slice(s.start // COARSE, s.stop // COARSE) for s in region.slices)
@@ -114,7 +114,7 @@ def _best(
     left: ImageU8, right: ImageU8, spot: tuple[int, int],
     guess: tuple[int, int], side: int, reach: tuple[int, int],
 ) -> tuple[float, float, float] | None:  # fmt: skip
-    """Where (x, y) the right image looks most like the left one's spot, and how much."""
+    """Return x, y and score of the best match for a left patch in the right image."""
     half, (height, width) = side // 2, left.shape[:2]
     (x, y), (u, v) = spot, guess
     x0, x1 = max(u - reach[0] - half, 0), min(u + reach[0] + half + 1, width)
@@ -130,7 +130,7 @@ def _best(
 
 
 def _peak(scores: npt.NDArray[np.float32], index: int) -> float:
-    """The maximum's place between the samples, by a parabola."""
+    """Return the subpixel position of a maximum by fitting a parabola."""
     if not 0 < index < len(scores) - 1:
         return float(index)
     before, here, after = (float(s) for s in scores[index - 1 : index + 2])

@@ -21,16 +21,18 @@ from fieldcam.vision.judging.findings import Finding, confirm, retake
 
 DRIFT_ROWS_PX, BAD_DRIFT_ROWS_PX = 1.2, 2.0
 BAD_DRIFT_SIZE = 0.03
-"""Above the first, and above DRIFT_SIZE, a reading can be looked at; above the second, and above
-this, it cannot be trusted."""
+"""The size error above which, like `BAD_DRIFT_ROWS_PX`, a result is unreliable.
+
+Above `DRIFT_ROWS_PX` or `DRIFT_SIZE`, it only needs confirmation.
+"""
 MOVED_SIZE = 0.015
-"""With rows that are off as well, the camera moved between the eyes' pictures."""
+"""Together with a row offset, this size error means that the rig moved between the two images."""
 MISPAIRED_ROWS_PX = 8.0
-"""A quarter of a degree: a mount that gave way by more would have come off."""
+"""A quarter of a degree. A mount that shifted more than this would have come off."""
 MISPAIRED_SIZE = 0.08
 MIN_MATCHES = 6
 MIN_FOUND = 0.4
-"""Share of spots found again: below it the eyes show different things."""
+"""If a smaller fraction of patches is matched, the two images show different scenes."""
 SWAPPED_SHARE = 0.7
 MISPAIRED_SPREAD_PX = 4.0
 
@@ -45,13 +47,16 @@ DRIFT_TEXT = "The eyes have moved: calibrate again with `fieldcam calibrate`."
 
 
 def judge_eyes(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
-    """Whether both eyes show one moment, as calibrated; `spoiled`: too bad to tell from spots."""
+    """Check that the images are in order, synchronized and consistent with the calibration.
+
+    If the images are `degraded`, they are too poor for patch matching.
+    """
     if evidence.tag is not None and evidence.right_tag is not None:
         match = (evidence.tag, evidence.right_tag)
         if tag_disparity_px(match) < 0:
             yield SWAPPED
         elif _in_range(evidence.tag):
-            # Bleeding light and smeared edges move the tag's corners by themselves.
+            # Light bleed and blur alone can shift the tag's corners.
             found = _eyes_by_tag(evidence, match)
             yield from (f for f in found if f[1].code is ReasonCode.MISPAIRED or not spoiled)
     elif not spoiled:
@@ -59,7 +64,7 @@ def judge_eyes(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
 
 
 def _in_range(tag: TagPose) -> bool:
-    """Whether the tag is where its corners were found to be exact enough."""
+    """Return whether the tag is in the range where its corners are accurate enough."""
     return tag.range_mm is not None and NEAREST_MM <= tag.range_mm <= FARTHEST_MM
 
 
@@ -82,7 +87,7 @@ def _eyes_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
 
 
 def _about_the_card(size_error: float, printed_mm: float) -> str:
-    """Where only the tag's size is off, the card itself may be of another size."""
+    """Suggest that the printed tag may have a different size than the configured one."""
     measured_mm = printed_mm * (1 + unbiased(size_error))
     return (
         f"The tag measures {measured_mm:.1f} mm, and is set up as {printed_mm:g} mm: correct the"
@@ -106,8 +111,10 @@ def _eyes_by_spots(evidence: Evidence) -> Iterator[Finding]:
 
 
 def eyes_out_of_order(eyes: EyeMatches) -> Finding | None:
-    """SWAPPED or MISPAIRED as far as a pair tells that nobody rectified; None too where it
-    shows too little.
+    """Check an unrectified pair for swapped or unsynchronized images.
+
+    Returns:
+        `SWAPPED`, `MISPAIRED`, or None if the pair is fine or has too little texture.
     """
     if eyes.looked_for < MIN_MATCHES:
         return None

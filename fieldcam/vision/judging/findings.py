@@ -6,17 +6,19 @@ from fieldcam.values import FARTHEST_MM, NEAREST_MM, Calibration, Reason, Reason
 
 Finding = tuple[Status, Reason]
 MIN_PX_PER_MM = 2.7
-"""The paper's head has 2.9 at the far end of its range; rendered pairs at 1.8 give sizes that
-are 1 mm off, and lose a fifth of the fruitlets."""
+"""The paper's camera resolves 2.9 px/mm at the far end of its range.
+
+At 1.8, rendered pairs have size errors of 1 mm and lose 20% of the fruitlets.
+"""
 
 
 def retake(code: ReasonCode, text: str) -> Finding:
-    """The picture says too little, and why."""
+    """Return a finding that requires a new capture."""
     return Status.RETAKE, Reason(code, text)
 
 
 def confirm(code: ReasonCode, text: str) -> Finding:
-    """The operator is asked this."""
+    """Return a finding that the operator must confirm."""
     return Status.CONFIRM, Reason(code, text)
 
 
@@ -24,7 +26,7 @@ NO_DEPTH = retake(ReasonCode.NO_DEPTH, "No depth was measured: wipe both lenses,
 
 
 def judge_range(what: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
-    """Whether sizes can be had of something so far away; `what` names it."""
+    """Check that an object, named by `subject`, is at a range where sizing works."""
     if range_mm < NEAREST_MM:
         yield retake(ReasonCode.TOO_NEAR, f"The {what} is {range_mm / 10:.0f} cm away: step back.")
     if range_mm > FARTHEST_MM:

@@ -1,4 +1,16 @@
-"""Measures light, sharpness, depth and the eyes' agreement of one pair."""
+"""Image quality measurements on which the verdict is based.
+
+They cover exposure, blur, depth coverage and stereo consistency.
+
+Blur is measured on the tag's edges, or on all edges if there is no tag. It is the standard
+deviation in pixels in the worst direction, because camera motion blurs only the edges that are
+perpendicular to it.
+
+Stereo consistency is measured by matching patches in two dimensions. In a good pair, matches lie on
+the same row and further left in the right image. With swapped cameras they lie further right. In
+unsynchronized images they are missing, or their row offset grows with disparity. A rotated camera
+shifts all of them equally.
+"""
 
 import math
 
@@ -20,12 +32,12 @@ from fieldcam.vision.judging.sharpness import edge_blur_px, tag_blur_px
 
 CLIPPED = 250
 LIT = 100
-"""Grey that what the flash reaches has in a good picture, and a night sky has not."""
+"""A gray level that flash-lit surfaces reach in a good image and a night sky does not."""
 WHITE_QUANTILE = 0.95
 SEEN = 15
-"""Grey levels between dark and light of a picture that shows something."""
+"""The minimum gray level range of an image that is not blank."""
 MIDDLE = 0.6
-"""Share of the image's sides that counts where no tag says where to look."""
+"""The fraction of each image side that is evaluated if there is no tag."""
 
 
 def measure_quality(
@@ -35,12 +47,12 @@ def measure_quality(
     window: DisparityWindow,
     fruitlets: tuple[Fruitlet, ...],
 ) -> Quality:
-    """All measures of a pair; `region` is what was searched for fruitlets."""
+    """Measure the quality of a pair. `region` is the area that was searched for fruitlets."""
     left, right = as_grey(pair.left), as_grey(pair.right)
     looked_at = middle(*pair.size_px) if tag is None else region
     around = left[looked_at.slices]
     fruit = _fruit_pixels(left, fruitlets) if fruitlets else None
-    # What hangs far behind the cluster is dark under a sound flash too.
+    # Fruit far behind the target is dark even when the flash works.
     target = tuple(f for f in fruitlets if f.in_target)
     lit = _fruit_pixels(left, target) if target else fruit
     tag_blur = None if tag is None else tag_blur_px(left, tag)
@@ -57,7 +69,7 @@ def measure_quality(
 
 
 def _edge_blur_px(around: ImageU8) -> float | None:
-    """Infinite where light and dark flow into each other without an edge."""
+    """Measure edge blur, returning infinity if the image has contrast but no edges."""
     found = edge_blur_px(around)
     if found is not None:
         return found
@@ -66,19 +78,19 @@ def _edge_blur_px(around: ImageU8) -> float | None:
 
 
 def middle(width_px: int, height_px: int) -> Region:
-    """The middle of an image, where an operator puts what matters."""
+    """Return the central region of an image, where the operator aims."""
     x, y = (round(side * (1 - MIDDLE) / 2) for side in (width_px, height_px))
     return Region(x, y, width_px - x, height_px - y)
 
 
 def white_level(grey: ImageU8) -> float:
-    """Grey that 5 % of the pixels (H, W) reach."""
+    """Return the 95th percentile of an (H, W) grayscale image."""
     counts = np.cumsum(cv2.calcHist([grey], [0], None, [256], [0, 256]), dtype=np.float64)
     return float(np.searchsorted(counts, WHITE_QUANTILE * counts[-1]))
 
 
 def clipped_share(grey: ImageU8) -> float:
-    """Share of pixels, of any shape (...,), at the top of the scale."""
+    """Return the fraction of saturated pixels in an array of any shape."""
     return float((grey >= CLIPPED).mean()) if grey.size else 0.0
 
 

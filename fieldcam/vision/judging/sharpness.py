@@ -10,33 +10,34 @@ import numpy as np
 from fieldcam.values import FloatMap, Floats, ImageU8, TagPose
 
 REACH = 0.11
-"""Of the tag's shortest side: the border inside is 1/8 wide, the paper outside about that."""
+"""A fraction of the tag's shortest side. The black border and white margin are each about 1/8."""
 STEP_PX = 0.25
 MARGIN = 0.12
-"""Share of a side left out at each end, where the other sides bend the profile."""
+"""The fraction skipped at each end of a side, where the adjacent sides distort the profile."""
 PARTS = 8
-"""Into which a side is cut, so that a bow or a stain in one does not count."""
+"""The number of segments per side, so that a bend or stain in one can be ignored."""
 LOW, HIGH = 0.2, 0.8
 NORMAL_WIDTH = 1.683
-"""Standard deviations between these two levels of a blurred step."""
+"""The distance between `LOW` and `HIGH` on a blurred step, in standard deviations."""
 MIN_RISE = 12.0
-"""Grey levels; a fainter edge says nothing."""
+"""In gray levels. Fainter edges are ignored."""
 
 FINE_PX, COARSE_PX = 1.0, 2.0
-"""Two blurs that an edge of the scene is looked at through."""
+"""The two Gaussian blurs at which scene edges are compared."""
 DIRECTIONS = 4
 STRONGEST, MIN_EDGES = 300, 60
-"""Edges of one direction: grain outnumbers the scene's edges, but it is weaker."""
+"""Edge counts per direction. Noise edges outnumber real ones but are weaker."""
 SHARPEST = 0.75
-"""Quantile of these edges: even a sharp picture has soft ones."""
+"""The quantile of these edges to use, because even a sharp image has soft edges."""
 MIN_SLOPE = 2.0
-"""Grey levels per px."""
+"""In gray levels per pixel."""
 
 
 def tag_blur_px(grey: ImageU8, tag: TagPose) -> float | None:
-    """Blur across the tag's sides in an image (H, W), of the worse pair of opposite ones.
+    """Measure the blur of the worse pair of opposite tag sides in an (H, W) image.
 
-    None where it cannot be read.
+    Returns:
+        The blur, or None if it cannot be measured.
     """
     corners = np.array(tag.corners_px, np.float64)
     ends = np.roll(corners, -1, axis=0)
@@ -48,10 +49,10 @@ def tag_blur_px(grey: ImageU8, tag: TagPose) -> float | None:
 
 
 def edge_blur_px(grey: ImageU8) -> float | None:
-    """Blur of the sharpest edges of an image (H, W) in their worst direction; None where too few.
+    """Measure the blur of an (H, W) image's sharpest edges, or return None if too few.
 
-    An edge of blur s seen through Gaussians of 1 and 2 px keeps slopes in the
-    ratio sqrt((s^2 + 4) / (s^2 + 1)).
+    After Gaussian smoothing by 1 and 2 px, the slopes of an edge with blur s have the ratio
+    sqrt((s^2 + 4) / (s^2 + 1)).
     """
     image = grey.astype(np.float32)
     fine, coarse = _slopes(image, FINE_PX), _slopes(image, COARSE_PX)
@@ -75,7 +76,7 @@ def _slopes(image: FloatMap, blur_px: float) -> tuple[FloatMap, FloatMap]:
 
 
 def _blur_of(slopes: FloatMap) -> float | None:
-    """Blur of edges by their slopes (2, N) through the finer and the coarser Gaussian."""
+    """Estimate blur from (2, N) edge slopes after the fine and the coarse Gaussian."""
     if slopes.shape[1] < MIN_EDGES:
         return None
     fine, coarse = slopes[:, np.argsort(-slopes[0])[:STRONGEST]]
@@ -85,7 +86,7 @@ def _blur_of(slopes: FloatMap) -> float | None:
 
 
 def _side_blur_px(grey: ImageU8, start: Floats, end: Floats, reach_px: float) -> float | None:
-    """Median blur of the parts of one side."""
+    """Return the median blur of the segments of one side."""
     length_px = float(np.linalg.norm(end - start))
     along = (end - start) / length_px
     outward = np.array([-along[1], along[0]])
@@ -100,8 +101,8 @@ def _side_blur_px(grey: ImageU8, start: Floats, end: Floats, reach_px: float) ->
 
 
 def _profile_blur_px(profile: Floats) -> float | None:
-    """Blur of one step from black to white, sampled every STEP_PX."""
-    # Further in may lie a white cell, further out the background.
+    """Return the blur of a black-to-white step that is sampled every `STEP_PX`."""
+    # Trim the profile, which may reach a white cell inside or the background outside.
     first = int(profile[: len(profile) // 2].argmin())
     last = len(profile) // 2 + int(profile[len(profile) // 2 :].argmax())
     profile = profile[first : last + 1]

@@ -1,8 +1,15 @@
-"""The verdict on a capture: keep it, look at it, or take it again.
+"""The verdict on a capture: ACCEPT, CONFIRM or RETAKE, with its reasons.
 
-Thresholds come from good pairs spoiled in image space and from photographs
-(`python -m export.tune_verdict` prints what they separate), never from the
-simulator's own faults, on which the verdict is measured.
+Thresholds come from photographs and from good pairs degraded in image space (see `python -m
+export.tune_verdict`). They never come from the simulator's faults, which are used to evaluate the
+verdict.
+
+A retake cannot fix calibration drift, but drift makes all sizes unreliable. A small drift therefore
+gives CONFIRM, and a large one stops the walk with RETAKE.
+
+A missed fruitlet leaves traces: a faint detection, a detection that could not be sized, or a
+fruitlet outside every cluster. A few are normal. Many of them suggest out-of-distribution fruit and
+a count that looks plausible but is wrong.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,21 +24,22 @@ from fieldcam.words import number_of
 
 MIN_FRUIT_BRIGHTNESS = 50.0
 MIN_WHITE_LEVEL = 50.0
-"""Where no fruitlet was found."""
+"""Applies if no fruitlet was detected."""
 MIN_RIGHT_WHITE_RATIO = 0.5
 MAX_CLIPPED = 0.1
 MAX_CLIPPED_AROUND = 0.3
-"""Where no fruitlet was found."""
+"""Applies if no fruitlet was detected."""
 MAX_TAG_BLUR_PX = 2.1
 MAX_EDGE_BLUR_PX = 2.2
 
 MIN_DEPTH = 0.4
 BORDER_MM = 5.0
-"""A fruitlet nearer the border has neighbours that may be outside."""
+"""A fruitlet closer to the border may have neighbors outside the image."""
 TAG_BORDER_MM, EMPTY_TAG_BORDER_MM = 20.0, 45.0
-"""Of the tag's centre; the second where no fruitlet beside it has a size."""
+"""The tag center's minimum distance from the border. The second applies if no fruitlet was sized.
+"""
 CLUSTER_MM = 65.0
-"""How far from its tag's centre a fruitlet can hang."""
+"""The maximum distance of a fruitlet from its tag's center."""
 OTHER_CAMERA = confirm(
     ReasonCode.OTHER_CAMERA, "The calibration is for another camera: run `fieldcam calibrate`."
 )
@@ -40,16 +48,16 @@ OTHER_CAMERA = confirm(
 def judge(evidence: Evidence, unsure_px: Sequence[Middle]) -> Verdict:
     """Compute the verdict on a capture, with every reason that applies.
 
-    No finding hides another. The exception is the stereo alignment, which cannot be
-    measured in a badly exposed or blurred image; such an image is a RETAKE in any case.
+    No finding hides another. The exception is the stereo alignment, which cannot be measured in a
+    badly exposed or blurred image; such an image is a RETAKE in any case.
 
     Args:
         evidence: The measurements of one stereo pair.
-        unsure_px: Possibly unmeasured fruit, as returned by `unsure_places`.
+        unsure_px: Possibly unmeasured fruit, as returned by `find_uncertain_spots`.
 
     Returns:
-        The most severe status. Causes are listed before their consequences, so the
-        fruitlet count comes last.
+        The most severe status. Causes are listed before their consequences, so the fruitlet count
+        comes last.
     """
     torn, light = list(_torn(evidence)), list(_light(evidence.quality))
     findings = [*torn, *light, *judge_eyes(evidence, spoiled=bool(light))]
@@ -110,7 +118,7 @@ def _blurred(quality: Quality) -> bool:
 
 
 def _tag(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
-    """`spoiled`: a picture in which no tag could be read."""
+    """Check the tag. `degraded` means that the image is too poor to detect one."""
     tag, expected = evidence.tag, evidence.expectation.tag_id
     if tag is None:
         yield retake(ReasonCode.NO_TAG, _no_tag(evidence, spoiled))
@@ -129,7 +137,7 @@ def _tag(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
 
 
 def _no_tag(evidence: Evidence, spoiled: bool) -> str:
-    """By what is seen of the cause."""
+    """Return a message that names the likely reason why no tag was detected."""
     if spoiled:
         return "No tag could be read in it."
     if evidence.other_family:
@@ -169,7 +177,7 @@ def judge_count(found: int, before: int | None) -> Iterator[Finding]:
 
 
 def _untagged(evidence: Evidence) -> Iterator[Finding]:
-    """The cluster in the middle is the target; it has to be there, whole and in range."""
+    """Check that the central cluster is present, complete and in range."""
     target = evidence.target
     if not target:
         lost = any(Flag.NO_DEPTH in f.flags for f in evidence.fruitlets)
@@ -194,7 +202,7 @@ def _nothing(evidence: Evidence, tag: TagPose) -> Finding:
 
 
 def _at_border(evidence: Evidence, tag: TagPose) -> bool:
-    """Whether the tagged cluster touches the border of either eye's picture."""
+    """Return whether the tagged cluster touches the border of either image."""
     if tag.range_mm is None:
         return False
     px_per_mm = evidence.calibration.px_per_mm(tag.range_mm)
@@ -208,13 +216,13 @@ def _at_border(evidence: Evidence, tag: TagPose) -> bool:
 
 
 def _lost(evidence: Evidence, tag: TagPose) -> int:
-    """How many fruitlets beside the tag have no depth, so that whose they are is not known."""
+    """Count the fruitlets near the tag that lack depth and so cannot be clustered."""
     beside = (f for f in evidence.fruitlets if f.in_target or _near(evidence, f, tag))
     return sum(map(lacks_only_depth, beside))
 
 
 def _near(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:
-    """Whether a fruitlet, of whatever range, may belong to the tag's cluster."""
+    """Return whether a fruitlet could belong to the tag's cluster, ignoring its depth."""
     if tag.range_mm is None:
         return True
     (u, v), (x, y) = fruitlet.center_px, tag.center_px
@@ -225,7 +233,7 @@ def _near(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:
 def _border_gap_px(
     evidence: Evidence, tag: TagPose, box_px: tuple[float, float, float, float]
 ) -> float:
-    """From a box at the tag's range to the nearest border of the left or the right eye."""
+    """Return the distance from a box at the tag's range to the nearest border of either image."""
     camera = evidence.calibration
     shift = 0.0 if tag.range_mm is None else camera.disparity_px(tag.range_mm)
     x0, y0, x1, y1 = box_px

@@ -1,11 +1,24 @@
-"""Diameters: the paper's formula, and a better one (paper section III-F).
+"""Fruitlet diameters from masks and disparity (paper Section III-F).
 
-A fruitlet is taken as slightly prolate, so the short axis of its silhouette is
-its equatorial diameter from every side.
+A fruitlet is assumed to be slightly prolate, so the minor axis of its silhouette is its equatorial
+diameter from any direction. The default method fits only unoccluded edges, with subpixel accuracy.
+A fruitlet that cannot be measured reliably gets a flag instead of a size. The paper's formula,
+baseline * minor / disparity, is also available.
 
-The better one fits the fruitlet's own edges only, to a fraction of a pixel, and
-puts the fruitlet where its centre is (`surface`). What cannot be measured well
-gets a flag instead of a size.
+The silhouette is where the viewing cone touches the fruitlet. For a sphere of radius R at distance
+D, the cone's half-angle a satisfies sin a = R / D, and its radius on an image plane perpendicular
+to the line of sight is r = f tan a. Hence R = D sin(atan(r / f)). This gives three corrections that
+the paper omits.
+
+First, D is the distance to the center, not to the visible surface. At s radii from the silhouette's
+center, the surface is R sqrt(1 - s^2) closer. Each visible pixel gives an estimate of the center's
+depth, and their median is robust to partial occlusion.
+
+Second, the tangent circle lies in front of the center, which sin(atan) accounts for.
+
+Third, away from the principal point the image plane is oblique to the line of sight. Lengths are
+stretched by 1 / cos^2 radially and 1 / cos tangentially. The ellipse is corrected for this before
+its minor axis is measured.
 """
 
 from collections.abc import Iterator
@@ -32,14 +45,14 @@ NO_POINTS: Floats = np.zeros((0, 2))
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SizedOutline:
-    """What sizing says about one fruitlet."""
+    """The sizing result for one fruitlet."""
 
     diameter_mm: float | None
     sd_mm: float | None
-    """Standard deviation of the diameter; None where none could be measured."""
+    """The standard deviation of the diameter, or None if it could not be estimated."""
     outline: Ellipse | None
     disparity_px: float | None
-    """Median over the visible surface."""
+    """The median disparity of the visible surface."""
     visible_fraction: float
     flags: tuple[Flag, ...]
 
@@ -49,7 +62,7 @@ def size_fruitlet(
     parameters: SizingParameters | None = None,
     corrections: Corrections | None = None,
 ) -> SizedOutline:
-    """The default method."""
+    """Size a fruitlet with the default method."""
     parameters, corrections = parameters or SizingParameters(), corrections or Corrections()
     surface = Surface.of(observed)
     median = surface.median_px
@@ -73,9 +86,9 @@ def size_fruitlet(
 
 
 def _visible_fraction(instance: Instance, outline_area_px: float) -> float:
-    """As the network takes it, else the mask's share of the fitted outline.
+    """Return the smaller of the predicted visible fraction and mask area / outline area.
 
-    What hides a fruitlet without leaving a dent in its outline is not in the outline's area.
+    The area ratio alone misses occluders that leave no dent in the outline.
     """
     of_outline = instance.visible.area_px / outline_area_px
     seen = 1.0 if instance.seen_fraction is None else instance.seen_fraction
@@ -83,7 +96,7 @@ def _visible_fraction(instance: Instance, outline_area_px: float) -> float:
 
 
 def size_by_paper(observed: Observation) -> SizedOutline:
-    """The paper's formula: pixel contour, fitEllipse, baseline * minor / median disparity."""
+    """Size a fruitlet as in the paper: fitEllipse, then baseline * minor / median disparity."""
     points = pixel_outline(observed.instance.visible)
     surface = Surface.of(observed)
     median = surface.median_px
@@ -119,7 +132,7 @@ def _fit(
 
 
 def _as_nearest(points: Floats, outline: Outline, own: BoolMask) -> BoolMask:
-    """For each of some points, what holds for the nearest outline point."""
+    """Give each point the `is_edge` value of its nearest outline point."""
     if len(points) == 0 or len(own) == 0:
         return np.zeros(len(points), dtype=np.bool_)
     gaps = ((points[:, None] - outline.points_px[None]) ** 2).sum(axis=2)

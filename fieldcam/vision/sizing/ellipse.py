@@ -1,10 +1,9 @@
-"""Robust ellipse through part of an outline, with an honest uncertainty.
+"""Robust ellipse fitting to a partial outline, with an uncertainty estimate.
 
-The ellipse is the set of p with |L (p - c)| = 1, L symmetric. Its five numbers
-are fitted by Gauss-Newton on first-order geometric distances, reweighted so
-that stray points lose their say. Fruitlets are slightly prolate, which enters
-as a weak prior on the shape; the network's guess of the hidden arc enters with
-a low weight. Both matter only where the visible arc is short.
+The ellipse is the set of points p with |L (p - c)| = 1, where L is symmetric. Its five parameters
+are fitted by Gauss-Newton on first-order geometric distances, with reweighting to suppress
+outliers. A weak shape prior reflects that fruitlets are only slightly prolate, and the network's
+prediction of the occluded arc has a low weight. Both matter only if the visible arc is short.
 """
 
 from __future__ import annotations
@@ -18,50 +17,51 @@ from fieldcam.values import BoolMask, Ellipse, Floats
 
 ROUNDS = 15
 STILL = 1e-4
-"""A step this small, in units of the outline's size, ends the fit."""
+"""The step size at which the fit has converged, relative to the outline's size."""
 REACH = 3.0
-"""Standard deviations at which a point has lost three quarters of its say (Geman-McClure)."""
+"""The residual in standard deviations at which a point's weight falls to 25% (Geman-McClure)."""
 SECTORS = 36
 
 
 @dataclass(frozen=True, slots=True)
 class FitParameters:
-    """How far the parts of an outline are trusted."""
+    """The noise model of an outline."""
 
     edge_sd_px: float = 0.2
     hidden_sd_share: float = 0.05
-    """Of the width: how far off the network's guess of a hidden arc may be."""
+    """The standard deviation of the predicted occluded arc, as a fraction of the width."""
     correlation_px: float = 8.0
-    """Outline points closer than this share their error."""
+    """Outline points closer than this have correlated errors."""
     shape_sd: float = 0.05
-    """Of (major - minor) / (major + minor)."""
+    """The prior standard deviation of (major - minor) / (major + minor)."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EllipseFit:
-    """An ellipse and how well the outline holds it."""
+    """A fitted ellipse and the quality of the fit."""
 
     center_px: tuple[float, float]
     shape: Floats
-    """(2, 2) L, 1/px."""
+    """The (2, 2) matrix L, in 1/px."""
     minor_sd_px: float
-    """Standard deviation of the short axis' full length."""
+    """The standard deviation of the minor axis's full length."""
     residual_px: float
     """Robust spread of the edge points around the ellipse."""
     coverage: float
-    """Share of the circumference that has edge points on it."""
+    """The fraction of the circumference that has edge points."""
 
     @property
     def ellipse(self) -> Ellipse:
+        """The fit as a center, axes and an angle."""
         return to_ellipse(self.center_px, self.shape)
 
     def radius_at(self, points: Floats) -> Floats:
-        """Distance of points (N, 2) from the centre in units of the ellipse's radius there."""
+        """Return the distances of (N, 2) points from the center, in local ellipse radii."""
         return np.asarray(np.linalg.norm((points - self.center_px) @ self.shape, axis=1))
 
 
 def to_ellipse(center_px: tuple[float, float], shape: Floats) -> Ellipse:
-    """Axes and angle of the ellipse |L (p - c)| = 1, L (2, 2) in 1/px."""
+    """Convert |L (p - c)| = 1, with a (2, 2) L in 1/px, to axes and an angle."""
     values, axes = np.linalg.eigh(shape)
     angle = float(np.arctan2(axes[1, 0], axes[0, 0]))
     return Ellipse(center_px, 2.0 / float(values[0]), 2.0 / float(values[1]), angle)
@@ -70,7 +70,11 @@ def to_ellipse(center_px: tuple[float, float], shape: Floats) -> Ellipse:
 def fit_ellipse(
     edge: Floats, hidden: Floats, parameters: FitParameters | None = None
 ) -> EllipseFit | None:
-    """Fit edge points (N, 2) and, with low weight, hidden-arc points (M, 2); None if degenerate."""
+    """Fit an ellipse to (N, 2) edge points and, with low weight, (M, 2) occluded points.
+
+    Returns:
+        The fit, or None if the points are degenerate.
+    """
     parameters = parameters or FitParameters()
     points = np.concatenate([edge, hidden])
     if len(edge) < 6:
@@ -97,14 +101,14 @@ def fit_ellipse(
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Problem:
-    """One fit in units of the outline's own size."""
+    """A least-squares problem, normalized by the outline's size."""
 
     points: Floats
     is_edge: BoolMask
     sd: Floats
-    """(N,) of each point's distance to the ellipse."""
+    """(N,) standard deviations of the points' distances to the ellipse."""
     share: Floats
-    """(N,) independent observations that one point is worth."""
+    """(N,) effective numbers of independent observations per point."""
     shape_sd: float
 
     @classmethod
@@ -115,7 +119,7 @@ class _Problem:
             points,
             is_edge,
             np.where(is_edge, parameters.edge_sd_px / size, hidden_sd),
-            # A zero line has 4 / pi crossings to the pixel on average.
+            # A contour has 4 / pi zero crossings per pixel on average.
             np.full(len(points), np.pi / 4 / parameters.correlation_px),
             parameters.shape_sd,
         )
@@ -123,7 +127,7 @@ class _Problem:
     def solve(self) -> Floats | None:
         state = self._start()
         for k in range(ROUNDS):
-            # Wide at first, so that a poor start can still be pulled over.
+            # Start with a wide tolerance so that the fit can recover from a poor initial guess.
             widen = max(1.0, 8.0 * 0.4**k)
             distance, jacobian = _distances(self.points, state)
             normal, gradient = self._normal(state, distance, jacobian, self.sd * widen)
@@ -136,7 +140,7 @@ class _Problem:
         return state
 
     def spread(self, state: Floats) -> float:
-        """Robust standard deviation of the edge points' distances; `state` is (5,)."""
+        """Return the robust standard deviation of the edge residuals for a (5,) `state`."""
         distance, _ = _distances(self.points[self.is_edge], state)
         return float(1.4826 * np.median(np.abs(distance)))
 
@@ -153,7 +157,7 @@ class _Problem:
     def _normal(
         self, state: Floats, distance: Floats, jacobian: Floats, sd: Floats
     ) -> tuple[Floats, Floats]:
-        """Normal matrix (5, 5) and gradient (5,) of the weighted squares."""
+        """Return the (5, 5) normal matrix and (5,) gradient of the weighted least squares."""
         weight = self.share / sd**2 / (1.0 + (distance / (REACH * sd)) ** 2) ** 2
         normal = (jacobian * weight[:, None]).T @ jacobian
         gradient = jacobian.T @ (weight * distance)
@@ -165,7 +169,7 @@ class _Problem:
         return normal + np.eye(5) * 1e-9, gradient
 
     def _start(self) -> Floats:
-        """The circle through all points in the least-squares sense (Kåsa)."""
+        """Return the least-squares circle through all points (Kåsa) as the initial guess."""
         design = np.column_stack([self.points, np.ones(len(self.points))])
         weight = np.sqrt(np.where(self.is_edge, 1.0, 0.5))[:, None]
         target = (self.points**2).sum(axis=1)
@@ -176,7 +180,7 @@ class _Problem:
 
 
 def _distances(points: Floats, state: Floats) -> tuple[Floats, Floats]:
-    """First-order distances (N,) to the ellipse, outside positive, and their Jacobian (N, 5)."""
+    """Return (N,) first-order distances, positive outside, and their (N, 5) Jacobian."""
     shape = _matrix(state)
     offset = points - state[:2]
     mapped = offset @ shape
@@ -200,7 +204,7 @@ def _matrix(state: Floats) -> Floats:
 
 
 def _plausible(state: Floats) -> bool:
-    """Whether both eigenvalues of the matrix are positive and of a sane size."""
+    """Return whether both eigenvalues of the matrix are positive and within bounds."""
     a, b, d = (float(v) for v in state[2:])
     if not math.isfinite(a + b + d + float(state[0]) + float(state[1])):
         return False

@@ -12,24 +12,24 @@ from fieldcam.vision.segmentation import is_cut
 from fieldcam.vision.sizing.outline import window_around
 
 TIE_PX = 0.5
-"""A neighbour this much nearer (disparity) is in front of a fruitlet."""
+"""A neighbor whose disparity is larger by this much is in front of a fruitlet."""
 FRONT_MARGIN_PX = 1.0
-"""How far in front of the fruitlet's nearest point a surface must lie to count."""
+"""The disparity margin by which an occluder must be in front of the fruitlet's nearest point."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Observation:
-    """All that the size of one fruitlet is made from."""
+    """All inputs needed to size one fruitlet."""
 
     instance: Instance
     window: DisparityWindow
     calibration: Calibration
     known: BoolMask
-    """Over the mask's window: pixels whose disparity is trusted."""
+    """The pixels of the mask's window that have a reliable disparity."""
     cover: Mask
-    """Pixels around the fruitlet that belong to something nearer."""
+    """The pixels around the fruitlet that belong to nearer objects."""
     is_cut: bool
-    """Whether the mask runs into the border of the searched region."""
+    """Whether the mask touches the border of the searched region."""
 
 
 def observations(
@@ -38,13 +38,13 @@ def observations(
     window: DisparityWindow,
     calibration: Calibration,
 ) -> list[Observation]:
-    """One for each instance; `clouds` are theirs."""
+    """Build an observation for each instance and its point cloud."""
     disparities_px = [
         _median_disparity(i, cloud, window) for i, cloud in zip(instances, clouds, strict=True)
     ]
     found = []
     for own, cloud, own_px in zip(instances, clouds, disparities_px, strict=True):
-        # Where either depth is unknown, the edge between the two is nobody's.
+        # If either depth is unknown, each fruitlet is treated as occluding the other.
         nearer = [
             other
             for other, disparity_px in zip(instances, disparities_px, strict=True)
@@ -57,7 +57,7 @@ def observations(
 
 
 def _median_disparity(instance: Instance, cloud: FruitletCloud, window: DisparityWindow) -> float:
-    """Median raw disparity over the trusted pixels of an instance; NaN without any."""
+    """Return the median raw disparity of an instance's reliable pixels, or NaN if none."""
     values = window.over(instance.visible.region)[cloud.known]
     values = values[np.isfinite(values)]
     return float(np.median(values)) if values.size else math.nan
@@ -70,7 +70,7 @@ def _cover(
     window: DisparityWindow,
     calibration: Calibration,
 ) -> Mask:
-    """Nearer fruitlets, and nearer surfaces of any kind."""
+    """Return a mask of the nearer fruitlets and all other nearer surfaces."""
     region = window_around(own)
     front_px = _front_disparity(own.visible.area_px, own_px, calibration)
     blocked = window.over(region) > front_px + FRONT_MARGIN_PX
@@ -80,9 +80,9 @@ def _cover(
 
 
 def _front_disparity(area_px: int, disparity_px: float, calibration: Calibration) -> float:
-    """Disparity of the nearest point of a sphere that shows this area.
+    """Return the disparity of the nearest point of a sphere with this projected area.
 
-    Half of its visible surface lies more than 0.7 radii in front of its centre.
+    Half of its visible surface lies more than 0.7 radii in front of its center.
     """
     range_mm = calibration.range_mm(disparity_px)
     radius_mm = math.sqrt(area_px / math.pi) / calibration.px_per_mm(range_mm)

@@ -1,8 +1,8 @@
-"""The outline of a fruitlet, and which part of it is really the fruitlet's edge.
+"""Fruitlet outlines, and the occluders that hide parts of them.
 
-A visible mask ends where the fruitlet ends, or where a leaf, a stem or another
-fruitlet begins. Only the first kind of edge may enter a fit. Points are x, y in
-image pixels, pixel centres at integers.
+A visible mask ends either at the fruitlet's true edge or at a leaf, stem or other fruitlet in front
+of it. Only true edges may be used in a fit. Points are x, y in image pixels, with pixel centers at
+integers.
 """
 
 from dataclasses import dataclass
@@ -14,29 +14,32 @@ import numpy.typing as npt
 from fieldcam.values import BoolMask, FloatMap, Floats, Instance, Mask, Region
 
 MIN_PIECE_SHARE = 0.05
-"""Smaller pieces of a mask are specks, not the far side of an occluder."""
+"""Smaller components of a mask are specks rather than parts split off by an occluder."""
 INSIDE_PX = 1.0
 INSIDE_SHARE = 0.03
-"""An edge deeper than this (px, plus share of the width) inside the silhouette is a cover's."""
+"""A fraction of the width that is added to `INSIDE_PX`.
+
+An edge further inside the silhouette than their sum belongs to an occluder.
+"""
 PROBES_PX = (1.5, 3.0, 4.5)
-"""How far outwards to look for something in front."""
+"""The distances outside the outline at which to probe for occluders."""
 MARGIN_PX = 6
 CORNER_PX = 3.0
-"""Where an edge and a cover meet, this much of the edge is not trusted either."""
+"""The length of true edge that is discarded next to an occluded part."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Outline:
-    """Points along the zero line of a visible mask."""
+    """Points along the zero contour of a mask's logits."""
 
     points_px: Floats
     """(N, 2)."""
     outward: Floats
-    """(N, 2) unit vectors from the fruitlet outwards."""
+    """(N, 2) outward unit normals."""
 
 
 def pixel_outline(mask: Mask) -> Floats:
-    """The paper's outline: pixel centres (N, 2) along the border of the largest piece."""
+    """Return the paper's outline: the (N, 2) border pixels of the largest component."""
     contours, _ = cv2.findContours(
         mask.window.astype(np.uint8), cv2.RETR_EXTERNAL, cv2.CHAIN_APPROX_NONE
     )
@@ -47,7 +50,7 @@ def pixel_outline(mask: Mask) -> Floats:
 
 
 def zero_outline(logits: FloatMap, x0: int, y0: int) -> Outline:
-    """Where logits (h, w) cross zero between neighbouring pixels, by linear interpolation."""
+    """Find the zero crossings of (h, w) logits by linear interpolation between pixels."""
     values = without_specks(logits)
     down, across = (np.asarray(g, dtype=np.float64) for g in np.gradient(values))
     found = []
@@ -67,7 +70,7 @@ def zero_outline(logits: FloatMap, x0: int, y0: int) -> Outline:
 
 
 def without_specks(logits: FloatMap) -> Floats:
-    """Logits (h, w) with all but the mask's substantial pieces made negative."""
+    """Make the (h, w) logits of a mask's small components negative."""
     values = logits.astype(np.float64)
     values[values == 0] = -1e-6
     count, labels = cv2.connectedComponents((values > 0).astype(np.uint8), connectivity=4)
@@ -79,11 +82,10 @@ def without_specks(logits: FloatMap) -> Floats:
 
 
 def true_edge(outline: Outline, instance: Instance, cover: Mask | None) -> BoolMask:
-    """Which outline points (N,) are the fruitlet's own edge.
+    """Return an (N,) mask of the outline points that lie on the fruitlet's true edge.
 
-    Three cues tell an edge made by a cover: it runs inside the whole
-    silhouette, inside the convex hull of the visible part, or has something
-    nearer (`cover`) just outside.
+    A point belongs to an occluder instead if it is inside the amodal silhouette, inside the convex
+    hull of the visible part, or next to a nearer surface (`occluders`).
     """
     width = 2 * np.sqrt(instance.visible.area_px / np.pi)
     tolerance = INSIDE_PX + INSIDE_SHARE * width
@@ -98,17 +100,17 @@ def true_edge(outline: Outline, instance: Instance, cover: Mask | None) -> BoolM
 
 
 def hidden_arc(outline: Outline, silhouette: Outline) -> Floats:
-    """Points (M, 2) of the whole silhouette that no visible outline point is near."""
+    """Return the (M, 2) silhouette points that are far from the visible outline."""
     return silhouette.points_px[_gap(silhouette.points_px, outline.points_px) > CORNER_PX]
 
 
 def window_around(instance: Instance) -> Region:
-    """The mask's window and the margin in which covers are looked for."""
+    """Return the mask's window with a margin in which to search for occluders."""
     return instance.visible.region.grown(MARGIN_PX)
 
 
 def _faces(outline: Outline, cover: Mask) -> BoolMask:
-    """Whether something nearer lies just outside each point: two probes of three must say so."""
+    """Return whether at least two of three probes outside each point hit an occluder."""
     height, width = cover.window.shape
     hits = np.zeros(len(outline.points_px), dtype=np.int64)
     for distance in PROBES_PX:
@@ -120,7 +122,7 @@ def _faces(outline: Outline, cover: Mask) -> BoolMask:
 
 
 def _depth_in(silhouette: FloatMap, points: Floats) -> Floats:
-    """How far inside a silhouette's zero line each point (N, 2) of its window lies, px."""
+    """Return the distance in pixels of (N, 2) window points inside a silhouette's contour."""
     inside = cv2.copyMakeBorder(
         (silhouette > 0).astype(np.uint8), 1, 1, 1, 1, cv2.BORDER_CONSTANT, value=0
     )
@@ -131,7 +133,7 @@ def _depth_in(silhouette: FloatMap, points: Floats) -> Floats:
 
 
 def _depth_in_hull(points: Floats) -> Floats:
-    """How far inside the convex hull of all points (N, 2) each one lies, px."""
+    """Return the distance in pixels of each of (N, 2) points inside their convex hull."""
     if len(points) < 3:
         return np.zeros(len(points))
     hull = cv2.convexHull(points.astype(np.float32)).reshape(-1, 2).astype(np.float64)
@@ -144,7 +146,7 @@ def _depth_in_hull(points: Floats) -> Floats:
 
 
 def _gap(points: Floats, others: Floats) -> Floats:
-    """Distance of each point (N, 2) to the nearest of the others (M, 2), px."""
+    """Return the distance in pixels from each of (N, 2) points to the nearest of (M, 2) others."""
     if len(points) == 0 or len(others) == 0:
         return np.full(len(points), np.inf)
     squares = (points**2).sum(axis=1)[:, None] + (others**2).sum(axis=1) - 2 * points @ others.T

@@ -8,33 +8,33 @@ from fieldcam.vision.sizing.ellipse import FitParameters
 
 @dataclass(frozen=True, slots=True)
 class Corrections:
-    """The parts of the default method, each of which an ablation may leave out."""
+    """The steps of the default method, each of which can be disabled for an ablation study."""
 
     subpixel: bool = True
-    """Zero line of the logits instead of pixel centres."""
+    """Use the zero contour of the logits instead of pixel centers."""
     own_edge: bool = True
-    """Only edges that are the fruitlet's own, instead of the whole visible outline."""
+    """Use only unoccluded edges instead of the whole visible outline."""
     robust: bool = True
-    """The reweighted fit with priors instead of OpenCV's fitEllipse."""
+    """Use the reweighted fit with priors instead of OpenCV's fitEllipse."""
     center_depth: bool = True
-    """Depth of the fruitlet's centre instead of the median disparity."""
+    """Use the depth of the fruitlet's center instead of the median disparity."""
     perspective: bool = True
-    """Tangent cone and obliqueness of the line of sight."""
+    """Correct for the tangent cone and the oblique line of sight."""
 
 
 @dataclass(frozen=True, slots=True)
 class SizingParameters:
-    """When a fruitlet is sized, and when it is only reported as seen."""
+    """The thresholds that decide whether a detected fruitlet is sized."""
 
     fit: FitParameters = field(default_factory=FitParameters)
     uncertainty: Uncertainty = field(default_factory=Uncertainty)
     edge_bias_px: float = 0.0
-    """How far outside the true edge a network draws its zero line, on average."""
+    """The mean distance by which the network's zero contour lies outside the true edge."""
     min_score: float = 0.9
-    """A fruitlet that the network is less sure of is seen, not sized: where two overlap, such
-    a detection is often a part of one or both."""
+    """The minimum score for sizing. Weaker detections are often parts of two overlapping fruitlets.
+    """
     max_sd_mm: float = 0.5
-    """A diameter less certain than this is not given out."""
+    """A diameter with a larger standard deviation is not reported."""
     max_sd_share: float = 0.12
     min_coverage: float = 0.35
     min_visible_fraction: float = 0.35

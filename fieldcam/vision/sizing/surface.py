@@ -28,16 +28,16 @@ from fieldcam.vision.sizing.observations import Observation
 from fieldcam.vision.sizing.parameters import Corrections
 
 RIM = 0.85
-"""Beyond this share of the radius a surface is too steep for stereo."""
+"""Beyond this fraction of the radius, the surface is too steep for stereo matching."""
 MIN_PIXELS = 20
-"""Least number of pixels with depth for a size."""
+"""The minimum number of pixels with depth needed for a size."""
 MAX_PIXELS = 1500
-"""Evenly thinned to this many, a surface gives the same medians."""
+"""Subsampling a surface to this many pixels does not change its medians."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Surface:
-    """Raw disparity of the trusted pixels of one fruitlet."""
+    """The raw disparity of one fruitlet's reliable pixels."""
 
     points_px: Floats
     """(N, 2) x, y in the image."""
@@ -46,7 +46,7 @@ class Surface:
 
     @classmethod
     def of(cls, observed: Observation) -> Self:
-        """The pixels that are known to lie on the fruitlet."""
+        """Sample the pixels that are known to lie on the fruitlet."""
         mask = observed.instance.visible
         values = observed.window.over(mask.region)
         rows, columns = np.nonzero(observed.known & np.isfinite(values))
@@ -57,7 +57,7 @@ class Surface:
 
     @property
     def median_px(self) -> float | None:
-        """Median disparity; None where there is too little to go by."""
+        """The median disparity, or None if there are too few pixels."""
         enough = len(self.disparity_px) >= MIN_PIXELS
         return float(np.median(self.disparity_px)) if enough else None
 
@@ -65,7 +65,7 @@ class Surface:
 def diameter_and_spread(
     fit: EllipseFit, surface: Surface, calibration: Calibration, corrections: Corrections
 ) -> tuple[float, float]:
-    """Equatorial diameter, and the robust spread of the depths behind it, both in mm."""
+    """Return the equatorial diameter and the robust spread of the depth estimates, in mm."""
     focal = calibration.focal_px
     ray, short_px = fit.center_px, fit.ellipse.minor_px
     oblique = 1.0
@@ -79,7 +79,7 @@ def diameter_and_spread(
     ahead = np.sqrt(np.maximum(1 - s[used] ** 2, 0.0)) if corrections.center_depth else 0.0
     radius = 0.0
     for _ in range(4):
-        # Along the line of sight; the surface's bulge is seen from the camera too.
+        # Distances are along the line of sight, and so is the surface's bulge.
         center = np.median(depth * oblique + radius * ahead)
         radius = _radius(float(center), short_px / 2 / focal, corrections.perspective)
     residual = depth * oblique + radius * ahead - center
@@ -91,11 +91,11 @@ def _radius(distance_mm: float, tangent: float, perspective: bool) -> float:
 
 
 def _facing(shape: Floats, offset: Floats) -> Floats:
-    """The ellipse's matrix on a plane at right angles to its line of sight.
+    """Transform an ellipse matrix to the plane perpendicular to its line of sight.
 
-    `offset` (2,) is the centre's distance from the principal point over the
-    focal length. Near the centre the image maps to that plane by
-    J = cos (1 - (1 - cos) e e^T), with e towards the principal point.
+    `offset` is the (2,) distance of the center from the principal point, divided by the focal
+    length. Locally, the image maps to that plane by J = cos (1 - (1 - cos) e e^T), where e points
+    toward the principal point.
     """
     distance = float(np.linalg.norm(offset))
     if distance < 1e-9:
@@ -103,7 +103,7 @@ def _facing(shape: Floats, offset: Floats) -> Floats:
     cosine = 1 / np.sqrt(1 + distance**2)
     toward = offset / distance
     stretch = (np.eye(2) + (1 / cosine - 1) * np.outer(toward, toward)) / cosine
-    # |L J^-1 q| = 1; the symmetric root of its square has the same axes.
+    # The ellipse is |L J^-1 q| = 1. The symmetric root of its square has the same axes.
     turned = shape @ stretch
     values, axes = np.linalg.eigh(turned.T @ turned)
     return np.asarray(axes @ np.diag(np.sqrt(values)) @ axes.T, dtype=np.float64)

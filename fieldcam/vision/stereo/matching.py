@@ -1,8 +1,7 @@
-"""Disparity of a rectified pair, for a region or the whole image.
+"""Stereo matching with RAFT-Stereo (paper Section III-D) or SGBM (Hirschmüller 2008).
 
-There is one operation: match a left crop with a right crop that was taken
-`offset_px` further left, inside a bounded window. A disparity outside the
-window is NaN, never a value at the window's edge.
+The basic operation matches a left crop against a right crop taken `offset_px` further left, within
+a bounded search window. A disparity outside the window becomes NaN and is never clamped.
 """
 
 import math
@@ -16,15 +15,15 @@ from fieldcam.values import DisparityWindow, FloatMap, ImageU8, Region, StereoPa
 TILE_PX = 512
 TILE_OVERLAP_PX = 64
 MIN_LAYER_SHARE = 0.01
-"""A depth layer with fewer of a tile's pixels is left as the coarse pass saw it."""
+"""A depth layer that covers a smaller fraction of a tile keeps its coarse disparity."""
 
 
 class StereoMatcher(Protocol):
-    """What finds disparity in a bounded window around zero."""
+    """A stereo matcher with a bounded search window around zero disparity."""
 
     @property
     def search_px(self) -> float:
-        """Largest absolute disparity that can come out, in pixels of the crops."""
+        """The largest absolute disparity that can be found, in pixels of the crops."""
         ...
 
     @property
@@ -33,23 +32,23 @@ class StereoMatcher(Protocol):
         ...
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
-        """Residual disparity (H, W) of two crops of one size; NaN where unknown."""
+        """Return the (H, W) residual disparity of two equal-size crops, with NaN if unknown."""
         ...
 
     def spanning(self, search_px: float) -> Self:
-        """The same matcher with another window, at the resolution that this takes."""
+        """Return a matcher with a different search window, at the resolution that it needs."""
         ...
 
 
 def default_max_disparity(width_px: int) -> int:
-    """Bound of the search where none is given: a quarter of the width, 0.29 m for the camera."""
+    """Return a quarter of the image width, which corresponds to 0.29 m for the default rig."""
     return max(64, width_px // 4)
 
 
 def match_region(
     pair: StereoPair, region: Region, offset_px: int, matcher: StereoMatcher
 ) -> DisparityWindow:
-    """Disparity of one region of the left image, searched around an offset."""
+    """Compute the disparity of a region of the left image, searching around an offset."""
     left = pair.left[region.slices]
     residual = matcher.match(left, right_crop(pair.right, region, offset_px))
     disparity = residual + np.float32(offset_px)
@@ -59,9 +58,9 @@ def match_region(
 
 
 def right_crop(right: ImageU8, region: Region, offset_px: int) -> ImageU8:
-    """The right image's part that lies `offset_px` left of a region, border pixels repeated.
+    """Crop the right image `offset_px` to the left of a region, repeating border pixels.
 
-    (region.height, region.width, 3), or without colours (region.height, region.width).
+    The result is (region.height, region.width), with a channel axis if the image has one.
     """
     columns = np.arange(region.x0, region.x1) - offset_px
     rows = right[region.y0 : region.y1]
@@ -69,7 +68,7 @@ def right_crop(right: ImageU8, region: Region, offset_px: int) -> ImageU8:
 
 
 def match_coarse(pair: StereoPair, matcher: StereoMatcher, max_disparity: int) -> DisparityWindow:
-    """Disparity of the whole image between 0 and a bound, in one pass."""
+    """Compute the whole image's disparity between 0 and a limit in a single pass."""
     width, height = pair.size_px
     half = math.ceil(max_disparity / 2)
     found = match_region(pair, Region.whole(width, height), half, matcher.spanning(half))
@@ -81,12 +80,11 @@ def match_coarse(pair: StereoPair, matcher: StereoMatcher, max_disparity: int) -
 def match_whole(
     pair: StereoPair, matcher: StereoMatcher, max_disparity: int, likely_px: int | None = None
 ) -> DisparityWindow:
-    """Disparity of the whole image: a coarse pass, then tiles at the matcher's own resolution.
+    """Compute the whole image's disparity with a coarse pass followed by tiles.
 
-    The tiles are left out where the first pass ran at that resolution already,
-    as it does for SGBM and for a small bound. Around `likely_px`, the disparity
-    of what matters, the tiles are matched whatever the coarse pass says: things
-    of the size of a fruitlet are too small for it.
+    The tiles use the matcher's own resolution. They are skipped if the first pass already did, as
+    with SGBM or a small limit. Tiles are always matched around `likely_px`, the expected disparity
+    of the target, because the coarse pass misses objects as small as fruitlets.
     """
     coarse = match_coarse(pair, matcher, max_disparity)
     if matcher.spanning(max_disparity / 2).scale >= matcher.scale:
@@ -107,7 +105,7 @@ def _refine(
     matcher: StereoMatcher,
     likely_px: int | None,
 ) -> FloatMap:
-    """One tile's disparity: each depth layer is matched at its own offset."""
+    """Compute one tile's disparity, matching each depth layer at its own offset."""
     guess = coarse.disparity_px[tile.slices]
     refined = np.full_like(guess, np.nan)
     if likely_px is not None:
@@ -115,14 +113,14 @@ def _refine(
     for offset in _layers(guess, matcher.search_px):
         near = np.abs(guess - offset) <= matcher.search_px
         found = match_region(pair, tile, offset, matcher).disparity_px
-        # A layer speaks only for pixels that the coarse pass puts near it.
+        # Use a layer only for pixels whose coarse disparity is near it.
         best = near & (np.abs(found - guess) < 0.25 * matcher.search_px)
         refined[best & np.isnan(refined)] = found[best & np.isnan(refined)]
     return refined
 
 
 def _layers(guess: FloatMap, search_px: float) -> list[int]:
-    """Offsets whose windows cover a tile's coarse disparities, most common first."""
+    """Return offsets whose windows cover a tile's coarse disparities, most common first."""
     known = guess[np.isfinite(guess)]
     least = max(1, round(MIN_LAYER_SHARE * guess.size))
     offsets: list[int] = []
@@ -131,7 +129,7 @@ def _layers(guess: FloatMap, search_px: float) -> list[int]:
         offsets.append(offset)
         remaining = known[np.abs(known - offset) > 0.75 * search_px]
         if remaining.size == known.size:
-            # The median fell into a gap between two layers: take the nearer one.
+            # The median falls between two layers, so use the nearer layer.
             offsets[-1] = offset = round(float(known.max()))
             remaining = known[np.abs(known - offset) > 0.75 * search_px]
         known = remaining
@@ -153,7 +151,7 @@ def _starts(length: int) -> list[int]:
 
 
 def _inner(tile: Region, width: int, height: int) -> Region:
-    """A tile without the half of its overlap, save at the image's border."""
+    """Return a tile without half of its overlap, except at the image border."""
     margin = TILE_OVERLAP_PX // 2
     return Region(
         tile.x0 + margin * (tile.x0 > 0),
@@ -164,7 +162,7 @@ def _inner(tile: Region, width: int, height: int) -> Region:
 
 
 def resized(image: ImageU8, size: tuple[int, int]) -> ImageU8:
-    """An image at another (width, height): area average down, cubic up."""
+    """Resize to (width, height), using area averaging to shrink and bicubic to enlarge."""
     down = size[0] <= image.shape[1]
     way = cv2.INTER_AREA if down else cv2.INTER_CUBIC
     return np.asarray(cv2.resize(image, size, interpolation=way), dtype=np.uint8)

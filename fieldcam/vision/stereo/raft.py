@@ -17,43 +17,43 @@ SIGNATURE = Signature(
 )
 COARSEST = 0.125
 FINEST = 2.0
-"""Limits of the resolution that a window may ask for."""
+"""The limits of the scale that a search window can require."""
 EDGE_STEP_PX = 1.0
-"""Neighbouring disparities further apart than this are not blended when enlarged."""
+"""Neighboring disparities that differ by more than this are not blended when upsampling."""
 
 
 @dataclass(frozen=True, slots=True)
 class RaftMatcher:
-    """RAFT-Stereo, at any resolution."""
+    """A RAFT-Stereo matcher that runs at any resolution."""
 
     network: Network
     network_search_px: float
-    """Bounds the disparities in its own pixels."""
+    """The disparity limit in the network's input pixels."""
     multiple: int
-    """Of its input's height and width."""
+    """The input height and width must be multiples of this."""
     scale: float = 0.5
-    """Shrinks the crops."""
+    """The factor by which crops are resized."""
     offset_px: int = 0
-    """By this much a network that learnt disparities from zero up sees them larger."""
+    """The offset added to disparities for a network that was trained only on positive ones."""
 
     @classmethod
     def from_model(cls, model: StereoModel) -> Self:
-        """For a network's file and what the manifest says about it."""
+        """Create a matcher from a model file and its manifest entry."""
         network = OnnxModel(model.path, SIGNATURE)
         return cls(network, model.search_px, model.multiple, model.scale, model.offset_px)
 
     @property
     def search_px(self) -> float:
-        """In pixels of the full image."""
+        """The search radius in full-resolution pixels."""
         return self.network_search_px / self.scale
 
     def spanning(self, search_px: float) -> Self:
-        """The same network at the resolution where its window spans ±search_px."""
+        """Return the matcher at the resolution where its window spans ±search_px."""
         scale = float(np.clip(self.network_search_px / search_px, COARSEST, FINEST))
         return replace(self, scale=scale)
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
-        """Residual disparity (H, W) in pixels of the crops; NaN where unknown."""
+        """Return the (H, W) residual disparity in crop pixels, with NaN if unknown."""
         height, width = left.shape[:2]
         small = (max(round(width * self.scale), 1), max(round(height * self.scale), 1))
         offset = self.offset_px
@@ -67,15 +67,15 @@ class RaftMatcher:
         residual = output["disparity"][seen] - np.float32(offset)
         matched = output["confidence"][seen] >= 0
         matched &= np.abs(residual) <= self.network_search_px
-        # What would have matched outside the right crop was never compared.
+        # Matches outside the right crop were never compared.
         columns = np.arange(small[0])[None, :] - residual
         matched &= (columns > -0.5) & (columns < small[0] - 0.5)
         return enlarged(residual * (width / small[0]), matched, (width, height))
 
     def _input(self, image: ImageU8, before: int = 0, after: int = 0) -> npt.NDArray[np.float32]:
-        """(1, 3, h, w) float32 with border pixels repeated up to the graph's multiple.
+        """Pad an image to the graph's size multiple and convert it to (1, 3, h, w) float32.
 
-        `before` and `after` are columns that are added at the left and at the right.
+        `before` and `after` are extra columns on the left and right. Border pixels are repeated.
         """
         height, width = image.shape[:2]
         below = -height % self.multiple
@@ -85,10 +85,10 @@ class RaftMatcher:
 
 
 def enlarged(disparity: FloatMap, known: BoolMask, size: tuple[int, int]) -> FloatMap:
-    """A disparity map at another (width, height), pixel centres kept in place.
+    """Resize a disparity map to (width, height) without rescaling its values.
 
-    Linear inside a surface, nearest across an edge and beside unknown pixels;
-    NaN where the nearest pixel is unknown. Values are not rescaled.
+    Pixel centers stay aligned. Interpolation is linear within a surface and nearest-neighbor across
+    edges and next to unknown pixels. The result is NaN where the nearest pixel is unknown.
     """
     filled = np.where(known, disparity, 0).astype(np.float32)
     weight = cv2.resize(known.astype(np.float32), size, interpolation=cv2.INTER_LINEAR)

@@ -13,12 +13,12 @@ from fieldcam.values import FloatMap, ImageU8
 BLOCK_PX = 3
 P1 = 216
 P2 = 864
-"""Smoothness penalties of the authors' settings; their node reads but never applies them."""
+"""The smoothness penalties in the authors' settings, which their ROS node never applies."""
 SUBPIXELS = 16
 
 
 class SgbmMatcher:
-    """OpenCV's matcher with the authors' settings, on grey images at full resolution."""
+    """OpenCV's SGBM with the authors' settings, on full-resolution grayscale images."""
 
     def __init__(self, search_px: float = 64.0) -> None:
         self._search_px = search_px
@@ -40,19 +40,22 @@ class SgbmMatcher:
 
     @property
     def scale(self) -> float:
+        """The resolution relative to the crops, which is always 1."""
         return 1.0
 
     @property
     def search_px(self) -> float:
+        """The search radius in pixels."""
         return self._search_px
 
     def spanning(self, search_px: float) -> SgbmMatcher:
+        """Return a matcher with a different search radius."""
         return SgbmMatcher(search_px)
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
-        """Residual disparity (H, W) in pixels; NaN where no match is unique."""
+        """Return the (H, W) residual disparity in pixels, with NaN if no match is unique."""
         margin = -self._lowest
-        # The matcher leaves a strip as wide as its window empty at both sides.
+        # SGBM leaves a strip as wide as its search window empty on both sides.
         padded = [
             cv2.copyMakeBorder(as_grey(eye), 0, 0, margin, margin, cv2.BORDER_REPLICATE)
             for eye in (left, right)

@@ -11,30 +11,31 @@ import numpy as np
 from fieldcam.values import FloatMap, Floats, ImageU8
 
 REACH_PX = 3.0
-"""How far from the coarse edge the true one is looked for, on both sides."""
+"""The search distance on either side of a coarse edge."""
 
 MIN_TAG_SIDE_PX = 16 * REACH_PX
-"""Below it the reach spans more than half of the border's width, an eighth of the side."""
+"""In smaller tags, the search would cover more than half of the border, which is 1/8 of the side.
+"""
 
 STEP_PX = 0.25
 PASSES = 2
-"""The second one starts from a centred window, where the first one's bias is gone."""
+"""The second pass uses a centered window, which removes the bias of the first."""
 
 MARGIN = 0.12
-"""Share of an edge left out at each end, where the other edges bend the gradient."""
+"""The fraction skipped at each end of an edge, where the adjacent edges distort the gradient."""
 
 
 def is_refinable(corners_px: Floats) -> bool:
-    """Whether a tag with these (4, 2) corners is large enough for its edges to be followed."""
+    """Return whether a tag with these (4, 2) corners is large enough to refine."""
     sides_px = np.linalg.norm(corners_px - np.roll(corners_px, 1, axis=0), axis=1)
     return bool(sides_px.min() >= MIN_TAG_SIDE_PX)
 
 
 def refine_corners(grey: ImageU8, corners_px: Floats) -> Floats:
-    """(4, 2) corners as crossings of the edges' sub-pixel lines.
+    """Refine (4, 2) corners by intersecting subpixel edge lines in an (H, W) image.
 
-    `grey` is (H, W). Small tags keep their corners, and so does a tag whose
-    edges cannot be followed, as at the image border.
+    The corners are returned unchanged if the tag is small or its edges cannot be traced, such as at
+    the image border.
     """
     if not is_refinable(corners_px):
         return corners_px
@@ -51,7 +52,7 @@ def refine_corners(grey: ImageU8, corners_px: Floats) -> Floats:
 
 
 def _patch(grey: ImageU8, corners_px: Floats) -> tuple[FloatMap, Floats]:
-    """The tag's surroundings as float32, and where in the image they begin."""
+    """Return a float32 crop around the tag, and the crop's origin."""
     reach = int(2 * REACH_PX) + 1
     x0, y0 = np.maximum(np.floor(corners_px.min(axis=0)).astype(int) - reach, 0)
     x1, y1 = np.ceil(corners_px.max(axis=0)).astype(int) + reach
@@ -59,7 +60,7 @@ def _patch(grey: ImageU8, corners_px: Floats) -> tuple[FloatMap, Floats]:
 
 
 def _edge_line(patch: FloatMap, start: Floats, end: Floats) -> Floats:
-    """Homogeneous line (3,) of one black-to-white edge; NaN where there is none."""
+    """Fit a (3,) homogeneous line to a black-to-white edge, or return NaN if there is none."""
     length_px = float(np.linalg.norm(end - start))
     along = (end - start) / length_px
     outward = np.array([-along[1], along[0]])
@@ -81,7 +82,7 @@ def _sample(patch: FloatMap, points: Floats) -> Floats:
 
 
 def _fit_line(points: Floats, strength: Floats) -> Floats:
-    """Through the points with a clear edge, the farthest fifth left out."""
+    """Fit a line to the strong edge points, discarding the worst 20%."""
     clear = strength > np.median(strength) / 2
     if clear.sum() < 4:
         return np.full(3, np.nan)

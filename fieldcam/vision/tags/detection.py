@@ -1,7 +1,9 @@
-"""Finds AprilTags (tag36h11) and their poses.
+"""AprilTag (tag36h11) detection, subpixel corner refinement and pose estimation.
 
-The library's own edge refinement stays off: on photographs it lost three of 47
-tags. Corners of tags as large as those in the working range are refined here.
+The library's edge refinement is disabled because it lost 3 of 47 tags in photographs. Without it,
+the detector fits lines to whole-pixel edges, so each side of an upright tag can be off by half a
+pixel, or up to 1% of its range. This module therefore refines the corners of tags that are as large
+as those in the working range.
 """
 
 import threading
@@ -18,20 +20,19 @@ from fieldcam.vision.tags.corners import is_refinable, refine_corners
 
 FAMILY = "tag36h11"
 HALF_PIXEL = 0.5
-"""The library puts the first pixel's centre at (0.5, 0.5), fieldcam at (0, 0)."""
+"""The library puts the first pixel's center at (0.5, 0.5), and fieldcam at (0, 0)."""
 
 LOWEST_DECISION_MARGIN = 4.0
-"""Grey levels; real tags stay above it down to a contrast of 10 grey levels."""
+"""In gray levels. Real tags exceed it down to a contrast of 10 gray levels."""
 
 MIN_IMAGE_SIDE_PX = 10
-"""A tag has ten cells to a side; the library's C code crashes on images of one or two pixels."""
+"""A tag is ten cells wide. The library's C code crashes on images of one or two pixels."""
 
 
 class _SafeDetector(Detector):
-    """The library's detector, freed in the order that its C code needs.
+    """A detector that frees its C resources in a safe order.
 
-    The library frees the tag family first, which the detector still reads while
-    it is freed itself.
+    The library frees the tag family first, although destroying the detector still reads it.
     """
 
     def __del__(self) -> None:
@@ -48,22 +49,22 @@ class _SafeDetector(Detector):
 
 
 class SharedDetector:
-    """One detector for all threads; its C code works on one image at a time."""
+    """A thread-safe detector. The C code processes one image at a time."""
 
     def __init__(self, families: str, shrunk: float = 1.0) -> None:
-        """Names of tag families, with spaces between; tags are looked for `shrunk` times smaller.
+        """Create a detector for space-separated `families` that searches at 1 / `decimation`.
 
-        They are read, and their corners placed, in the picture as it is.
+        Decoding and corner positions use the full-resolution image.
         """
         self._lock = threading.Lock()
-        # With more threads of its own the library now and then crashes: its worker
-        # pool starts before its mutexes are set up (AprilRobotics/apriltag 339).
+        # The library occasionally crashes with more threads, because its worker pool starts before
+        # its mutexes are initialized (AprilRobotics/apriltag issue 339).
         self._detector = _SafeDetector(
             families=families, nthreads=1, quad_decimate=shrunk, refine_edges=0
         )
 
     def detect(self, grey: ImageU8) -> list[Detection]:
-        """All that looks like a tag in an image (H, W); corners (4, 2) are the library's."""
+        """Return all candidates in an (H, W) image, with the library's (4, 2) corners."""
         with self._lock:
             return self._detector.detect(grey)
 
@@ -74,7 +75,7 @@ def _shared_detector(shrunk: float) -> SharedDetector:
 
 
 def _detections(grey: ImageU8) -> list[Detection]:
-    """From half the resolution where all tags are large enough there, in a fifth of the time."""
+    """Detect at half resolution, which is five times faster, unless a tag is too small."""
     for shrunk in (2.0, 1.0):
         found = [
             detection
@@ -91,9 +92,9 @@ def detect_tags(
     calibration: Calibration | None = None,
     tag_size_mm: float = TAG_SIZE_MM,
 ) -> tuple[TagPose, ...]:
-    """All tags of an image (H, W, 3) or (H, W), duplicates included.
+    """Detect all tags in an (H, W, 3) or (H, W) image, including duplicates.
 
-    Without a calibration the tags have no pose.
+    Without a calibration, the tags have no pose.
     """
     if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
         return ()
@@ -106,7 +107,7 @@ def detect_tags(
 def choose_tag(
     tags: Iterable[TagPose], expected_id: int | None, size_px: tuple[int, int]
 ) -> TagPose | None:
-    """The tag that counts: the expected one, else the one nearest the image centre.
+    """Return the expected tag, or else the one nearest the image center.
 
     `size_px` is the image's width and height.
     """
@@ -137,7 +138,7 @@ def _tag_pose(
 
 
 def _diagonals_crossing(corners: Floats) -> Floats:
-    """The tag's centre, also in perspective: (2,)."""
+    """Return the (2,) intersection of the diagonals, which is the tag's projected center."""
     first, second = corners[2] - corners[0], corners[3] - corners[1]
     share = np.linalg.solve(np.column_stack((first, -second)), corners[1] - corners[0])[0]
     return np.asarray(corners[0] + share * first)
@@ -147,10 +148,10 @@ Pose = tuple[tuple[float, float, float], tuple[tuple[float, float, float], ...]]
 
 
 def _solve_pose(corners: Floats, calibration: Calibration, tag_size_mm: float) -> Pose | None:
-    """Translation (mm) and rotation of the better of the two poses of a square.
+    """Return the translation in mm and the rotation of the better of a square's two poses.
 
-    The tag's frame is x right, y down, z away from the viewer: that of the
-    camera for a tag that is looked at head-on and upright.
+    The tag frame is x right, y down and z away from the viewer. It matches the camera frame for an
+    upright tag seen head-on.
     """
     half = tag_size_mm / 2
     square_mm = np.array([(-half, half, 0), (half, half, 0), (half, -half, 0), (-half, -half, 0)])

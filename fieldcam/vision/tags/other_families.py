@@ -15,20 +15,21 @@ from fieldcam.vision.tags.detection import (
 )
 
 APRILTAGS = ("tag25h9", "tagStandard41h12", "tagCircle21h7")
-"""On 50 photographs of apples none was seen; tag16h5 is left out, since leaves make it."""
+"""These gave no false positives in 50 orchard photos. tag16h5 is omitted because leaves trigger it.
+"""
 NOT_ASKED = ("tag36h11", "tag16h5", "ArUco 4x4")
-"""Ours, and those of so few cells that leaves make them."""
+"""The supported family, and those with so few cells that leaves trigger them."""
 SHRUNK = 0.5
-"""For ArUco: a card of the working range has 40 px then, which is plenty, in a quarter of the
-time."""
+"""The scale for ArUco detection. A tag in range is still 40 px wide, and detection is 4x faster."""
 MIN_SIDE_PX = 25
-"""Of the shrunk picture; smaller ones are mostly none."""
+"""The minimum side in the downscaled image. Smaller detections are usually false."""
 
 
 def other_family(image: ImageU8) -> str:
-    """Such as `tag25h9` or `ArUco 6x6`; empty where no tag of these is seen.
+    """Identify an unsupported tag in an (H, W, 3) or (H, W) image.
 
-    `image` is (H, W, 3) or (H, W).
+    Returns:
+        The family, such as `tag25h9` or `ArUco 6x6`, or an empty string if there is none.
     """
     if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
         return ""

@@ -13,7 +13,7 @@ MIN_CROP_PX = 32
 
 
 class TagReader(Protocol):
-    """What reads the tags of one image."""
+    """A function that detects the tags in an image."""
 
     def __call__(
         self,
@@ -26,7 +26,10 @@ class TagReader(Protocol):
 def find_in_right(
     read_tags: TagReader, right: ImageU8, tag: TagPose | None, calibration: Calibration
 ) -> TagPose | None:
-    """The same tag in the right image (H, W, 3), without a pose; where it should be first."""
+    """Find a left-image tag in the (H, W, 3) right image, without computing its pose.
+
+    The expected region is searched first, and then the whole image.
+    """
     if tag is None:
         return None
     everywhere = Region.whole(right.shape[1], right.shape[0])
@@ -41,7 +44,7 @@ def find_in_right(
 
 
 def expected_region(tag: TagPose, calibration: Calibration, image: Region) -> Region | None:
-    """Where the right eye should see the same tag, with a tag's width to spare."""
+    """Return the tag's expected region in the right image, with a margin of one tag width."""
     if tag.range_mm is None:
         return None
     columns = [x for x, _ in tag.corners_px]
@@ -59,7 +62,7 @@ def expected_region(tag: TagPose, calibration: Calibration, image: Region) -> Re
 
 
 def _moved(tag: TagPose, region: Region) -> TagPose:
-    """A tag found in a crop, in pixels of the whole image."""
+    """Convert a tag detected in a crop to whole-image coordinates."""
     x, y = tag.center_px
     return replace(
         tag,
