@@ -1,1 +1,4 @@
-"""From sizes to a decision: fruitlets followed over days, growth rates, predicted set. Pure."""
+"""The Fruitlet Growth Model: tracking, growth rates, predicted fruit set and advice.
+
+This package contains only pure functions.
+"""

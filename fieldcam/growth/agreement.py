@@ -1,4 +1,4 @@
-"""How well two ways to measure agree (Bland and Altman 1986)."""
+"""Agreement between camera and caliper sizes (Bland and Altman 1986; paper Table 2)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -6,33 +6,33 @@ from dataclasses import dataclass
 import numpy as np
 
 ENOUGH = 20
-"""Fruitlets measured both ways that allow a first honest statement."""
+"""The minimum number of paired sizes for limits of agreement."""
 MIN_CASES = 10
-"""Fewer cases than this have a mean of their own: nothing is stated of them but their number."""
+"""No statistic other than the count is reported for fewer cases."""
 NORMAL95 = 1.96
-"""Standard deviations on either side of the mean that hold 95 %."""
+"""The z-score of a two-sided 95% interval."""
 
 
 @dataclass(frozen=True, slots=True)
 class Agreement:
-    """Differences, camera less calipers."""
+    """Statistics of the differences, camera minus calipers."""
 
     n: int
     bias_mm: float
-    """Their mean."""
+    """The mean difference."""
     sd_mm: float | None
-    """Their standard deviation (n - 1); None for a single one."""
+    """The sample standard deviation, or None for a single pair."""
 
     @property
     def stated_bias_mm(self) -> float | None:
-        """None where fewer than MIN_CASES were measured both ways."""
+        """The bias, or None with fewer than `MIN_CASES` pairs."""
         return stated(self.bias_mm, self.n)
 
     @property
     def limits_mm(self) -> tuple[float, float] | None:
-        """Between these lie 95 % of the differences, as far as they are normal.
+        """The 95% limits of agreement, or None with fewer than `MIN_PAIRS_FOR_LIMITS` pairs.
 
-        None where fewer than ENOUGH were measured both ways.
+        They assume normally distributed differences.
         """
         if self.sd_mm is None or self.n < ENOUGH:
             return None
@@ -40,17 +40,17 @@ class Agreement:
 
 
 def stated(figure: float | None, cases: int) -> float | None:
-    """A mean, a share or a fit; None where it rests on fewer than MIN_CASES cases."""
+    """Return a statistic, or None if it is based on fewer than `MIN_CASES` cases."""
     return None if cases < MIN_CASES else figure
 
 
 def stated_share_pct(right: int, cases: int) -> float | None:
-    """None likewise."""
+    """Return a percentage, or None if it is based on fewer than `MIN_CASES` cases."""
     return stated(100.0 * right / max(cases, 1), cases)
 
 
 def agreement(camera_mm: Sequence[float], calipers_mm: Sequence[float]) -> Agreement | None:
-    """Of fruit that were measured both ways, in the same order; None where there are none."""
+    """Compute the agreement of paired sizes, or return None if there are none."""
     if not len(camera_mm):
         return None
     differences = np.subtract(camera_mm, calipers_mm)

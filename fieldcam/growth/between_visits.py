@@ -1,4 +1,4 @@
-"""What became of each fruitlet between two visits, before anything is forecast."""
+"""The growth and status of each fruitlet between two visits, before forecasting."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -14,49 +14,54 @@ from fieldcam.growth.warnings.doubts import Doubt, growth_doubt, is_doubtful, ma
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, SizeSource
 
 OUTLIER_Z = 3.0
-"""Sizes this far from their visit's mean are left out (paper, "Fruitlet Sizing")."""
+"""The z-score within a visit at which a size is excluded (paper, "Fruitlet Sizing")."""
 Key = tuple[int, str]
-"""Tag and name of a fruitlet."""
+"""A fruitlet's tag and name."""
 AnyKey = TypeVar("AnyKey")
 
 
 @dataclass(frozen=True, slots=True)
 class FollowedFruitlet:
-    """One fruitlet between two visits."""
+    """The status of one fruitlet over the interval between two visits."""
 
     fruitlet: FruitletRecord
     growth: Growth | None
-    """Where both sizes are known, none is an outlier, and it is possible."""
+    """Set if both sizes are known, neither is an outlier and the rate is plausible."""
     late: bool
-    """It was not seen on the block's first visit."""
+    """Whether it was not seen on the block's first visit."""
     new: bool
-    """It is not among the initial ones: nothing says that it hung on the first visit, or its
-    cluster was not tagged then."""
+    """Whether it is excluded from the initial fruitlets.
+
+    This happens if nothing shows that it was present on the first visit, or if its cluster was
+    tagged later.
+    """
     ignored: bool
-    """It has an outlier, or two sizes that no growth explains; by calipers, it has no size up
-    to the first of the two visits."""
+    """Whether its sizes are unusable.
+
+    It has an outlier or impossible growth or, for calipers, no size by the start of the interval.
+    """
     fallen: bool
-    """False where its cluster was missed: it leaves both counts with the others of it."""
+    """Always False in a missed cluster, whose fruitlets are all excluded from the counts."""
     hangs: bool
-    """It was seen on the second of the two visits."""
+    """Whether it was seen at the end of the interval."""
     sized_at_start: bool
     doubts: tuple[Doubt, ...] = ()
-    """About the growth between its two sizes, be it counted or not."""
+    """Flags on its growth, whether or not the growth is used."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Interval:
-    """Two visits of a block, and what holds for all its fruitlets between them."""
+    """Two visits of a block, with the data shared by all its fruitlets."""
 
     block: BlockRecord
     first: BlockVisit
-    """Of the block."""
+    """The block's first visit."""
     visits: tuple[BlockVisit, ...]
-    """Those that give sizes, from the first of the two to the second."""
+    """The visits that supply sizes, from the start to the end of the interval."""
     outliers: tuple[frozenset[Key], ...]
-    """Of each of these visits."""
+    """The outliers of each of these visits."""
     missed: frozenset[int]
-    """Clusters."""
+    """The tags of the missed clusters."""
 
     @property
     def start(self) -> BlockVisit:
@@ -68,7 +73,7 @@ class _Interval:
 
 
 def follow(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> tuple[FollowedFruitlet, ...]:
-    """Every fruitlet of which something is known up to `end`."""
+    """Summarize the interval for every fruitlet that has a sighting by `end`."""
     visits = visits_between(block, start, end)
     interval = _Interval(
         block,
@@ -87,10 +92,10 @@ def follow(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> tuple[Foll
 def visits_between(
     block: BlockRecord, start: BlockVisit, end: BlockVisit
 ) -> tuple[BlockVisit, ...]:
-    """The visits whose sizes tell growth, the two among them.
+    """Return the visits whose sizes are used for growth, including `start` and `end`.
 
-    What a camera shows later was small or hidden before: it is judged by the widest interval
-    that is known of it. An empty cell of a caliper table says nothing of the kind.
+    A fruitlet that the camera first sees later was small or occluded before, so it is judged over
+    its widest known interval. A blank cell in a caliper table implies nothing of the kind.
     """
     if block.source is SizeSource.CALIPERS:
         return start, end
@@ -131,17 +136,20 @@ def _doubts(
 
 
 def _is_outlier(fruitlet: FruitletRecord, interval: _Interval) -> bool:
-    """Whether the size that it starts from is one, or that on the second of the two visits."""
+    """Return whether the fruitlet's starting size or its final size is an outlier."""
     key = fruitlet.tag_id, fruitlet.fruitlet
     odd = [key in outliers for outliers in interval.outliers]
-    if not any(odd):  # as nearly always
+    if not any(odd):  # The usual case.
         return False
     sized = (_size(fruitlet, visit) is not None for visit in interval.visits)
     return odd[-1] or odd[[*sized].index(True)]
 
 
 def growth_of_sure(followed: Sequence[FollowedFruitlet]) -> list[Growth]:
-    """Of whom the reference is made: no doubtful match is among them, but where all are."""
+    """Return the growth of the fruitlets that are eligible for the reference rate.
+
+    Uncertain matches are excluded unless all matches are uncertain.
+    """
     known = [(each.growth, each.doubts) for each in followed if each.growth is not None]
     sure = [growth for growth, doubts in known if may_be_reference(doubts)]
     return sure or [growth for growth, _ in known]
@@ -163,9 +171,9 @@ def _sized_by(fruitlet: FruitletRecord, day: date) -> bool:
 
 
 def _missed(block: BlockRecord, visit: BlockVisit) -> frozenset[int]:
-    """Clusters that were not visited though something may have hung on them.
+    """Return the clusters that were not visited although they may still have had fruit.
 
-    Of those, only what fell before would be known, which is no sample of the cluster.
+    Only their earlier losses are known, which would bias the sample.
     """
     return frozenset(
         each.tag_id
@@ -179,7 +187,7 @@ def _fell_by(fruitlet: FruitletRecord, day: date) -> bool:
 
 
 def _last_certain(fruitlet: FruitletRecord, day: date) -> Presence | None:
-    """The last that is known up to a day; that a place was hidden says nothing."""
+    """Return the last known presence up to a day, ignoring NOT_SEEN."""
     certain = [
         (on, seen.presence)
         for on, seen in fruitlet.sightings.items()
@@ -189,7 +197,7 @@ def _last_certain(fruitlet: FruitletRecord, day: date) -> Presence | None:
 
 
 def _outliers(block: BlockRecord, visit: BlockVisit) -> frozenset[Key]:
-    """Fruitlets whose size the camera got wrong; calipers are taken as read."""
+    """Return the fruitlets with outlying camera sizes. Caliper sizes are trusted."""
     if block.source is not SizeSource.CAMERA:
         return frozenset()
     sizes = {
@@ -201,7 +209,7 @@ def _outliers(block: BlockRecord, visit: BlockVisit) -> frozenset[Key]:
 
 
 def outliers(sizes_mm: Mapping[AnyKey, float]) -> frozenset[AnyKey]:
-    """Of whom the size is out of all proportion to the others of its visit."""
+    """Return the keys of sizes at least `OUTLIER_Z` standard deviations from the mean."""
     if not sizes_mm:
         return frozenset()
     values = np.array(list(sizes_mm.values()))

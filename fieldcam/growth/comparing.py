@@ -1,4 +1,17 @@
-"""Every pair of a cluster's pictures that is worth comparing, compared."""
+"""Matching of fruitlets between captures (paper, "Growth Rate Tracking").
+
+The default method is geometric. It generates pose hypotheses from zero, one or two fruitlet pairs,
+with the camera's or the tag's rotation as a prior. Each hypothesis gets its best one-to-one
+assignment, which may leave fruitlets unmatched, and then its best pose. A match's confidence is its
+fraction of the total likelihood of all hypotheses.
+
+The paper's method, as its authors later reimplemented it, centers the clouds, downsamples them to 1
+mm and runs point-to-point ICP from the identity (30 mm, then 3 mm). It then applies the Hungarian
+algorithm and discards matches of 10 mm or more. The third method matches by size rank alone.
+
+Pairwise matches are combined into fruitlets by greedy merging, best pair first, while the summed
+log odds are positive. No group may contain two sightings from one capture.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -15,28 +28,28 @@ from fieldcam.growth.places import Association, ClusterVisit, View
 from fieldcam.values import MatchWord, Place
 
 VISITS_APART = 2
-"""Pictures are compared with those of so many visits before, and no further."""
+"""Captures are compared only if they are at most this many visits apart."""
 STRONGEST = 6.0
-"""No single pair of pictures speaks for or against a match with more than these log odds."""
+"""The cap on the log odds from any one pair of captures."""
 SAID = 100.0
-"""The log odds of the operator's word."""
+"""The log odds of a manual match."""
 ByPair = Mapping[tuple[int, int], F64]
-"""For indices i < j of pictures, one number for each pair of their sightings (N_i, N_j)."""
+"""An (N_i, N_j) matrix over the sightings of each pair of capture indices i < j."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Picture:
-    """One picture of a cluster, ready to be compared."""
+    """One capture of a cluster, prepared for matching."""
 
     visit: int
-    """Index of its visit."""
+    """The index of its visit."""
     day: date
     view: View
     points: Points
 
 
 def pictures_of(visits: Sequence[ClusterVisit]) -> list[Picture]:
-    """All pictures, visit by visit."""
+    """Return all captures in visit order."""
     return [
         Picture(k, visit.day, view, points_of(view))
         for k, visit in enumerate(visits)
@@ -45,7 +58,7 @@ def pictures_of(visits: Sequence[ClusterVisit]) -> list[Picture]:
 
 
 def compare(pictures: Sequence[Picture], method: Association) -> ByPair:
-    """The certainty, 0 to 1, that two sightings are one fruitlet."""
+    """Return the confidence, from 0 to 1, that each pair of sightings is one fruitlet."""
     pairs = _near_pairs(pictures) if method is Association.GEOMETRY else _chain(pictures)
     return {(i, j): _certainty(pictures[i], pictures[j], method) for i, j in pairs}
 
@@ -53,7 +66,7 @@ def compare(pictures: Sequence[Picture], method: Association) -> ByPair:
 def log_odds(
     pictures: Sequence[Picture], certainties: ByPair, words: Sequence[MatchWord]
 ) -> ByPair:
-    """The certainties as log odds, with the operator's words above them."""
+    """Convert confidences to log odds, overridden by the operator's manual matches."""
     odds = {pair: _bounded(certainty) for pair, certainty in certainties.items()}
     where = {
         seen.place: (k, n) for k, p in enumerate(pictures) for n, seen in enumerate(p.points.seen)
@@ -81,7 +94,7 @@ def _near_pairs(pictures: Sequence[Picture]) -> Iterator[tuple[int, int]]:
 
 
 def _chain(pictures: Sequence[Picture]) -> Iterator[tuple[int, int]]:
-    """As in the paper: within each visit, then from each visit's fullest picture to the next's."""
+    """Pair each visit's captures with its fullest one, then chain those, as in the paper."""
     fullest: dict[int, int] = {}
     for k, picture in enumerate(pictures):
         best = fullest.setdefault(picture.visit, k)
@@ -106,7 +119,7 @@ def _say(
     where: Mapping[Place, tuple[int, int]],
     word: MatchWord,
 ) -> None:
-    """A word about a picture that is not compared any more changes nothing."""
+    """Apply a manual match, unless its capture is no longer being compared."""
     if word.one not in where:
         return
     picture, row = where[word.one]

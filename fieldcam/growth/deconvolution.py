@@ -16,17 +16,17 @@ from fieldcam.values import Floats
 
 EM_STEPS = 15
 MIN_RATES, MAX_RATES = 24, 96
-"""Of the grid, whose step else is half the typical error of a rate."""
+"""The limits on the number of grid points. Within them, the step is half a rate's typical error."""
 _CHUNK = 8
 MIN_SD_MM = 0.01
-"""Whatever is said of two sizes, their difference is not known better."""
+"""The floor on the standard deviation of a difference of two sizes."""
 _FLOOR = np.float32(1e-30)
 F32 = npt.NDArray[np.float32]
-"""What is drawn is far less certain than its last digits, and takes half the time."""
+"""float32 is twice as fast, and its rounding is negligible next to the sampling error."""
 
 
 def rate_grid(growth: Sequence[Growth], noise: SizingNoise) -> Floats:
-    """(G,) true rates that are thought possible, evenly spaced, mm/day."""
+    """Return (G,) evenly spaced candidate true rates in mm/day."""
     rates = np.array([each.rate_mm_per_day for each in growth])
     sds, shares = _errors(growth, noise)
     steps = int(np.clip(2.0 * np.ptp(rates) / np.median(sds @ shares), MIN_RATES, MAX_RATES))
@@ -34,7 +34,7 @@ def rate_grid(growth: Sequence[Growth], noise: SizingNoise) -> Floats:
 
 
 def likelihoods(growth: Sequence[Growth], noise: SizingNoise, grid: Floats) -> F32:
-    """(N, G): how likely each measured rate is for each true rate, 1 for the likeliest."""
+    """Return the (N, G) likelihood of each measured rate per true rate, scaled to peak at 1."""
     off = np.array([each.rate_mm_per_day for each in growth])[:, None] - grid
     sds, shares = _errors(growth, noise)
     total = np.zeros(off.shape)
@@ -45,9 +45,9 @@ def likelihoods(growth: Sequence[Growth], noise: SizingNoise, grid: Floats) -> F
 
 
 def _errors(growth: Sequence[Growth], noise: SizingNoise) -> tuple[Floats, Floats]:
-    """(N, P) standard deviations of rates, mm/day, and (P,) the share of each part of a mixture.
+    """Return (N, P) standard deviations of the rates in mm/day and (P,) mixture weights.
 
-    Of sizes that say their own errors all parts are alike.
+    For sizes that have their own standard deviation, all components are equal.
     """
     shares = np.array(noise.shares)
     before = noise.of(np.array([each.start_mm for each in growth]))
@@ -60,7 +60,7 @@ def _errors(growth: Sequence[Growth], noise: SizingNoise) -> tuple[Floats, Float
 
 
 def distributions(likelihood: F32, weights: Floats) -> F32:
-    """(R, G) distributions of the true rates for R weightings (R, N) of the fruitlets."""
+    """Estimate (R, G) distributions of the true rates for (R, N) fruitlet weights."""
     weight, steps = weights.astype(np.float32), likelihood.shape[1]
     found = np.full((len(weight), steps), 1.0 / steps, np.float32)
     for _ in range(EM_STEPS):
@@ -76,10 +76,10 @@ def drawn_rates(
     shares: Floats,
     grid: Floats,
 ) -> Floats:
-    """(R, N) true rates, one draw for each distribution (R, G) and fruitlet (N, G).
+    """Draw (R, N) true rates from (R, G) distributions and (N, G) likelihoods.
 
-    `shares` (R, N) are those of the weight that made the distribution. What a fruitlet put
-    into it is taken out again: its own error would vouch for itself.
+    `fractions` holds each fruitlet's (R, N) fraction of the weight behind the distribution. Its own
+    contribution is removed, so that its error does not reinforce itself.
     """
     share = shares.astype(np.float32)
     return np.concatenate(
@@ -93,7 +93,7 @@ def drawn_rates(
 def _drawn(
     rng: np.random.Generator, distribution: F32, likelihood: F32, shares: F32, grid: Floats
 ) -> Floats:
-    """(R, N) rates; between the grid's points all are as likely."""
+    """Draw (R, N) rates, uniformly within each grid cell."""
     own = distribution * likelihood
     own *= shares / own.sum(axis=2, keepdims=True)
     rising = np.cumsum(np.maximum(distribution - own, _FLOOR) * likelihood, axis=2)

@@ -74,7 +74,7 @@ def camera_alternatives(
     """Yield the other plausible interpretations of what a camera could not see or match.
 
     Args:
-        found: The forecast of the block.
+        forecast: The forecast of the block.
         fruitlets: All fruitlets of the forecast, or those of one tree.
         evidence: The evidence for the same fruitlets.
     """

@@ -16,7 +16,7 @@ from fieldcam.values import Ellipse
 def expected_places(
     tracks: Sequence[Track], earlier: tuple[date, View], later: tuple[date, View]
 ) -> dict[int, Ellipse]:
-    """Their outlines, by the numbers of those tracks that only the earlier picture shows."""
+    """Predict the outlines, by track number, of fruitlets that only the earlier view shows."""
     first, second = points_of(earlier[1]), points_of(later[1])
     here, there = (
         {seen.place: index for index, seen in enumerate(points.seen)} for points in (first, second)

@@ -18,38 +18,41 @@ from fieldcam.values import DisparityWindow, Floats
 
 TRIED_PLACES = 64
 SLACK_MM = 3.0
-"""What lies this much before or behind a fruitlet's own surface may still be that surface."""
+"""The depth tolerance for a surface to count as the fruitlet's own."""
 TOUCHING = 0.8
-"""Middles of two fruitlets are never nearer than this share of the sum of their radii."""
+"""The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
 FOUND = (0.995, 0.8)
-"""Share of the hanging fruitlets that are found where the picture looks past all likely places,
-and where something is seen at half of them or more: a place is known to a radius only, so that
-even the second are many. Measured on blocks of their own (docs/growth-quality.md)."""
+"""The detection rates of a present fruitlet if none, or at least half, of its likely positions are
+occluded.
+
+The second is high because the position is known only to about one radius. Both were measured on
+separate blocks (docs/growth-quality.md).
+"""
 COVERED_FROM = 0.5
 NEAR_SD = 3.0
-"""A newcomer within so many deviations of the place may be the fruitlet that is missed."""
+"""A new fruitlet within this many standard deviations of the position may be the missing one."""
 FAINT_NEAR_SD = 2.0
-"""The same for what only looks a little like a fruitlet, of which there is more."""
+"""The same limit for faint detections, which are more common."""
 FALL_PER_VISIT = 0.1
-"""Share of the hanging fruitlets that fall between two visits, before anything is known."""
+"""The prior probability that a fruitlet falls between two visits."""
 FALLEN_FROM = 0.6
-"""A fruitlet counts as fallen from this probability on; below it was not seen."""
+"""The probability at which a fruitlet counts as fallen rather than not seen."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class LookedAt:
-    """A picture in which a fruitlet is missing, and where it ought to be."""
+    """A capture that lacks a fruitlet, and the fruitlet's predicted position in it."""
 
     view: View
     points: Points
     place: Whereabouts
     diameter_mm: float
     newcomers_mm: F64
-    """(M, 3) fruitlets of the picture that none of the earlier ones was matched with."""
+    """The (M, 3) centers of the capture's fruitlets that match no earlier fruitlet."""
 
 
 def chance_found(looked: LookedAt) -> float:
-    """How likely the picture would show the fruitlet if it hung there, 0 to 1."""
+    """Return the probability that the capture would show the fruitlet if it were present."""
     if looked.view.reading.window is None:
         return 0.0
     covered = _covered_share(looked, looked.view.reading.window)
@@ -58,7 +61,7 @@ def chance_found(looked: LookedAt) -> float:
 
 
 def may_be_there(looked: LookedAt) -> bool:
-    """Whether something is there that may be the fruitlet: unmatched, without a depth, or faint."""
+    """Return whether an unmatched, depthless or faint detection could be the fruitlet."""
     reach_mm = NEAR_SD * looked.place.sd_mm
     gaps = np.linalg.norm(looked.newcomers_mm - looked.place.center_mm, axis=1)
     if (gaps < reach_mm).any():
@@ -70,7 +73,7 @@ def may_be_there(looked: LookedAt) -> bool:
 
 
 def _is_near(looked: LookedAt, points_px: Sequence[tuple[float, float]], reach_mm: float) -> bool:
-    """Whether one of some points stands in the picture near the place."""
+    """Return whether any image point is near the predicted position."""
     calibration, center_mm = looked.view.reading.calibration, looked.place.center_mm
     column, row = calibration.places_px(center_mm)
     gaps = (np.hypot(u - column, v - row) for u, v in points_px)
@@ -79,10 +82,10 @@ def _is_near(looked: LookedAt, points_px: Sequence[tuple[float, float]], reach_m
 
 
 def _covered_share(looked: LookedAt, window: DisparityWindow) -> float:
-    """Share of the front of a fruitlet, over the places where it may hang, that the picture
-    does not look past: it hangs behind what is seen there, or is seen without being found.
+    """Return the fraction of the fruitlet's likely front surface that is not clear space.
 
-    Where nothing was matched one looks into the distance.
+    There the fruitlet could be occluded, or visible but undetected. Pixels without a disparity
+    count as distant background.
     """
     calibration = looked.view.reading.calibration
     rng = np.random.default_rng(0)
@@ -99,9 +102,9 @@ def _covered_share(looked: LookedAt, window: DisparityWindow) -> float:
 
 
 def chance_fallen(found_if_hanging: Sequence[float]) -> list[float]:
-    """For each of the visits on end on which a fruitlet is missing: that it has fallen by then.
+    """Return the probability of having fallen by each of consecutive missed visits.
 
-    `found_if_hanging` holds for each visit how likely it would have been found.
+    `detection_rates` holds each visit's probability of detecting the fruitlet if present.
     """
     missed = 1 - np.asarray(found_if_hanging, np.float64)
     hanging = np.concatenate([[1.0], np.cumprod(missed * (1 - FALL_PER_VISIT))])
@@ -110,7 +113,7 @@ def chance_fallen(found_if_hanging: Sequence[float]) -> list[float]:
 
 
 def _is_free(centers_mm: F64, looked: LookedAt) -> F64:
-    """Whether each place (K, 3) is not taken by a fruitlet that the picture shows."""
+    """Return whether each of (K, 3) positions is clear of the detected fruitlets."""
     points = looked.points
     if not points.seen:
         return np.ones(len(centers_mm), np.bool_)
@@ -120,7 +123,7 @@ def _is_free(centers_mm: F64, looked: LookedAt) -> F64:
 
 
 def _sampled(window: DisparityWindow, places_px: Floats) -> F64:
-    """Disparity (...) at image places (..., 2); infinitely near outside of what was matched."""
+    """Sample (...) disparities at (..., 2) pixels, with infinity outside the window."""
     region = window.region
     column, row = np.moveaxis(np.rint(places_px).astype(int) - (region.x0, region.y0), -1, 0)
     inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
@@ -129,7 +132,7 @@ def _sampled(window: DisparityWindow, places_px: Floats) -> F64:
 
 
 def disk_points(count: int) -> F64:
-    """Points (count, 2) spread evenly over the unit disk."""
+    """Return (count, 2) points spread evenly over the unit disk."""
     k = np.arange(count)
     radius, angle = np.sqrt((k + 0.5) / count), k * np.pi * (3 - np.sqrt(5))
     return np.stack([radius * np.cos(angle), radius * np.sin(angle)], axis=1)

@@ -1,7 +1,7 @@
-"""The fruitlet growth model: which fruitlets of a block will stay on the tree.
+"""The Fruitlet Growth Model, which predicts which fruitlets of a block will persist.
 
-After Greene et al. 2013 as in the paper, "Growth Rate Tracking": a fruitlet persists
-when it grows faster than half the mean of the 20 fastest of the block.
+As in Greene et al. 2013 and the paper's "Growth Rate Tracking", a fruitlet persists if it grows
+faster than half the mean rate of the block's 20 fastest fruitlets.
 """
 
 from collections import Counter
@@ -31,20 +31,25 @@ from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
 
 
 class FruitletState(StrEnum):
-    """What the model says of a fruitlet."""
+    """The model's classification of a fruitlet."""
 
     PERSIST = "persist"
     ABSCISE = "abscise"
-    """It hangs there, and will fall."""
+    """Still on the tree but predicted to drop."""
     FALLEN = "fallen"
     NOT_SEEN = "not_seen"
     """It has no growth rate, and is not known to have fallen."""
     NEW = "new"
-    """By calipers, it has no size on the block's first visit; by camera, its cluster was tagged
-    later. It is not among the initial ones."""
+    """Not an initial fruitlet.
+
+    It has no caliper size on the block's first visit or, for a camera, its cluster was tagged
+    later.
+    """
     IGNORED = "ignored"
-    """It has an outlier or impossible growth; by calipers, no size up to the first of the two
-    visits. It is not among the initial ones."""
+    """Not an initial fruitlet.
+
+    It has an outlier or impossible growth or, for calipers, no size by the start of the interval.
+    """
 
 
 MAX_IMPUTED_CLUSTERS = 0.05
@@ -56,62 +61,62 @@ _JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN)
 
 @dataclass(frozen=True, slots=True)
 class FruitletForecast:
-    """One fruitlet."""
+    """The prediction for one fruitlet."""
 
     fruitlet: FruitletRecord
     growth: Growth | None
-    """None without two sizes that count."""
+    """None unless it has two usable sizes."""
     state: FruitletState
     doubts: tuple[Doubt, ...] = ()
 
     @property
     def rate_mm_per_day(self) -> float | None:
-        """None where one of its two sizes is not known."""
+        """The growth rate, or None if either size is unknown."""
         return None if self.growth is None else self.growth.rate_mm_per_day
 
     @property
     def sizes_mm(self) -> Mapping[date, float]:
-        """All its sizes by day."""
+        """The diameters by date."""
         seen_on = self.fruitlet.seen_on
         return {day: seen.diameter_mm for day, seen in seen_on if seen.diameter_mm is not None}
 
     @property
     def sds_mm(self) -> Mapping[date, float]:
-        """Standard deviations of its sizes by day, as far as they are known."""
+        """The known standard deviations of the diameters, by date."""
         return {day: seen.sd_mm for day, seen in self.fruitlet.seen_on if seen.sd_mm is not None}
 
 
 @dataclass(frozen=True, slots=True)
 class Counts:
-    """How many of a block's, or a cluster's, first fruitlets became what."""
+    """The numbers of a block's or cluster's initial fruitlets in each state."""
 
     initial: int
     persist: int
     abscise: int
-    """Those that have fallen among them."""
+    """Includes the fallen fruitlets."""
     fallen: int
     not_seen: int
 
     @property
     def judged(self) -> int:
-        """The initial ones of which the model can say something."""
+        """The number of initial fruitlets that the model could classify."""
         return self.initial - self.not_seen
 
     @property
     def set_pct(self) -> float | None:
-        """Persisting ones in percent of those judged; None when there are none."""
+        """The percentage of classified fruitlets that persist, or None if there are none."""
         return 100.0 * self.persist / self.judged if self.judged else None
 
 
 @dataclass(frozen=True, slots=True)
 class Forecast:
-    """What growth between two visits says about a block."""
+    """The predicted fruit set of a block from its growth between two visits."""
 
     block: BlockRecord
     start: BlockVisit
     end: BlockVisit
     days: float
-    """Median of the fruitlets' own days between their two sizes."""
+    """The median number of days between a fruitlet's two sizes."""
     reference: Reference
     counts: Counts
     fruitlets: tuple[FruitletForecast, ...]
@@ -129,7 +134,7 @@ class Forecast:
 
     @property
     def ignored(self) -> int:
-        """Fruitlets that would be among the initial ones, if they could be judged."""
+        """The number of initial fruitlets that were excluded because of unusable sizes."""
         return sum(each.state is FruitletState.IGNORED for each in self.fruitlets)
 
     @property
@@ -166,14 +171,15 @@ class Forecast:
 
     @property
     def judged_clusters(self) -> int:
-        """Clusters of whose initial fruitlets the model can say something."""
+        """The number of clusters with at least one classified initial fruitlet."""
         return count_judged_clusters(self.fruitlets)
 
 
 def forecast(block: BlockRecord, start: date, end: date) -> Forecast:
-    """The forecast from two visits, each named by one of its days.
+    """Compute the forecast from two visits, each identified by one of its days.
 
-    Raises BadInput when there were no such visits, or no fruitlet grew between them.
+    Raises:
+        InputError: If the visits do not exist or no fruitlet has a growth rate between them.
     """
     before, after = visit_on(block, start), visit_on(block, end)
     if before.first >= after.first:
@@ -185,7 +191,7 @@ def forecast(block: BlockRecord, start: date, end: date) -> Forecast:
 
 
 def trend(block: BlockRecord) -> tuple[Forecast, ...]:
-    """A forecast at each visit that has one, from it and the best visit to compare it with."""
+    """Compute a forecast for each visit that allows one, against its best earlier visit."""
     found = []
     for start, end in intervals(visits_of(block)):
         followed = follow(block, start, end)
@@ -228,7 +234,7 @@ def count_judged_clusters(fruitlets: Sequence[FruitletForecast]) -> int:
 
 
 def counts_of(fruitlets: Sequence[FruitletForecast]) -> Counts:
-    """New and ignored fruitlets are not counted."""
+    """Count fruitlets by state, excluding new and ignored ones."""
     states = Counter(each.state for each in fruitlets)
     fallen, not_seen = states[FruitletState.FALLEN], states[FruitletState.NOT_SEEN]
     abscise = states[FruitletState.ABSCISE] + fallen
@@ -237,9 +243,10 @@ def counts_of(fruitlets: Sequence[FruitletForecast]) -> Counts:
 
 
 def _reference(source: SizeSource, rates: np.ndarray, resampled: Resampled) -> Reference:
-    """Growers' spreadsheets, and the trials behind the 50 %, take calipers as they read.
+    """Build the reference, correcting for measurement error only for a camera.
 
-    The mean of all, where they are so few, is not pushed up by choosing the fastest.
+    Growers' spreadsheets and the trials behind the 50% cutoff use uncorrected caliper sizes. With
+    too few rates to select the fastest, there is no selection bias to correct.
     """
     measured, corrected = mean_of_fastest(rates), resampled.reference_mm_per_day
     chosen = source is SizeSource.CAMERA and len(rates) >= FASTEST

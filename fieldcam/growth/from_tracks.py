@@ -10,23 +10,23 @@ from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
 
 @dataclass(frozen=True, slots=True)
 class TrackedCluster:
-    """One cluster with its fruitlets followed over its visits."""
+    """A cluster with its fruitlet tracks."""
 
     tag_id: int
     days: tuple[date, ...]
-    """On which the cluster was photographed, or something was marked."""
+    """The days on which the cluster was photographed or marked."""
     tracks: tuple[Track, ...]
 
 
 def tracked_cluster(
     tag_id: int, visits: Sequence[ClusterVisit], tracks: Sequence[Track]
 ) -> TrackedCluster:
-    """Without the visits' readings, which take room."""
+    """Build a tracked cluster, dropping the visits' results to save memory."""
     return TrackedCluster(tag_id, tuple(v.day for v in visits), tuple(tracks))
 
 
 def camera_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRecord:
-    """All clusters of a block; fruitlets are called 1, 2 ... in each."""
+    """Convert tracked clusters to growth model input, naming fruitlets 1, 2, ... in each."""
     fruitlets: list[FruitletRecord] = []
     visited: dict[date, set[int]] = {}
     for cluster in clusters:

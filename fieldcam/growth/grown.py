@@ -1,4 +1,10 @@
-"""What one fruitlet grew between two of its sizes, and how well that is known."""
+"""Fruitlet growth rates, their measurement error and the reference rate.
+
+The camera's error model was fitted to two rendered blocks (docs/growth-quality.md). Most sizes are
+within 0.2 mm, with a heavy tail from partly occluded fruitlets. The caliper error model follows
+from the paper's mean ranges of five repeated measurements: 0.50 mm below 8 mm, 0.34 mm up to 12 mm
+and 0.71 mm above. The expected range of five normal errors is 2.326 standard deviations.
+"""
 
 import math
 from collections.abc import Sequence
@@ -10,32 +16,32 @@ from fieldcam.values import FruitletRecord, Presence, Sighting
 
 _DIGITS = 9
 Measured = tuple[date, Sighting]
-"""What is known of a fruitlet, and the day of it."""
+"""A sighting and its date."""
 
 
 @dataclass(frozen=True, slots=True)
 class Growth:
-    """A fruitlet's two sizes, each with the fruitlet's own day."""
+    """Two sizes of a fruitlet and the days between them."""
 
     start_mm: float
     end_mm: float
     days: int
     sd_mm: float | None = None
-    """Standard deviation of what it grew, by those of its sizes; None where one is unknown."""
+    """The standard deviation of the growth, or None if that of either size is unknown."""
 
     @property
     def grown_mm(self) -> float:
-        """Rounded where binary fractions end, so that a tie of written sizes is a tie."""
+        """The growth, rounded to remove floating-point noise so that equal values compare equal."""
         return round(self.end_mm - self.start_mm, _DIGITS)
 
     @property
     def rate_mm_per_day(self) -> float:
-        """Rounded likewise."""
+        """The growth rate, rounded like `grown_mm`."""
         return round((self.end_mm - self.start_mm) / self.days, _DIGITS)
 
 
 def growth_of(before: Measured | None, after: Measured | None) -> Growth | None:
-    """None where one of the two sizes is not known."""
+    """Return the growth between two sightings, or None if either has no size."""
     if before is None or after is None:
         return None
     (start, one), (end, other) = before, after
@@ -48,18 +54,20 @@ def growth_of(before: Measured | None, after: Measured | None) -> Growth | None:
 def ends_of(
     fruitlet: FruitletRecord, visits: Sequence[BlockVisit]
 ) -> tuple[Measured | None, Measured | None]:
-    """What is known on the last of some visits, and the earliest size of those before it; without
-    one, what is known on the first of them."""
+    """Return a fruitlet's earliest sized sighting and its sighting on the last visit.
+
+    If no visit before the last has a size, the first visit's sighting is the start.
+    """
     seen = [visit.sighting(fruitlet) for visit in visits]
     sized = (each for each in seen[:-1] if each is not None and each[1].diameter_mm is not None)
     return next(sized, seen[0]), seen[-1]
 
 
 def hangs(seen: Measured | None) -> bool:
-    """Whether it was seen there, with a size or without."""
+    """Return whether a fruitlet was seen on the tree, with or without a size."""
     return seen is not None and seen[1].presence in (Presence.SIZED, Presence.SEEN)
 
 
 def sd_of_difference(one_mm: float | None, other_mm: float | None) -> float | None:
-    """Of two sizes by their standard deviations; None where one of these is unknown."""
+    """Return the standard deviation of a difference, or None if either input is unknown."""
     return None if one_mm is None or other_mm is None else math.hypot(one_mm, other_mm)

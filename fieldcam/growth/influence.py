@@ -16,13 +16,13 @@ from fieldcam.values import Floats
 
 @dataclass(frozen=True, slots=True)
 class ClusterInfluence:
-    """One tagged cluster in a forecast."""
+    """The leave-one-out influence of a tagged cluster on a forecast."""
 
     tag_id: int
     tree: str | None
     counts: Counts
     influence_points: float
-    """How much higher the block's set is with this cluster than without it."""
+    """The block's fruit set with this cluster minus that without it, in percentage points."""
     set_without_pct: float
     """The block's predicted set without this cluster."""
 
@@ -42,12 +42,12 @@ def influences(found: Forecast) -> tuple[ClusterInfluence, ...]:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Rates:
-    """The block's rates in order, so that leaving a cluster out looks at few of them."""
+    """The block's sorted rates, which make leaving out one cluster cheap."""
 
     fastest_first: Sequence[tuple[float, int]]
-    """With their tags; those of new fruitlets are among them, doubtful ones are not."""
+    """Rates with their tags, including new fruitlets but not uncertain matches."""
     judged: Floats
-    """(N,) rising, of those that the model judges."""
+    """The (N,) rates of the classified fruitlets, in ascending order."""
 
     @classmethod
     def of(cls, found: Forecast) -> _Rates:
@@ -62,19 +62,22 @@ class _Rates:
         return cls(sorted(fastest, reverse=True), judged)
 
     def fastest_without(self, tag_id: int) -> Floats:
-        """Rates (N,) of the FASTEST of all other clusters, or as many as there are."""
+        """Return the (N,) rates of the reference fruitlets if a cluster is left out."""
         others = (rate for rate, tag in self.fastest_first if tag != tag_id)
         return np.array(list(islice(others, FASTEST)))
 
     def above(self, cutoff_mm_per_day: float) -> int:
-        """How many are judged to persist at such a cutoff."""
+        """Count the classified fruitlets that persist at a cutoff."""
         return len(self.judged) - int(np.searchsorted(self.judged, cutoff_mm_per_day, "right"))
 
 
 def _set_without(
     found: Forecast, set_pct: float, rates: _Rates, tag_id: int, own: Sequence[FruitletForecast]
 ) -> float:
-    """Set in percent with the same correction of the reference; unchanged where none is left."""
+    """Return the fruit set in percent without a cluster, keeping the reference correction.
+
+    The fruit set is unchanged if no other cluster remains.
+    """
     fastest = rates.fastest_without(tag_id)
     judged = found.counts.judged - counts_of(own).judged
     if not judged or not fastest.size:

@@ -1,4 +1,10 @@
-"""What became of fruitlets on the visits whose pictures do not show them."""
+"""Classification of missing fruitlets as fallen or not seen.
+
+A missing fruitlet's position is predicted from its neighbors. If the capture shows something nearer
+there, the fruitlet may be occluded. If it shows the background, the fruitlet would have been
+detected. The evidence is combined by Bayes' rule, and a fruitlet counts as not seen unless it has
+probably fallen.
+"""
 
 from collections.abc import Mapping, Sequence
 
@@ -13,17 +19,17 @@ from fieldcam.growth.places import ClusterVisit
 from fieldcam.values import Presence
 
 Shown = Mapping[int, int]
-"""One fruitlet: its index among the points of each picture that shows it."""
+"""One fruitlet's point index in each capture that shows it."""
 USUAL_DIAMETER_MM = 8.0
-"""Of a fruitlet that never got a size."""
+"""The diameter assumed for a fruitlet that was never sized."""
 Chances = list[dict[int, float]]
-"""For each fruitlet, by the index of a visit on which it is missing: that it has fallen."""
+"""For each fruitlet, the probability that it has fallen by each visit on which it is missing."""
 
 
 def chances_fallen(
     visits: Sequence[ClusterVisit], pictures: Sequence[Picture], fruitlets: Sequence[Shown]
 ) -> Chances:
-    """By what the pictures show at the places where the fruitlets ought to hang."""
+    """Estimate fall probabilities from what the captures show at the predicted positions."""
     return [_of_one(visits, pictures, fruitlets, shown) for shown in fruitlets]
 
 
@@ -31,7 +37,7 @@ def presences(
     visits: Sequence[ClusterVisit], pictures: Sequence[Picture], fruitlets: Sequence[Shown],
     chances: Chances,
 ) -> list[dict[int, Presence]]:  # fmt: skip
-    """FALLEN or NOT_SEEN for each missing fruitlet and visit; the operator's word comes first."""
+    """Classify each absence as FALLEN or NOT_SEEN. The operator's marks take precedence."""
     found: list[dict[int, Presence]] = [{} for _ in fruitlets]
     last_seen = [max(pictures[k].visit for k in shown) for shown in fruitlets]
     for k, visit in enumerate(visits):
@@ -49,13 +55,13 @@ def presences(
 
 
 def _told_of(visit: ClusterVisit, pictures: Sequence[Picture], shown: Shown) -> int:
-    """What the operator said of this one: fallen 1, hidden -1."""
+    """Return 1 if the operator marked this fruitlet as fallen, -1 if hidden, or else 0."""
     places = {pictures[k].points.seen[n].place for k, n in shown.items()}
     return bool(places & visit.said_fallen) - bool(places & visit.said_hidden)
 
 
 def _told(visit: ClusterVisit, chances: Sequence[float]) -> list[bool]:
-    """Which of the missing have fallen, those first that are most likely to."""
+    """Decide which missing fruitlets have fallen, given in order of decreasing likelihood."""
     surely = len(chances) - visit.hidden
     return [
         k < surely and (k < visit.fallen or chance >= FALLEN_FROM)
@@ -75,10 +81,10 @@ def _of_one(
         looked = _looked_at(visit, pictures, fruitlets, shown)
         clear = [each for each in looked if not may_be_there(each)]
         if looked and not clear:
-            # Whoever may be there again says nothing of the visits before, either.
+            # If the fruitlet may be present now, its earlier absences are no evidence either.
             found = [0.0] * (len(found) + 1)
         else:
-            # The same leaves hide a place from all pictures of a visit: the best look counts.
+            # A visit's captures share the same occluding leaves, so use only the best view.
             found.append(max(map(chance_found, clear), default=0.0))
     return gaps | dict(zip(after, chance_fallen(found), strict=True))
 
@@ -86,7 +92,7 @@ def _of_one(
 def _looked_at(
     visit: int, pictures: Sequence[Picture], fruitlets: Sequence[Shown], shown: Shown
 ) -> list[LookedAt]:
-    """All pictures of a visit that do not show a fruitlet."""
+    """Inspect the fruitlet's predicted position in each capture of a visit."""
     others = [k for k, picture in enumerate(pictures) if picture.visit == visit]
     return [_looked_at_from(k, pictures, fruitlets, shown) for k in others]
 
@@ -94,7 +100,7 @@ def _looked_at(
 def _looked_at_from(
     other: int, pictures: Sequence[Picture], fruitlets: Sequence[Shown], shown: Shown
 ) -> LookedAt:
-    """By the picture, of those of its last visit, that shares most fruitlets with the other."""
+    """Inspect one capture, predicting from the last visit's view that overlaps it most."""
     last = max(pictures[k].visit for k in shown)
     partners = {
         k: _partners(k, other, pictures, fruitlets) for k in shown if pictures[k].visit == last
@@ -111,7 +117,7 @@ def _looked_at_from(
 def _newcomers(
     other: int, last: int, pictures: Sequence[Picture], fruitlets: Sequence[Shown]
 ) -> F64:
-    """(M, 3) what a picture shows of fruitlets that no visit up to the last one shows."""
+    """Return the (M, 3) centers of a capture's fruitlets that first appear after `last`."""
     own = pictures[other].points.centers_mm
     new = [
         shown[other]

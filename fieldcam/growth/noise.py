@@ -13,39 +13,39 @@ import numpy as np
 from fieldcam.values import Floats, SizeSource
 
 RANGE_OF_FIVE = 2.326
-"""Mean range of five normal values of standard deviation 1 (d2 of control charts)."""
+"""The expected range of five standard normal values (d2 in control charts)."""
 USUAL_SD_MM, SD_SPREAD, WORST_SD_MM = 0.14, 0.5, 0.5
-"""Standard deviations that a camera's readings state: log-normal, and no worse ones are given."""
+"""The log-normal distribution of the standard deviations that the camera reports, and their cap."""
 
 
 def stated_sds_mm(rng: np.random.Generator, count: int) -> Floats:
-    """(count,) as the readings of so many fruitlets would state them; their errors are as large."""
+    """Draw (count,) standard deviations like those that the camera reports for its errors."""
     drawn = USUAL_SD_MM * np.exp(SD_SPREAD * rng.normal(size=count))
     return np.asarray(np.minimum(drawn, WORST_SD_MM))
 
 
 @dataclass(frozen=True, slots=True)
 class SizingNoise:
-    """A mixture of normal errors without bias, whose spreads depend on the size."""
+    """A zero-mean Gaussian mixture model of sizing error that depends on the diameter."""
 
     shares: tuple[float, ...]
-    """Of each part of the mixture; they add to 1."""
+    """The mixture weights, which sum to 1."""
     limits_mm: tuple[float, ...]
-    """Where one class of sizes ends and the next begins."""
+    """The boundaries between size classes."""
     sds_mm: tuple[tuple[float, ...], ...]
-    """Standard deviations by class and part."""
+    """The standard deviations by size class and mixture component."""
 
     def of(self, diameters_mm: Floats) -> Floats:
-        """(N, parts) standard deviations of N sizes, mm."""
+        """Return the (N, components) standard deviations in mm for N diameters."""
         return np.array(self.sds_mm)[np.digitize(diameters_mm, self.limits_mm)]
 
     def growth_sd_mm(self, start_mm: float, end_mm: float) -> float:
-        """Standard deviation of the difference of two sizes, all parts together."""
+        """Return the overall standard deviation of the difference of two sizes."""
         sds = self.of(np.array([start_mm, end_mm]))
         return float(np.sqrt((sds**2 @ np.array(self.shares)).sum()))
 
     def drawn(self, rng: np.random.Generator, diameters_mm: Floats) -> Floats:
-        """(N,) errors of one measurement each, mm."""
+        """Draw (N,) measurement errors in mm, one per diameter."""
         parts = rng.choice(len(self.shares), diameters_mm.size, p=self.shares)
         sds = self.of(diameters_mm)[np.arange(diameters_mm.size), parts]
         return np.asarray(rng.normal(0.0, sds))

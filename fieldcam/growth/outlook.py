@@ -1,6 +1,7 @@
-"""The complete growth report of a tagged block: forecast, recommendation, warnings and details.
+"""The growth report of a block: forecast, recommendation, warnings and details.
 
-Stored captures and caliper tables both end here. Text, JSON, HTML and the screen all start here.
+Stored captures and caliper tables are both turned into these reports. The text, JSON and HTML
+output and the screens all format them.
 """
 
 from collections.abc import Mapping, Sequence
@@ -38,7 +39,7 @@ from fieldcam.values import BlankMeaning, BlockRecord, SizeSource, SprayRecord
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Outlook:
-    """Everything that is known about the growth of a block."""
+    """The complete growth analysis of a tagged block."""
 
     found: Forecast
     recommendation: Recommendation
@@ -126,15 +127,15 @@ def table_outlook(
 
     Args:
         block: The table's fruitlets.
-        other_readings: Other plausible readings of the table's blank cells.
+        interpretations: Other plausible interpretations of the table's blank cells.
         cells: The location of each size in the file, for warnings.
-        between: See `outlook`.
-        plan: See `outlook`.
-        sprays: See `outlook`.
-        today: See `outlook`.
+        between: See `compute_growth_report`.
+        plan: See `compute_growth_report`.
+        sprays: See `compute_growth_report`.
+        today: See `compute_growth_report`.
 
     Raises:
-        BadInput: If there are no such visits, or no fruitlet has a size on both.
+        InputError: If there are no such visits, or no fruitlet has a size on both.
     """
     typos = find_typos(block)
     cleaned = without_typos(block, typos)
@@ -143,7 +144,7 @@ def table_outlook(
     interval = found.start.first, found.end.first
     by_blank = {}
     for meaning, other in other_readings.items():
-        with suppress(BadInput):  # A reading that gives no forecast is not a rival.
+        with suppress(BadInput):  # Skip an interpretation that gives no forecast.
             by_blank[meaning] = forecast(without_typos(other, typos), *interval)
     others = [(Cause.AMBIGUOUS_BLANKS, each) for each in by_blank.values()]
     if typos:

@@ -1,4 +1,4 @@
-"""What association works on: a cluster's fruitlets in space, picture by picture."""
+"""The inputs and outputs of tracking: a cluster's views, 3D fruitlets and tracks."""
 
 from dataclasses import dataclass
 from datetime import date
@@ -9,7 +9,7 @@ from fieldcam.values import ClusterReading, Place, Points, Sighting
 
 
 class Association(StrEnum):
-    """How a cluster's fruitlets are followed from one picture to another."""
+    """The method for matching a cluster's fruitlets between captures."""
 
     GEOMETRY = "geometry"
     PAPER = "paper"
@@ -17,50 +17,50 @@ class Association(StrEnum):
 
     @property
     def size_rule(self) -> SizeRule:
-        """Which size it takes where nobody chose another rule."""
+        """The method's default rule for choosing among a fruitlet's sizes."""
         return SizeRule.LARGER if self is Association.PAPER else SizeRule.BETTER_KNOWN
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SeenFruitlet:
-    """One fruitlet of the target cluster in one picture."""
+    """One fruitlet of the target cluster in one capture."""
 
     place: Place
     diameter_mm: float | None
     sd_mm: float | None
-    """Standard deviation of the diameter; None where it is unknown."""
+    """The standard deviation of the diameter, or None if it is unknown."""
     center_mm: tuple[float, float, float]
-    """Middle of the fruitlet in the camera frame of its picture."""
+    """The fruitlet's center in the camera frame of its capture."""
     cloud_mm: Points
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class View:
-    """One picture of a cluster on one visit; its reading says what it can decide."""
+    """One capture of a cluster, with its result and the operator's corrections."""
 
     id: str
-    """Of the reading, in the store."""
+    """The result's ID in the store."""
     reading: ClusterReading
     struck_out: frozenset[int] = frozenset()
-    """Fruitlets of the reading that the operator said are none."""
+    """The detections that the operator marked as not fruitlets."""
     fallen: frozenset[int] = frozenset()
-    """Fruitlets of the reading that the operator saw fall since."""
+    """The fruitlets that the operator saw fall after the capture."""
     cluster: int | None = None
-    """The target cluster (`Fruitlet.cluster`), where the operator corrected it."""
+    """The target cluster (`Fruitlet.cluster`), if the operator corrected it."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ClusterVisit:
-    """All that was photographed of one cluster on one visit, and what the operator marked."""
+    """All captures of a cluster on one visit, and the operator's marks."""
 
     day: date
     views: tuple[View, ...]
     fallen: int = 0
-    """Fruitlets that the operator said have fallen since the visit before."""
+    """The number of fruitlets marked as fallen since the previous visit."""
     hidden: int = 0
-    """Fruitlets that the operator said hang there, hidden."""
+    """The number of fruitlets marked as present but hidden."""
     said_fallen: frozenset[Place] = frozenset()
-    """Which of them have fallen, as an earlier picture shows them."""
+    """The specific fruitlets marked as fallen, as references into earlier results."""
     said_hidden: frozenset[Place] = frozenset()
 
 
@@ -70,16 +70,16 @@ class TrackedVisit:
 
     sighting: Sighting
     places: tuple[Place, ...]
-    """In each of the visit's pictures that show it."""
+    """The fruitlet in each of the visit's captures that shows it."""
     by_hand: bool = False
-    """The operator's word made or confirmed the match."""
+    """Whether the operator made or confirmed the match."""
 
 
 @dataclass(frozen=True, slots=True)
 class Track:
-    """One fruitlet of a cluster, followed over the visits."""
+    """One fruitlet of a cluster, tracked across visits."""
 
     number: int
-    """1, 2 ... in the order of first sight, the largest first."""
+    """1, 2, ... in order of first appearance, and then by decreasing size."""
     visits: dict[date, TrackedVisit]
-    """For every visit of the cluster from the first on which the fruitlet was seen."""
+    """An entry for every visit of the cluster since the fruitlet first appeared."""

@@ -7,42 +7,40 @@ import numpy as np
 from fieldcam.values import Floats
 
 FASTEST = 20
-"""Of the whole block (Greene et al. 2013)."""
+"""The number of fastest fruitlets in the block that form the reference (Greene et al. 2013)."""
 PERSISTS_ABOVE = 0.5
-"""Share of the reference."""
+"""The cutoff as a fraction of the reference rate."""
 PLAUSIBLE_MM_PER_DAY = (0.3, 1.5)
 """The range of reference rates, from a cold week to a hot one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Reference:
-    """Mean rate of the fastest fruitlets."""
+    """The mean growth rate of the fastest fruitlets."""
 
     n: int
-    """FASTEST, or all where fewer have a rate."""
+    """`REFERENCE_COUNT`, or the number of fruitlets with a rate if that is smaller."""
     rate_mm_per_day: float
-    """The one that counts: corrected where a camera measured FASTEST or more, else measured."""
+    """The rate in use: the corrected one for a full camera reference, otherwise the measured one.
+    """
     measured_mm_per_day: float
-    """Straight from the sizes; their errors push it up."""
+    """The rate computed directly from the sizes, which measurement error biases upward."""
     corrected_mm_per_day: float
-    """What the true rates most likely gave, those of fruitlets not seen among them."""
+    """The estimate from the imputed true rates, including those of unseen fruitlets."""
 
     @property
     def cutoff_mm_per_day(self) -> float:
-        """A fruitlet persists when it grows faster, strictly; none does that shrinks."""
+        """The rate that a fruitlet must exceed to persist. It is never negative."""
         return PERSISTS_ABOVE * max(self.rate_mm_per_day, 0.0)
 
 
 def mean_of_fastest(rates: Floats) -> float:
-    """Mean of the FASTEST largest of (N,) rates, or of all where they are fewer."""
+    """Return the mean of the `REFERENCE_COUNT` largest of (N,) rates, or of all if fewer."""
     return float(round(np.sort(rates)[-FASTEST:].mean(), 9))
 
 
 def weighted_means_of_fastest(rates: Floats, weights: Floats) -> Floats:
-    """(R,) the same for R sets of rates (R, N), where a fruitlet may count more or less often.
-
-    Those of weight 0 take no part.
-    """
+    """Return (R,) weighted reference rates for (R, N) rates. Zero weights are excluded."""
     order = np.argsort(-rates, axis=1)
     counted = np.minimum(np.cumsum(np.take_along_axis(weights, order, axis=1), axis=1), FASTEST)
     used = np.diff(counted, axis=1, prepend=0.0)

@@ -1,11 +1,13 @@
-"""Forecasts that could as well be true: sizes without their errors, other clusters drawn.
+"""Confidence intervals of a forecast from measurement error and cluster sampling.
 
-Multiple imputation (Rubin 1987) over a Bayesian bootstrap of the clusters (Rubin 1981):
-every resample weighs the clusters anew, estimates the distribution of the true growth
-rates with these weights, and draws a true rate for each fruitlet. A fruitlet whose fate is
-not known falls as often as the others, or grows as they do. Clusters, not fruitlets, are
-weighed, since those of one cluster are alike. Everything is seeded: equal sizes give
-equal intervals.
+The method is multiple imputation (Rubin 1987) over a Bayesian bootstrap of the clusters (Rubin
+1981). Each resample reweights the clusters, estimates the distribution of true growth rates and
+draws a true rate for each fruitlet. A fruitlet with an unknown fate falls or grows like the others.
+Clusters are weighted instead of fruitlets because the fruitlets of one cluster are correlated. The
+seed is fixed, so equal sizes give equal intervals.
+
+The distribution of true rates is deconvolved from the measured rates by expectation maximization on
+a grid (Laird 1978), stopped early to keep it smooth (Vardi and Lee 1993).
 """
 
 from collections.abc import Sequence
@@ -35,24 +37,24 @@ Interval = tuple[float, float]
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Resampled:
-    """What may be true, once for each of the RESAMPLES."""
+    """The bootstrap distributions, with one value per resample."""
 
     set_of_tagged_pct: Floats
-    """Of the clusters that were measured; only measuring errors leave it open."""
+    """The fruit set of the measured clusters, which varies only with measurement error."""
     set_of_trees_pct: Floats
-    """Of all clusters like them."""
+    """The fruit set of the population of clusters."""
     persist_per_cluster: Floats
-    """Persisting fruitlets per cluster, of all clusters like them."""
+    """The persisting fruitlets per cluster in that population."""
     reference_mm_per_day: float
-    """Mean over the resamples of the fastest true rates."""
+    """The reference rate of the imputed true rates, averaged over the resamples."""
 
 
 def resample(followed: Sequence[FollowedFruitlet], noise: SizingNoise) -> Resampled:
-    """Needs at least one fruitlet with a growth rate."""
+    """Bootstrap the forecast. At least one fruitlet must have a growth rate."""
     rng = np.random.default_rng(_SEED)
     tags, cluster = np.unique([each.fruitlet.tag_id for each in followed], return_inverse=True)
     rates, stands_for = _imputed(rng, followed, cluster_weights(rng, len(tags))[:, cluster], noise)
-    # Other weights than those of the distributions: those would count an odd cluster twice.
+    # Draw new weights. Reusing those of the imputation would count an unusual cluster twice.
     clusters = cluster_weights(rng, len(tags))[:, cluster] * stands_for
     total = stands_for.sum(axis=1, keepdims=True)
     weights = clusters * total / clusters.sum(axis=1, keepdims=True)
@@ -68,14 +70,14 @@ def resample(followed: Sequence[FollowedFruitlet], noise: SizingNoise) -> Resamp
 
 
 def interval90(values: Floats, forecast: float) -> Interval:
-    """Between the quantiles of 5 and 95 % of (R,) values, where that holds the forecast.
+    """Return the 5% to 95% quantiles of (R,) values, shifted to contain the forecast.
 
-    Else both quantiles are moved until it does: errors of the sizes shift a forecast, so
-    that it need not be the middle of what may be true. Nine of ten values stay inside.
+    Sizing errors bias a forecast, so it need not be at the center of the distribution. The shifted
+    interval still contains 90% of the values.
     """
     below, above = float((values < forecast).mean()), float((values > forecast).mean())
     first = min(below, _OUTSIDE / 2) if below < above else max(_OUTSIDE - above, _OUTSIDE / 2)
-    # Ends that were drawn: a share of so many fruitlets has no values in between.
+    # Do not interpolate, because a fraction of whole fruitlets takes only discrete values.
     low = np.quantile(values, first, method="lower")
     high = np.quantile(values, min(first + 1.0 - _OUTSIDE, 1.0), method="higher")
     return min(float(low), forecast), max(float(high), forecast)
@@ -97,10 +99,9 @@ def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters
 
 
 def cluster_weights(rng: np.random.Generator, count: int) -> Floats:
-    """(R, count) weights of clusters, 1 on average.
+    """Draw (R, count) cluster weights with a mean of 1.
 
-    They spread a little more than Rubin's: a mean then varies as that of a sample does,
-    whose own mean had to be estimated.
+    They vary slightly more than Rubin's, so that a weighted mean has the unbiased sample variance.
     """
     return rng.dirichlet(np.full(count, max(count - 2, 1) / count), RESAMPLES) * count
 
@@ -111,11 +112,12 @@ def _imputed(
     weights: Floats,
     noise: SizingNoise,
 ) -> tuple[Floats, Floats]:
-    """(R, N) rates, minus infinity for what has fallen; and how many each one stands for.
+    """Return (R, N) imputed rates, -inf if fallen, and how many fruitlets each represents.
 
-    Late ones without a rate stand for all that were not seen at first: those of them that fell
-    since never show. With a rate they stand for themselves: on a short interval slow ones have
-    slowed further, which makes up for those that fell (docs/growth-quality.md).
+    A late fruitlet without a rate represents all those that were missed at first, because the ones
+    that have fallen since never appear. A late fruitlet with a rate represents only itself: over
+    its shorter interval, slow fruitlets have slowed further, which compensates for those that fell
+    (docs/growth-quality.md).
     """
     growth = [each.growth for each in followed if each.growth is not None]
     grid = rate_grid(growth, noise)
@@ -138,7 +140,7 @@ def _imputed(
 
 
 def _share_fallen(followed: Sequence[FollowedFruitlet], weights: Floats) -> Floats:
-    """(R,) share of the fruitlets sized on the first of the two visits that fell since."""
+    """Return the (R,) fraction of the fruitlets sized at the start that have since fallen."""
     sized = np.array([each.sized_at_start for each in followed])
     fallen = _sum_where(weights, sized & np.array([each.fallen for each in followed]))
     grown = _sum_where(weights, np.array([each.growth is not None for each in followed]))
@@ -150,19 +152,19 @@ def _sum_where(weights: Floats, chosen: BoolMask) -> Floats:
 
 
 def _in_reference(followed: Sequence[FollowedFruitlet]) -> BoolMask:
-    """(N,) who is not a doubtful match; all where nobody else has a rate."""
+    """Return an (N,) mask of the certain matches, or of all if no certain one has a rate."""
     sure = np.array([may_be_reference(each.doubts) for each in followed])
     grown = np.array([each.growth is not None for each in followed])
     return sure if (sure & grown).any() else np.ones(len(followed), np.bool_)
 
 
 def _set_shares(rates: Floats, weights: Floats, in_reference: BoolMask) -> Floats:
-    """(R,) share of the weight that persists by the model, the reference taken anew."""
+    """Return the (R,) weighted fraction that persists, recomputing the reference each time."""
     cutoffs = PERSISTS_ABOVE * np.maximum(_references(rates, weights * in_reference), 0.0)
     return np.asarray((weights * (rates > cutoffs[:, None])).sum(axis=1) / weights.sum(axis=1))
 
 
 def _references(rates: Floats, weights: Floats) -> Floats:
-    """(R,) mean rates of the fastest fruitlets; those that have fallen have no rate."""
+    """Return the (R,) reference rates, excluding fallen fruitlets."""
     hanging = np.isfinite(rates)
     return weighted_means_of_fastest(np.where(hanging, rates, 0.0), np.where(hanging, weights, 0.0))

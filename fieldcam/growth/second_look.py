@@ -10,15 +10,15 @@ from fieldcam.growth.reference import FASTEST, PERSISTS_ABOVE, mean_of_fastest
 from fieldcam.values import SizeSource
 
 NEAR_SD = 2.0
-"""Standard deviations of a rate that its errors reach."""
+"""A rate within this many standard deviations of the cutoff could be on either side."""
 WIDE_SD_MM = 0.25
-"""Sizes that are known worse than this are worth another picture: most are known to 0.14 mm."""
+"""A size with a larger standard deviation justifies a second view. The typical value is 0.14 mm."""
 
 
 def may_cross(growth: Growth, cutoff_mm_per_day: float, noise: SizingNoise) -> bool:
-    """Whether a rate is no further from the cutoff than the errors of its two sizes reach.
+    """Return whether a growth rate is within measurement error of the cutoff.
 
-    `noise` is that of sizes which do not say their own.
+    `noise` applies to sizes that have no standard deviation of their own.
     """
     sd_mm = growth.sd_mm or noise.growth_sd_mm(growth.start_mm, growth.end_mm)
     off = abs(growth.rate_mm_per_day - cutoff_mm_per_day)
@@ -26,13 +26,13 @@ def may_cross(growth: Growth, cutoff_mm_per_day: float, noise: SizingNoise) -> b
 
 
 def cutoff_so_far(rates_mm_per_day: Iterable[float]) -> float | None:
-    """Of a visit that is under way; None before as many rates are known as the reference has."""
+    """Return the provisional cutoff during a visit, or None if too few rates are known."""
     rates = np.array(list(rates_mm_per_day))
     return PERSISTS_ABOVE * mean_of_fastest(rates) if len(rates) >= FASTEST else None
 
 
 def worth_another_size(growth: Growth, last_sd_mm: float | None, cutoff: float | None) -> bool:
-    """Whether a better size of now, where that is little known, may say if a fruitlet stays."""
+    """Return whether remeasuring an imprecise size could change a fruitlet's prediction."""
     if cutoff is None or last_sd_mm is None or last_sd_mm < WIDE_SD_MM:
         return False
     return may_cross(growth, cutoff, NOISE[SizeSource.CAMERA])

@@ -1,4 +1,4 @@
-"""Sensitivity analysis: the predicted set under other assumptions about uncertain fruitlets."""
+"""Sensitivity of the predicted fruit set to uncertain fruitlets and single clusters."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -40,7 +40,7 @@ def compute_scenarios(found: Forecast, fruitlets: Sequence[FruitletForecast]) ->
     """Yield a scenario for each assumption that affects any of the fruitlets.
 
     Args:
-        found: The forecast of the block.
+        forecast: The forecast of the block.
         fruitlets: All fruitlets of the forecast, or those of one tree.
     """
     counts = counts_of(fruitlets)

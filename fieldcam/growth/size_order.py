@@ -11,11 +11,15 @@ from datetime import date
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting
 
 _LAST = (Presence.SIZED, Presence.SEEN, Presence.NOT_SEEN, Presence.FALLEN)
-"""Whoever has no size comes after those that have one, and what has fallen comes last."""
+"""The sort order within a cluster: sized fruitlets first and fallen ones last."""
 
 
 def in_size_order(block: BlockRecord) -> BlockRecord:
-    """The same sizes, with the fruitlets of each cluster called 1 for the largest of each day."""
+    """Rename each cluster's fruitlets by their size rank on each day, 1 being the largest.
+
+    Growers who do not number their fruitlets match them this way. The resulting forecast is shown
+    for comparison.
+    """
     clusters: dict[int, list[FruitletRecord]] = {}
     for each in block.fruitlets:
         clusters.setdefault(each.tag_id, []).append(each)
@@ -32,7 +36,7 @@ def _ranks(days: Sequence[date], fruitlets: Sequence[FruitletRecord]) -> list[di
     for day in days:
         known = [each.sightings[day] for each in fruitlets if day in each.sightings]
         for rank, sighting in zip(ranks, sorted(known, key=_order), strict=False):
-            # How sure the match by place was says nothing of this one.
+            # The confidence of the geometric match does not apply to this one.
             rank[day] = replace(sighting, confidence=1.0)
     return ranks
 

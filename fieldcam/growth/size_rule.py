@@ -9,30 +9,30 @@ from fieldcam.values import Presence, Sighting
 
 
 class Sized(Protocol):
-    """Whatever holds the size of one fruitlet in one picture."""
+    """A fruitlet's size in one capture."""
 
     @property
     def diameter_mm(self) -> float | None:
-        """None where it was seen, but not sized."""
+        """The diameter, or None if the fruitlet was not sized."""
 
     @property
     def sd_mm(self) -> float | None:
-        """Standard deviation of the diameter; None where it is unknown."""
+        """The standard deviation of the diameter, or None if it is unknown."""
 
 
 AnySized = TypeVar("AnySized", bound=Sized)
 
 
 class SizeRule(StrEnum):
-    """By what one of several sizes is chosen."""
+    """The rule for choosing a size if several captures of a visit show a fruitlet."""
 
     BETTER_KNOWN = "better-known"
-    """The smallest standard deviation; where that is unknown of all, the larger size."""
+    """The size with the smallest standard deviation, or the largest if none has one."""
     LARGER = "larger"
-    """As in the paper."""
+    """The largest size, as in the paper."""
 
     def chosen(self, views: Iterable[AnySized]) -> AnySized | None:
-        """None where no view has a size."""
+        """Return the view whose size is used, or None if no view has a size."""
         sized = (view for view in views if view.diameter_mm is not None)
         return min(sized, key=self._order, default=None)
 
@@ -42,7 +42,7 @@ class SizeRule(StrEnum):
 
 
 def sighting_of(views: Iterable[Sized], rule: SizeRule) -> Sighting:
-    """Of a fruitlet that a visit's pictures show."""
+    """Combine a fruitlet's views from one visit into a sighting."""
     counts = rule.chosen(views)
     if counts is None:
         return Sighting(Presence.SEEN)

@@ -1,4 +1,4 @@
-"""A cluster's fruitlets followed over its visits (paper, "Growth Rate Tracking")."""
+"""Tracking of a cluster's fruitlets across visits (paper, "Growth Rate Tracking")."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -20,9 +20,9 @@ def track(
     words: Sequence[MatchWord] = (),
     size_rule: SizeRule | None = None,
 ) -> tuple[Track, ...]:
-    """Each fruitlet of a cluster on all visits (rising days) from its first sight on.
+    """Track each fruitlet of a cluster from its first appearance through all later visits.
 
-    `size_rule` is that of the method where it is not named.
+    `visits` must be in date order. `size_rule` defaults to that of the method.
     """
     pictures = pictures_of(visits)
     certainties = compare(pictures, method)
@@ -40,7 +40,7 @@ def track(
 
 
 def _fruitlets(pictures: Sequence[Picture], odds: ByPair) -> list[Shown]:
-    """In the order of first sight, the largest first."""
+    """Group sightings into fruitlets, ordered by first appearance and decreasing size."""
     counts = [len(p.points.seen) for p in pictures]
     start = [0, *accumulate(counts)]
     found: list[Shown] = []
@@ -58,7 +58,7 @@ def _order(pictures: Sequence[Picture], shown: Shown) -> tuple[int, float]:
 def _undecided(
     visits: Sequence[ClusterVisit], pictures: Sequence[Picture], fruitlets: Sequence[Shown]
 ) -> Chances:
-    """Other ways of association know nothing of what is missing."""
+    """Return zero fall probabilities, because the other methods cannot estimate them."""
     found = []
     for shown in fruitlets:
         seen_on = {pictures[k].visit for k in shown}
@@ -106,7 +106,7 @@ def _sighting(
 
 
 def _confidence(here: Shown, shown: Shown, certainties: ByPair) -> float:
-    """Mean certainty against the pictures before; 1 where there are none."""
+    """Return the mean match confidence against earlier captures, or 1 if there are none."""
     found = [
         float(certainties[other, p][shown[other], n])
         for p, n in here.items()

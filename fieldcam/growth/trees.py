@@ -1,4 +1,4 @@
-"""What a block's forecast says of each tree, for whoever treats trees and not blocks."""
+"""Per-tree forecasts, for growers who treat individual trees."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -21,8 +21,10 @@ from fieldcam.growth.resampling import Interval
 from fieldcam.values import SprayRecord, TreePlace
 
 SCATTER = 0.75
-"""Variance over mean of how many stay on a tree, the camera's errors included: of simulated
-blocks (docs/growth-quality.md). Of rare events it is 1."""
+"""The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.
+
+It was measured on simulated blocks and includes camera error (docs/growth-quality.md).
+"""
 MIN_TREE_CLUSTERS = 3
 """The smallest sample for which a tree's interval was checked (docs/growth-quality.md)."""
 _HANGING = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.NEW)
@@ -30,14 +32,14 @@ _HANGING = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.NEW)
 
 @dataclass(frozen=True, slots=True, eq=False)
 class TreeForecast:
-    """One tree with tagged clusters."""
+    """The forecast for one tree with tagged clusters."""
 
     label: str
     clusters: int
-    """Tagged ones that are followed."""
+    """The number of tracked clusters."""
     counts: Counts
     sizes_mm: tuple[float, ...]
-    """Of the fruitlets that hung there on the later of the two visits, the smallest first."""
+    """The sorted diameters of the fruitlets present on the later visit."""
     recommendation: Recommendation
     """For this tree's own bloom count and target."""
     place: TreePlace | None
@@ -62,9 +64,9 @@ def tree_forecasts(
     unreliable also withholds the tree's recommendation.
 
     Args:
-        found: The forecast of the block.
+        forecast: The forecast of the block.
         plans: The bloom count and target of each tree, by its label.
-        places: The position of each tree, by its label.
+        locations: The position of each tree, by its label.
         sprays: The thinning sprays of the block.
         today: The current date; None for a simulated season.
     """
@@ -113,11 +115,10 @@ def _sizes_mm(found: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[f
 
 
 def _interval(persist: int, stands_for: float) -> Interval:
-    """Of the fruit of a tree, each of whose fruitlets that stay stands for so many.
+    """Return the 90% interval of a tree's crop load, at `multiplier` fruit per fruitlet.
 
-    A tree has too few clusters to learn from them how they differ, so their number is taken as
-    that of rare events is, with Jeffreys' prior (Brown, Cai and DasGupta 2003), but for its
-    scatter.
+    A tree has too few clusters to estimate their variance. The count is therefore modeled as
+    Poisson with a Jeffreys prior (Brown, Cai and DasGupta 2003), scaled by `DISPERSION`.
     """
     events = persist / SCATTER
     low, high = (float(gammaincinv(events + 0.5, end)) for end in (0.05, 0.95))

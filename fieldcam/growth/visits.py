@@ -1,4 +1,4 @@
-"""One visit of a block: its clusters once, on one day or on neighbouring ones."""
+"""Grouping of a block's measurement days into visits, and choice of the two to compare."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -9,26 +9,26 @@ from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting
 from fieldcam.words import number_of
 
 MIN_DAYS = 3
-"""Shorter intervals lie inside what calipers themselves scatter (paper, Data Collection)."""
+"""Growth over a shorter interval is within caliper error (paper, Data Collection)."""
 MAX_REPEATED = 0.5
-"""Share of clusters that may be taken again the day after without making it a new visit."""
+"""If this fraction of clusters or more is measured again the next day, it is a new visit."""
 
 
 @dataclass(frozen=True, slots=True)
 class BlockVisit:
-    """All that was measured of a block in one go."""
+    """One pass through a block's clusters, on one day or on consecutive days."""
 
     days: tuple[date, ...]
-    """Rising and neighbouring."""
+    """Consecutive days in ascending order."""
     clusters: frozenset[int]
 
     @property
     def first(self) -> date:
-        """The day that the visit is called by."""
+        """The first day, which identifies the visit."""
         return self.days[0]
 
     def __str__(self) -> str:
-        """Such as 2026-05-14, or 2026-05-14/15 for neighbouring days (ISO 8601, intervals)."""
+        """Format as 2026-05-14, or as the ISO 8601 interval 2026-05-14/15."""
         first, last = self.days[0].isoformat(), self.days[-1].isoformat()
         if first == last:
             return first
@@ -36,8 +36,8 @@ class BlockVisit:
         return f"{first}/{last[shared:]}"
 
     def sighting(self, fruitlet: FruitletRecord) -> tuple[date, Sighting] | None:
-        """What is known of a fruitlet: its last size, else the last that is known at all."""
-        if len(self.days) == 1:  # of most visits, and asked for time and again
+        """Return a fruitlet's last sized sighting on this visit, or else its last sighting."""
+        if len(self.days) == 1:  # Fast path for the common case.
             (day,) = self.days
             seen = fruitlet.sightings.get(day)
             return None if seen is None else (day, seen)
@@ -47,9 +47,9 @@ class BlockVisit:
 
 
 def visits_of(block: BlockRecord) -> tuple[BlockVisit, ...]:
-    """The visits of a block, in order.
+    """Return a block's visits in order.
 
-    A day belongs to the visit of the day before when few of its clusters were measured then.
+    A day continues the previous day's visit if few of their clusters are the same.
     """
     visits: list[BlockVisit] = []
     for day in block.visits:
@@ -69,9 +69,9 @@ def _continues(visit: BlockVisit, day: date, clusters: frozenset[int]) -> bool:
 
 
 def intervals(visits: Sequence[BlockVisit]) -> Iterator[tuple[BlockVisit, BlockVisit]]:
-    """For each visit after the first: the one that it is best compared with, and itself.
+    """Yield (start, end) for each visit after the first.
 
-    That is the latest at least MIN_DAYS before it, else the one just before it.
+    The start is the latest visit at least `MIN_DAYS` earlier, or else the previous visit.
     """
     for place, end in enumerate(visits[1:], start=1):
         long_ago = [v for v in visits[:place] if (end.first - v.first).days >= MIN_DAYS]
@@ -81,10 +81,12 @@ def intervals(visits: Sequence[BlockVisit]) -> Iterator[tuple[BlockVisit, BlockV
 def chosen_interval(
     block: BlockRecord, start: date | None = None, end: date | None = None
 ) -> tuple[date, date]:
-    """First days of the two visits that a forecast is made from.
+    """Return the first days of the two visits to forecast from.
 
-    `end` is the newest where it is not named, `start` the one that it is best compared with.
-    Raises BadInput when there are not two visits, or none on a day that is named.
+    `end` defaults to the latest visit, and `start` to the best visit to compare it with.
+
+    Raises:
+        InputError: If there are fewer than two visits, or none on a given day.
     """
     visits = visits_of(block)
     if len(visits) < 2:
@@ -101,7 +103,7 @@ def chosen_interval(
 
 
 def _to_do_first(block: BlockRecord) -> str:
-    """What makes a visit of pictures that are there already; empty where nothing does."""
+    """Return a hint on how stored captures could add a visit, or an empty string."""
     if unread := unread_pictures(block):
         return f"{unread} `fieldcam recover` reads them."
     if undecided := undecided_pictures(block):
@@ -110,7 +112,7 @@ def _to_do_first(block: BlockRecord) -> str:
 
 
 def visit_on(block: BlockRecord, day: date) -> BlockVisit:
-    """The visit that a day belongs to; raises BadInput when there was none."""
+    """Return the visit that includes a day, or raise InputError if there is none."""
     visits = visits_of(block)
     for visit in visits:
         if day in visit.days:
@@ -120,14 +122,14 @@ def visit_on(block: BlockRecord, day: date) -> BlockVisit:
 
 
 def unread_pictures(block: BlockRecord) -> str | None:
-    """A sentence on what was photographed and is not known yet; None where all was read."""
+    """Describe the captures that are not yet analyzed, or return None if there are none."""
     if not block.unread:
         return None
     return f"{_pictures_of(block.unread, 'not read')}: nothing is known of them yet."
 
 
 def undecided_pictures(block: BlockRecord) -> str | None:
-    """A sentence on what was read and not accepted yet; None where all was decided."""
+    """Describe the analyzed captures that are not accepted, or return None if there are none."""
     if not block.undecided:
         return None
     return f"{_pictures_of(block.undecided, 'read, but not accepted')}: they are left out."

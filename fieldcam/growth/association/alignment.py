@@ -12,20 +12,20 @@ from fieldcam.growth.association.poses import NONE, Ints, expected_poses
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Whereabouts:
-    """Where a fruitlet's middle is expected."""
+    """The predicted position of a fruitlet's center."""
 
     center_mm: F64
-    """(3,) in the camera frame of the picture that is looked at."""
+    """The (3,) position in the second capture's camera frame."""
     sd_mm: float
-    """Along each axis."""
+    """The standard deviation along each axis."""
 
 
 def whereabouts(
     first: Points, second: Points, partner: Ints, days: float, wanted: Sequence[int]
 ) -> list[Whereabouts]:
-    """The places in `second` of some fruitlets of `first`.
+    """Predict where the `wanted` fruitlets of `first` are in `second`.
 
-    `partner` (N,) gives each fruitlet's index in `second`, NONE for one that has none.
+    `partner` holds each fruitlet's (N,) index in `second`, or `UNMATCHED`.
     """
     p = Plausibility()
     middle = first.centers_mm.mean(axis=0)
@@ -48,7 +48,7 @@ def whereabouts(
 
 
 def _loose_mm(arm: F64, spread: F64) -> float:
-    """Standard deviation along an axis that an uncertain pose gives to a point."""
+    """Return the per-axis standard deviation that pose uncertainty adds to a point."""
     x, y, z = arm
     turn = np.array([[0, z, -y], [-z, 0, x], [y, -x, 0]])
     jacobian = np.concatenate([turn, np.eye(3), arm[:, None]], axis=1)

@@ -17,11 +17,11 @@ from fieldcam.growth.association.poses import NONE, Ints, Poses, first_guesses
 KEPT_GUESSES = 40
 ROUNDS = 3
 VARIED = 4
-"""How many of the best ways are tried with two matches exchanged or one left out."""
+"""The number of best assignments that are varied by swapping two matches or dropping one."""
 
 
 def match_by_geometry(first: Points, second: Points, days: float) -> F64:
-    """Certainty (N, M), 0 to 1, that two fruitlets are the same; `days` lie between."""
+    """Return the (N, M) match confidences, from 0 to 1, for captures `days` apart."""
     certainty = np.zeros((len(first.seen), len(second.seen)))
     if not certainty.size:
         return certainty
@@ -34,7 +34,7 @@ def match_by_geometry(first: Points, second: Points, days: float) -> F64:
 
 
 class _Ways:
-    """All ways to match two pictures' fruitlets that are worth a look."""
+    """A search over the plausible assignments between two captures' fruitlets."""
 
     def __init__(self, first: Points, second: Points, days: float, p: Plausibility) -> None:
         self._a = first.centers_mm - first.centers_mm.mean(axis=0)
@@ -44,7 +44,7 @@ class _Ways:
         self._guesses = first_guesses(first, second, days, p)
 
     def weighed(self) -> tuple[Ints, F64]:
-        """Matches (H, N), NONE for an unmatched fruitlet, and their share of the likelihood."""
+        """Return (H, N) assignments, with `UNMATCHED` entries, and their posterior weights."""
         poses = self._promising(self._guesses)
         for _ in range(ROUNDS):
             matches = self._best_matches(poses)
@@ -59,7 +59,7 @@ class _Ways:
         return everything, softmax(np.concatenate([log_likelihood, likely])[chosen])
 
     def _odds(self, poses: Poses) -> F64:
-        """(H, N, M)"""
+        """Return the (H, N, M) log odds of each match under each pose."""
         gaps = poses.moved(self._a)[:, :, None] - self._b[None, None]
         return self._p.place_log_odds(gaps, self._days) + self._of_sizes
 
@@ -76,7 +76,7 @@ class _Ways:
         return found
 
     def _fit(self, poses: Poses, matches: Ints) -> tuple[Poses, F64]:
-        """The best pose for each way to match, and the log of its likelihood (H,)."""
+        """Return the best pose for each assignment and its (H,) log likelihood."""
         matched = matches != NONE
         sd_mm = self._p.place_sd_mm(self._days)
         poses, log_width = poses.fitted(self._a, self._b[matches], matched, sd_mm)
@@ -85,7 +85,7 @@ class _Ways:
 
     @staticmethod
     def _variants(matches: Ints, best: Ints) -> list[tuple[int, Ints]]:
-        """For some ways: each with two of its partners exchanged, or one left out."""
+        """Vary the best assignments by swapping two partners or dropping one."""
         found = []
         for k in best:
             way = matches[k]

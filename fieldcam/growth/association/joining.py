@@ -16,10 +16,10 @@ NEVER = -1e9
 
 
 def join(pictures: Sequence[int], odds: Mapping[tuple[int, int], F64]) -> list[list[int]]:
-    """Groups of sightings, numbered through all pictures in their order.
+    """Group sightings into fruitlets, numbering them consecutively across captures.
 
-    `pictures` holds how many sightings each picture has; `odds` of pictures (i, j), i < j,
-    are the log odds (N_i, N_j) that two sightings are one fruitlet.
+    `counts` holds the number of sightings per capture. `odds` maps capture indices (i, j), with i <
+    j, to the (N_i, N_j) log odds that two sightings are one fruitlet.
     """
     favour = _favour(pictures, odds)
     groups = [[k] for k in range(len(favour))]
@@ -37,7 +37,7 @@ def join(pictures: Sequence[int], odds: Mapping[tuple[int, int], F64]) -> list[l
 
 
 def _favour(pictures: Sequence[int], odds: Mapping[tuple[int, int], F64]) -> F64:
-    """(S, S), 0 where nobody compared two sightings."""
+    """Return the (S, S) log odds of all sightings, with 0 for pairs that were not compared."""
     start = np.concatenate([[0], np.cumsum(pictures)]).astype(int)
     favour = np.zeros((start[-1], start[-1]))
     for (i, j), found in odds.items():
@@ -49,7 +49,7 @@ def _favour(pictures: Sequence[int], odds: Mapping[tuple[int, int], F64]) -> F64
 
 
 def _settled(groups: list[list[int]], favour: F64) -> list[list[int]]:
-    """Single sightings move to where they are spoken for more, until none does."""
+    """Move single sightings to better-supported groups until none moves."""
     count = len(favour)
     member = np.empty(count, np.intp)
     for k, group in enumerate(groups):

@@ -16,39 +16,39 @@ from fieldcam.growth.association.points import F64, Points
 
 @dataclass(frozen=True, slots=True)
 class Plausibility:
-    """What moves and grows between two pictures of a cluster; `_sd` are standard deviations."""
+    """A model of movement and growth between two captures. `_sd` is a standard deviation."""
 
     still_sd_mm: float = 2.0
-    """Of a fruitlet's place in its cluster along each axis, same day: mostly depth."""
+    """The per-axis position error within a cluster on the same day, mostly from depth."""
     bent_sd_mm: float = 3.8
-    """The same on different days: stems bend, fruitlets push each other aside."""
+    """The same error on different days, when stems bend and fruitlets push each other aside."""
     turn_sd_rad: float = 0.35
-    """Of the cluster in the picture, about each axis: camera and spur together."""
+    """The cluster's apparent rotation about each axis, from both the camera and the spur."""
     swing_sd_mm: float = 15.0
-    """Of the cluster's middle against its tag, along each axis."""
+    """The per-axis movement of the cluster's center relative to its tag."""
     spread_per_day: float = 0.045
-    """Stems and fruitlets grow, so that a cluster's middles move apart by this share."""
+    """The relative daily growth of the distances between fruitlet centers."""
     spread_sd_per_day: float = 0.03
     rate_mm_per_day: float = 0.45
     rate_sd_mm_per_day: float = 0.35
     size_sd_mm: float = 0.3
-    """Of one measured size, whatever less it says of itself: the worst errors go unnoticed."""
+    """The floor on a size's standard deviation, because the worst errors go undetected."""
     reach_mm: float = 60.0
-    """Side of the box that a cluster's fruitlets lie in."""
+    """The side of the cube that contains a cluster's fruitlets."""
     size_range_mm: float = 8.0
     seen_share: float = 0.85
-    """Of the fruitlets in one picture that the other shows too."""
+    """The fraction of one capture's fruitlets that the other also shows."""
 
     def place_sd_mm(self, days: float) -> float:
-        """Of a fruitlet's place along each axis."""
+        """Return the per-axis standard deviation of a fruitlet's position."""
         return self.still_sd_mm if days == 0 else self.bent_sd_mm
 
     def spread_sd(self, days: float) -> float:
-        """Of the logarithm of how far the cluster's middles moved apart."""
+        """Return the standard deviation of the cluster's log scale change."""
         return 0.01 + self.spread_sd_per_day * abs(days)
 
     def place_log_odds(self, gaps_mm: F64, days: float) -> F64:
-        """(..., N, M) from gaps (..., N, M, 3) between places."""
+        """Return (..., N, M) log odds from (..., N, M, 3) position differences."""
         sd = self.place_sd_mm(days)
         place = -((gaps_mm**2).sum(axis=-1)) / (2 * sd**2)
         place += 3 * np.log(self.reach_mm / (sd * np.sqrt(2 * np.pi)))
@@ -57,14 +57,14 @@ class Plausibility:
         return np.asarray(place)
 
     def size_log_odds(self, first: Points, second: Points, days: float) -> F64:
-        """(N, M); nothing is known where either size is missing."""
+        """Return (N, M) log odds from the sizes, or 0 where either size is missing."""
         grown_mm = second.diameters_mm[None, :] - first.diameters_mm[:, None]
         error_mm = np.hypot.outer(*(np.fmax(p.sds_mm, self.size_sd_mm) for p in (first, second)))
         odds = self._growth_log_density(grown_mm, error_mm, days) + np.log(self.size_range_mm)
         return np.asarray(np.where(np.isfinite(odds), odds, 0.0))
 
     def _growth_log_density(self, grown_mm: F64, error_mm: F64, days: float) -> F64:
-        """Of a normal growth cut off at zero, plus a normal error."""
+        """Return the log density of zero-truncated normal growth plus a normal error."""
         mean_mm, sd_mm = self.rate_mm_per_day * days, self.rate_sd_mm_per_day * days
         total_mm = np.hypot(sd_mm, error_mm)
         density = -(((grown_mm - mean_mm) / total_mm) ** 2) / 2

@@ -15,12 +15,12 @@ GATE_MM = 10.0
 REACHES_MM = (30.0, 3.0)
 ITERATIONS = 2000
 STILL = 1e-6
-"""A step that changes rotation (rad) and shift (mm) by less than this is the last."""
+"""ICP has converged when the rotation (rad) and translation (mm) change by less than this."""
 MIN_POINTS = 3
 
 
 def match_by_paper(first: Points, second: Points) -> F64:
-    """Certainty (N, M) that two fruitlets are the same: 1 for a match, else 0."""
+    """Return (N, M) match confidences by the paper's method: 1 for a match, otherwise 0."""
     certainty = np.zeros((len(first.seen), len(second.seen)))
     clouds = [[np.asarray(s.cloud_mm, np.float64) for s in p.seen] for p in (first, second)]
     if not all(len(cloud) for side in clouds for cloud in side) or not certainty.size:
@@ -39,7 +39,7 @@ def match_by_paper(first: Points, second: Points) -> F64:
 
 
 def _icp(source: F64, target: F64) -> tuple[F64, F64]:
-    """Rotation (3, 3) and shift (3,) that lay one cloud on the other."""
+    """Return the (3, 3) rotation and (3,) translation that align one cloud with another."""
     tree = cKDTree(target)
     rotation, shift = np.eye(3), np.zeros(3)
     for reach_mm in REACHES_MM:
@@ -57,7 +57,7 @@ def _icp(source: F64, target: F64) -> tuple[F64, F64]:
 
 
 def rigid(source: F64, target: F64) -> tuple[F64, F64]:
-    """Least-squares rotation (3, 3) and shift (3,) from paired points (N, 3) (Kabsch)."""
+    """Fit a (3, 3) rotation and (3,) translation to paired (N, 3) points (Kabsch)."""
     source_mean, target_mean = source.mean(axis=0), target.mean(axis=0)
     u, _, vt = np.linalg.svd((source - source_mean).T @ (target - target_mean))
     sign = np.diag([1.0, 1.0, np.sign(np.linalg.det(vt.T @ u.T))])

@@ -12,34 +12,35 @@ from fieldcam.values import Calibration, Fruitlet, Place
 F64 = npt.NDArray[np.float64]
 
 SURFACE_SHARE = 0.7
-"""Half of a sphere's visible surface lies more than this share of its radius before its middle."""
+"""Half of a sphere's visible surface lies more than this fraction of its radius before its center.
+"""
 UNSIZED_RADIUS_MM = 4.0
-"""Where no size is known: of a fruitlet of the usual first visit."""
+"""The radius assumed for an unsized fruitlet, which is typical of a first visit."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Points:
-    """The fruitlets of one picture's target cluster."""
+    """The target cluster of one capture as 3D points."""
 
     seen: tuple[SeenFruitlet, ...]
     tag_mm: F64 | None
-    """(3,) middle of the tag in the camera frame; None where it was not measured."""
+    """The tag's (3,) center in the camera frame, or None if it was not measured."""
     tag_rotation: F64 | None
-    """(3, 3) from tag to camera frame."""
+    """The (3, 3) rotation from the tag frame to the camera frame."""
 
     @property
     def centers_mm(self) -> F64:
-        """(N, 3)"""
+        """The (N, 3) fruitlet centers."""
         return np.array([s.center_mm for s in self.seen], np.float64).reshape(-1, 3)
 
     @property
     def diameters_mm(self) -> F64:
-        """(N,) NaN where a fruitlet has no size."""
+        """The (N,) diameters, with NaN for unsized fruitlets."""
         return _or_nan([s.diameter_mm for s in self.seen])
 
     @property
     def sds_mm(self) -> F64:
-        """(N,) standard deviations of the sizes, NaN where unknown."""
+        """The (N,) standard deviations of the diameters, with NaN if unknown."""
         return _or_nan([s.sd_mm for s in self.seen])
 
 
@@ -48,7 +49,7 @@ def _or_nan(values: Sequence[float | None]) -> F64:
 
 
 def points_of(view: View) -> Points:
-    """The fruitlets that count in a picture, with the operator's corrections applied."""
+    """Return a view's target fruitlets as points, with the operator's corrections applied."""
     reading = view.reading
     seen = tuple(_seen(view.id, f, reading.calibration) for f in counted(view))
     tag = reading.tag
@@ -62,7 +63,7 @@ def points_of(view: View) -> Points:
 
 
 def counted(view: View) -> Sequence[Fruitlet]:
-    """Fruitlets of the target cluster that the operator did not strike out."""
+    """Return the target cluster's fruitlets that the operator did not strike out."""
     chosen = (
         view.reading.target
         if view.cluster is None
@@ -85,7 +86,7 @@ def _seen(reading: str, fruitlet: Fruitlet, calibration: Calibration) -> SeenFru
 
 
 def _center_mm(fruitlet: Fruitlet, calibration: Calibration) -> tuple[float, float, float] | None:
-    """On the line of sight through the outline's centre, behind the visible surface."""
+    """Locate the center behind the visible surface, on the ray through the outline's center."""
     if fruitlet.range_mm is None:
         return None
     radius_mm = UNSIZED_RADIUS_MM if fruitlet.diameter_mm is None else fruitlet.diameter_mm / 2

@@ -1,7 +1,12 @@
-"""How one picture's cluster may lie in another's camera frame: many guesses at once.
+"""Probabilistic alignment of a cluster between two captures.
 
-A guess turns, spreads and shifts the first picture's points, given from their middle, onto
-the second's. All arrays have the guesses first.
+A pose hypothesis rotates, scales and translates the first capture's centered points onto the
+second's. Many hypotheses are handled at once, along the first axis (H) of every array.
+
+The match model gives the log odds that two sightings are the same fruitlet. If they are, their
+positions differ by stem movement, growth and measurement error, and their sizes by nonnegative
+growth. Different fruitlets can be anywhere in the cluster and have any size. The parameters were
+measured on rendered tuning blocks (`export.study_captures`).
 """
 
 from __future__ import annotations
@@ -18,32 +23,32 @@ from fieldcam.growth.association.points import F64, Points
 Bools = npt.NDArray[np.bool_]
 Ints = npt.NDArray[np.intp]
 NONE = -1
-"""Instead of the index of a fruitlet that has no partner."""
+"""The partner index of an unmatched fruitlet."""
 STEPS = 2
-"""Of Gauss and Newton; the problem is nearly linear."""
+"""Gauss-Newton iterations. The problem is nearly linear."""
 SAME_GAP_SD = 3.0
-"""Two gaps between fruitlets that differ by more than so many deviations are not one gap."""
+"""Two inter-fruitlet distances correspond only if they differ by fewer standard deviations."""
 MIN_SINE = 1e-7
-"""Of an angle; below it a half turn does not tell its axis."""
+"""Below this sine, the axis of a half turn is numerically undefined."""
 ANYWHERE_SD_MM = 100.0
-"""Of a cluster's middle where no tag says where to expect it."""
+"""The prior standard deviation of a cluster's center if there is no tag."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Expected:
-    """Where a cluster is looked for before its fruitlets are compared."""
+    """The prior on a cluster's pose before its fruitlets are matched."""
 
     rotation: F64
     """(H, 3, 3)"""
     middle_mm: F64
-    """(H, 3) in the second camera's frame."""
+    """The (H, 3) center in the second camera's frame."""
     middle_sd_mm: float
     log_spread: float
     log_spread_sd: float
     turn_sd_rad: float
 
     def of(self, chosen: Ints) -> Expected:
-        """Those of the chosen poses, by index (n,)."""
+        """Return the priors at the given (n,) indices."""
         return Expected(
             self.rotation[chosen], self.middle_mm[chosen], self.middle_sd_mm, self.log_spread,
             self.log_spread_sd, self.turn_sd_rad,
@@ -51,7 +56,7 @@ class Expected:
 
     @property
     def sd(self) -> F64:
-        """(7,) of turn, middle and logarithm of the spread."""
+        """The (7,) standard deviations of the rotation, center and log scale."""
         return np.array(
             [self.turn_sd_rad] * 3 + [self.middle_sd_mm] * 3 + [self.log_spread_sd], np.float64
         )
@@ -59,7 +64,7 @@ class Expected:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Poses:
-    """Guesses, each with what it was expected to be near."""
+    """Pose hypotheses, each with its prior."""
 
     rotation: F64
     """(H, 3, 3)"""
@@ -73,42 +78,45 @@ class Poses:
         return len(self.rotation)
 
     def of(self, chosen: Ints) -> Poses:
-        """The chosen ones, by index (n,)."""
+        """Return the hypotheses at the given (n,) indices."""
         return Poses(
             self.rotation[chosen], self.middle_mm[chosen], self.log_spread[chosen],
             self.expected.of(chosen),
         )  # fmt: skip
 
     def arms(self, centers_mm: F64) -> F64:
-        """(H, N, 3) the first picture's points as seen from the middle, turned and spread."""
+        """Return the (H, N, 3) rotated and scaled offsets of points from the cluster's center."""
         turned = np.einsum("hij,nj->hni", self.rotation, centers_mm)
         return np.asarray(turned * np.exp(self.log_spread)[:, None, None])
 
     def moved(self, centers_mm: F64) -> F64:
-        """(H, N, 3) in the second camera's frame."""
+        """Return the (H, N, 3) points in the second camera's frame."""
         return self.arms(centers_mm) + self.middle_mm[:, None]
 
     def surprise(self) -> F64:
-        """(H,) minus log of how far each is from what was expected, without constants."""
+        """Return the (H,) negative log prior, up to a constant."""
         return np.asarray(((self._off() / self.expected.sd) ** 2).sum(axis=1) / 2)
 
     def _off(self) -> F64:
-        """(H, 7) turn, middle and logarithm of the spread against what was expected."""
+        """Return the (H, 7) deviations of the rotation, center and log scale from the prior."""
         turn = turn_vectors(self.rotation @ self.expected.rotation.transpose(0, 2, 1))
         shift = self.middle_mm - self.expected.middle_mm
         spread = self.log_spread - self.expected.log_spread
         return np.concatenate([turn, shift, spread[:, None]], axis=1)
 
     def fitted(self, source: F64, target: F64, matched: Bools, sd_mm: float) -> tuple[Poses, F64]:
-        """Most likely poses for points (N, 3) matched with others (H, N, 3), and (H,) the log of
-        the share of what was expected that fits as well (Laplace's approximation)."""
+        """Fit the most likely poses for (N, 3) points matched to (H, N, 3) targets.
+
+        Returns:
+            The poses, and the (H,) log ratio of posterior to prior volume (Laplace approximation).
+        """
         poses = self
         for _ in range(STEPS):
             poses, precision = poses._step(source, target, matched, sd_mm)
         return poses, -np.linalg.slogdet(precision)[1] / 2 - np.log(self.expected.sd).sum()
 
     def precision(self, source: F64, matched: Bools, sd_mm: float) -> F64:
-        """(H, 7, 7) how firmly the matched points hold turn, middle and spread."""
+        """Return the (H, 7, 7) precision matrices of the rotation, center and log scale."""
         return self._held(self._jacobian(source, matched), sd_mm)
 
     def _held(self, jacobian: F64, sd_mm: float) -> F64:
@@ -117,7 +125,7 @@ class Poses:
         return np.asarray(held + np.diag(self.expected.sd**-2))
 
     def _jacobian(self, source: F64, matched: Bools) -> F64:
-        """(H, N, 3, 7) of places by turn, middle and logarithm of the spread."""
+        """Return the (H, N, 3, 7) Jacobian of positions by rotation, center and log scale."""
         arm = self.arms(source)
         still = np.broadcast_to(np.eye(3), (*arm.shape, 3))
         full = np.concatenate([-_cross(arm), still, arm[..., None]], axis=-1)
@@ -138,9 +146,9 @@ class Poses:
 
 
 def turn_vectors(rotation: F64) -> F64:
-    """(H, 3) axis times angle, rad, of rotations (H, 3, 3).
+    """Convert (H, 3, 3) rotation matrices to (H, 3) rotation vectors in radians.
 
-    SciPy's own makes sure of each that it is one, which took a third of an association's time.
+    SciPy's version validates each matrix, which took a third of the association time.
     """
     k, m, n = (1, 2, 0), (2, 0, 1), (0, 1, 2)
     axis = (rotation[:, m, k] - rotation[:, k, m]) / 2
@@ -154,7 +162,7 @@ def turn_vectors(rotation: F64) -> F64:
 
 
 def expected_poses(first: Points, second: Points, days: float, p: Plausibility) -> Poses:
-    """Where the cluster is expected: as the camera stood before, or as its tag turned."""
+    """Return the prior poses: an unchanged viewpoint, and the rotation of the tag."""
     middle = first.centers_mm.mean(axis=0)
     rotations = _expected_rotations(first, second)
     if first.tag_mm is not None and second.tag_mm is not None:
@@ -172,7 +180,7 @@ def expected_poses(first: Points, second: Points, days: float, p: Plausibility) 
 
 
 def first_guesses(first: Points, second: Points, days: float, p: Plausibility) -> Poses:
-    """From what is expected alone, from one pair of fruitlets, and from two."""
+    """Generate hypotheses from the priors alone and from one or two matched pairs."""
     start = expected_poses(first, second, days, p)
     b = second.centers_mm
     source, rotations, middles = [], [], []
@@ -190,7 +198,7 @@ def first_guesses(first: Points, second: Points, days: float, p: Plausibility) -
 
 
 def _expected_rotations(first: Points, second: Points) -> list[F64]:
-    """The operator stands as before; or the cluster turned with its tag."""
+    """Return the identity and, if known, the tag's rotation between the captures."""
     found: list[F64] = [np.eye(3)]
     if first.tag_rotation is not None and second.tag_rotation is not None:
         found.append(second.tag_rotation @ first.tag_rotation.T)
@@ -198,7 +206,7 @@ def _expected_rotations(first: Points, second: Points) -> list[F64]:
 
 
 def _from_two(arms: F64, b: F64, slack_mm: float) -> tuple[F64, F64]:
-    """Least further turns that lay a gap between two fruitlets along one of the others'."""
+    """Return the smallest rotations, with translations, that align pairs of fruitlets."""
     i, k = np.nonzero(~np.eye(len(arms), dtype=bool))
     j, m = np.nonzero(~np.eye(len(b), dtype=bool))
     before, after = arms[k] - arms[i], b[m] - b[j]
@@ -210,7 +218,7 @@ def _from_two(arms: F64, b: F64, slack_mm: float) -> tuple[F64, F64]:
 
 
 def _least_turns(source: F64, target: F64) -> F64:
-    """Rotations (H, 3, 3) by the least angle that take directions (H, 3) to others."""
+    """Return the (H, 3, 3) smallest rotations from (H, 3) directions to others."""
     u = source / np.maximum(np.linalg.norm(source, axis=1, keepdims=True), 1e-9)
     v = target / np.maximum(np.linalg.norm(target, axis=1, keepdims=True), 1e-9)
     axis = np.cross(u, v)
@@ -220,7 +228,7 @@ def _least_turns(source: F64, target: F64) -> F64:
 
 
 def _cross(vectors: F64) -> F64:
-    """Matrices (..., 3, 3) whose product with w is the cross product with w."""
+    """Return the (..., 3, 3) cross-product matrices of vectors."""
     return np.asarray(vectors @ _CROSS).reshape(*vectors.shape[:-1], 3, 3)
 
 

@@ -6,7 +6,7 @@ from fieldcam.growth.association.points import F64, Points
 
 
 def match_by_size_order(first: Points, second: Points) -> F64:
-    """Certainty (N, M): the largest with the largest and so on; who has no size has no match."""
+    """Return (N, M) match confidences by size rank. Unsized fruitlets stay unmatched."""
     certainty = np.zeros((len(first.seen), len(second.seen)))
     one, other = _largest_first(first), _largest_first(second)
     for i, j in zip(one, other, strict=False):

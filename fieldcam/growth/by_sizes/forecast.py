@@ -1,12 +1,15 @@
-"""What will stay by the sizes of two walks alone, for blocks that nobody tagged.
+"""Fruit set prediction for untagged blocks from the size distributions of two walks.
 
-After the Fruitlet Size Distribution model of Michigan State University (T. Einhorn and
-L. Hillmann; "A random approach for measuring fruitlets", Good Fruit Grower, 2024): random clusters
-are measured on each walk instead of the same fruitlets, and those that lag behind the largest
-will fall. The published rule draws the line at half of the largest tenth of the day. Here the
-first walk's sizes say what each group has to look like on the second, so that the line is not
-needed, and what cannot be told apart yet is said to be so (docs/growth.md has both on simulated
-blocks).
+The method follows the Fruitlet Size Distribution model of Michigan State University (T. Einhorn and
+L. Hillmann; "A random approach for measuring fruitlets", Good Fruit Grower, 2024). Each walk
+measures random clusters, and fruitlets that lag behind the largest will drop. The published rule
+puts the cutoff at half the weight of the day's largest 10%. This module needs no cutoff, and
+reports when the groups cannot yet be separated. docs/growth.md compares both on simulated blocks.
+
+Each size on the second walk is a size from the first walk plus either about 0.8 mm/day or almost
+nothing. The first walk therefore gives the shape of both groups, including sizing error. Only their
+proportions and growth remain to be fitted, by expectation maximization (Dempster et al. 1977).
+Sizes are binned, so each step takes a few Fourier transforms for all resamples at once.
 """
 
 from collections.abc import Hashable, Mapping
@@ -22,60 +25,65 @@ from fieldcam.values import Floats
 from fieldcam.words import number_of
 
 MAX_SHARE = 0.1
-"""Of a day's fruitlets, which the published rule compares all others with."""
+"""The fraction of a day's largest fruitlets that the published rule uses as its reference."""
 HALF_WEIGHT = 0.5 ** (1 / 3)
-"""Diameter of a fruitlet of half the weight, in diameters of the whole."""
+"""The diameter ratio of a fruitlet with half the weight."""
 ENOUGH_DAYS = 7
-"""Between the walks; the published answer takes about eight. After 4 to 6 days the interval held
-the truth in 75 % of simulated blocks."""
+"""The minimum days between walks.
+
+The published method uses about eight. After 4 to 6 days, the interval covered the truth in only 75%
+of simulated blocks.
+"""
 MIN_CLUSTERS = 20
-"""On each walk; fewer say nothing of the others."""
+"""The minimum number of clusters per walk."""
 MIN_APART = 1.0
-"""Between the mean sizes of the two groups, in standard deviations of the first walk's sizes."""
+"""The minimum separation of the groups' mean sizes, in standard deviations of the first walk."""
 WIDEST_POINTS = 30.0
-"""An interval that is wider says no more than that some will fall."""
+"""A wider interval, in percentage points, is uninformative."""
 METHOD_SD = 0.017
-"""Of the share that stays: what the method is off by however many clusters are met. On simulated
-blocks its mean error goes from -0.017 to 0.023 with the day of the first walk."""
+"""The method's own error in the persisting fraction, whatever the sample size.
+
+In simulated blocks, the bias ranges from -0.017 to 0.023 depending on the day of the first walk.
+"""
 _SEED = 21
 _STEPS, _STEPS_AGAIN = 200, 30
-"""To fit all clusters, and from there each resample."""
+"""The EM iterations for the full sample, and from that solution for each resample."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SizeForecast:
-    """What two walks say together."""
+    """The predicted fruit set from the size distributions of two walks."""
 
     before: SizeSample
     after: SizeSample
     set_pct: float
-    """Of the fruitlets that hung there on the first walk, those that will stay."""
+    """The percentage of the first walk's fruitlets that will persist."""
     resampled_pct: Floats
-    """(R,) the same for other clusters that might have been measured."""
+    """The (R,) bootstrap distribution of `set_pct`."""
     persist_per_cluster: float
-    """Fruitlets that will stay, of a cluster of the first walk."""
+    """The persisting fruitlets per cluster of the first walk."""
     resampled_per_cluster: Floats
-    """(R,) the same for other clusters."""
+    """The (R,) bootstrap distribution of `persist_per_cluster`."""
     slow_share: float
-    """Of the second walk's fruitlets, those that will fall."""
+    """The fraction of the second walk's fruitlets that will abscise."""
     fast_mm_per_day: float
-    """Mean growth of those that stay."""
+    """The mean growth rate of the persisting group."""
     slow_mm_per_day: float
-    """Mean growth of those that will fall."""
+    """The mean growth rate of the abscising group."""
 
     @property
     def days(self) -> int:
-        """Between the two walks."""
+        """The number of days between the two walks."""
         return (self.after.day - self.before.day).days
 
     @property
     def interval90_pct(self) -> Interval:
-        """Of the set on all trees: which clusters were measured, and how."""
+        """The 90% confidence interval of the block's fruit set."""
         return interval90(self.resampled_pct, self.set_pct)
 
     @property
     def undecided(self) -> bool:
-        """Whether the sizes do not tell yet who stays, so that no share is to be named."""
+        """Whether the groups cannot be separated yet, so that no fruit set should be reported."""
         apart_mm = (self.fast_mm_per_day - self.slow_mm_per_day) * self.days
         low, high = self.interval90_pct
         return (
@@ -86,15 +94,21 @@ class SizeForecast:
 
     @property
     def set_by_half_pct(self) -> float:
-        """By the published rule, of those that hung there on the second walk: who weighs more
-        than half as much as the largest tenth of that day."""
+        """The percentage of the second walk's fruitlets that persist by the published rule.
+
+        These weigh more than half as much as the largest 10% on that day.
+        """
         sizes = np.sort(self.after.diameters_mm)
         largest = sizes[-max(1, round(MAX_SHARE * len(sizes))) :].mean()
         return float(100.0 * (sizes > HALF_WEIGHT * largest).mean())
 
 
 def size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
-    """Raises BadInput where a walk has too few clusters, or is not after the other."""
+    """Compute the forecast from two walks.
+
+    Raises:
+        InputError: If a walk has too few clusters, or the walks are not in date order.
+    """
     days = (after.day - before.day).days
     if days <= 0:
         raise BadInput(f"The walk of {after.day} is not after that of {before.day}.")
@@ -109,7 +123,7 @@ def size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
     counts = SizeCounts.of(_sized(before, weights), _sized(after, weights), days)
     one = fitted(counts.only(slice(0, 1)), _STEPS)
     more = fitted(counts.only(slice(1, None)), _STEPS_AGAIN, one)
-    # Fruitlets fall, and none appears.
+    # The number of fruitlets can only decrease.
     first = _hanging(before, weights)
     left = np.minimum(_hanging(after, weights) / first, 1.0)
     stay = left * np.concatenate([one.share[FAST, :, 0], more.share[FAST, :, 0]])
@@ -132,7 +146,7 @@ def size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
 def _weights(
     rng: np.random.Generator, before: SizeSample, after: SizeSample
 ) -> dict[Hashable, Floats]:
-    """(1 + R,) of each cluster: as it was measured, then for each resample."""
+    """Return (1 + R,) weights per cluster: 1 for the original sample, then each resample."""
     keys = list(dict.fromkeys(each.key for sample in (before, after) for each in sample.clusters))
     drawn = cluster_weights(rng, len(keys))
     weights = np.concatenate([np.ones((1, len(keys))), drawn])
@@ -140,13 +154,13 @@ def _weights(
 
 
 def _sized(sample: SizeSample, weights: Mapping[Hashable, Floats]) -> tuple[Floats, Floats]:
-    """Sizes (N,), and their weights (1 + R, N)."""
+    """Return the (N,) sizes and their (1 + R, N) weights."""
     of_sizes = [weights[each.key] for each in sample.clusters for _ in each.diameters_mm]
     return sample.diameters_mm, np.stack(of_sizes, axis=1)
 
 
 def _hanging(sample: SizeSample, weights: Mapping[Hashable, Floats]) -> Floats:
-    """(1 + R,) fruitlets per cluster."""
+    """Return the (1 + R,) mean numbers of fruitlets per cluster."""
     of_clusters = np.stack([weights[each.key] for each in sample.clusters], axis=1)
     hanging = np.array([each.hanging for each in sample.clusters])
     return np.asarray(of_clusters @ hanging / of_clusters.sum(axis=1))

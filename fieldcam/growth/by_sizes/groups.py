@@ -18,48 +18,51 @@ import numpy.typing as npt
 from fieldcam.values import Floats
 
 STEP_MM = 0.5
-"""Of the bins: smaller than what sizes scatter by."""
+"""The bin width, which is smaller than the scatter of the sizes."""
 FAST, SLOW = 0, 1
-"""Places of the two groups in arrays (2, ...)."""
+"""The indices of the two groups in (2, ...) arrays."""
 USUAL_MM_PER_DAY = 0.75, 0.1
 RATES_MM_PER_DAY = (0.35, 1.5), (-0.1, 0.25)
-"""In which each group's mean rate lies."""
+"""The bounds on each group's mean rate."""
 SPREADS_MM_PER_DAY = (0.03, 0.25), (0.02, 0.15)
-"""In which the standard deviation of each group's rates lies."""
+"""The bounds on the standard deviation of each group's rates."""
 _USUAL_ODDS = np.array([0.0, 0.8]).reshape(2, 1, 1)
-"""Log odds of persisting at the mean first size, and what each standard deviation adds, as thought
-of any block: larger fruitlets stay more often."""
+"""The prior log odds of persisting at the mean initial size, and their slope per standard
+deviation.
+
+Larger fruitlets persist more often.
+"""
 _USUAL_ODDS_SD = np.array([2.0, 0.4]).reshape(2, 1, 1)
-"""How sure that is."""
+"""The standard deviations of that prior."""
 _FLOOR = 1e-9
 Spectra = npt.NDArray[np.complex128]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SizeCounts:
-    """How many fruitlets of each size two walks saw, for R resamples; rows add to 1."""
+    """The size histograms of two walks for R resamples. Each row sums to 1."""
 
     before: Floats
-    """(R, B) of the first walk."""
+    """The (R, B) histogram of the first walk."""
     after: Floats
-    """(R, B) of the second, in the same bins."""
+    """The (R, B) histogram of the second walk, with the same bins."""
     days: int
-    """Between the walks."""
+    """The days between the walks."""
     fruitlets: int
-    """How many sizes the second walk has."""
+    """The number of sizes in the second walk."""
 
     @classmethod
     def of(cls, before: tuple[Floats, Floats], after: tuple[Floats, Floats], days: int) -> Self:
-        """Of each walk's sizes (N,) in mm, and their weights (R, N)."""
+        """Build the histograms from each walk's (N,) sizes in mm and (R, N) weights."""
         low = min(before[0].min(), after[0].min())
         high = max(before[0].max(), after[0].max())
-        # At least twice as many as hold sizes, so that growth of either sign has its own place.
+        # Use at least twice the occupied bins, so that circular convolution does not wrap.
         bins = 2 ** ceil(log2(2 * (high - low) / STEP_MM + 2))
         one, other = (_counted(mm - low, weights, bins) for mm, weights in (before, after))
         return cls(one, other, days, after[0].size)
 
     def only(self, resamples: slice) -> Self:
-        """Some of the resamples."""
+        """Return a subset of the resamples."""
         return replace(self, before=self.before[resamples], after=self.after[resamples])
 
 
@@ -71,27 +74,27 @@ def _counted(above_mm: Floats, weights: Floats, bins: int) -> Floats:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class TwoGroups:
-    """How the groups grew, and who is in which, for R resamples."""
+    """The parameters of the fast and slow groups for R resamples."""
 
     share: Floats
-    """(2, R, 1) of the second walk's fruitlets in each."""
+    """The (2, R, 1) fraction of the second walk's fruitlets in each group."""
     grown_mm: Floats
-    """(2, R, 1) between the walks, on average."""
+    """The (2, R, 1) mean growth between the walks."""
     sd_mm: Floats
-    """(2, R, 1) of what its fruitlets grew."""
+    """The (2, R, 1) standard deviation of that growth."""
     log_odds: Floats
-    """(2, R, 1) of persisting at the mean first size, and what a standard deviation adds."""
+    """The (2, R, 1) log odds of persisting at the mean initial size, and their slope."""
 
     @classmethod
     def usual(cls, days: int) -> Self:
-        """What is thought of any block before its sizes are looked at."""
+        """Return the prior parameters of a typical block."""
         grown = np.array(USUAL_MM_PER_DAY).reshape(2, 1, 1) * days
         spread = np.array(SPREADS_MM_PER_DAY).mean(axis=1).reshape(2, 1, 1) * days
         return cls(np.full((2, 1, 1), 0.5), grown, spread, _USUAL_ODDS)
 
 
 def fitted(counts: SizeCounts, steps: int, start: TwoGroups | None = None) -> TwoGroups:
-    """The groups that make the second walk's sizes most likely."""
+    """Fit the groups by maximizing the likelihood of the second walk's sizes."""
     groups = start or TwoGroups.usual(counts.days)
     for _ in range(steps):
         groups = _likelier(counts, groups)
@@ -99,7 +102,7 @@ def fitted(counts: SizeCounts, steps: int, start: TwoGroups | None = None) -> Tw
 
 
 def _likelier(counts: SizeCounts, groups: TwoGroups) -> TwoGroups:
-    """One step of expectation maximisation."""
+    """Run one expectation maximization step."""
     bins = counts.before.shape[1]
     grown_mm = np.fft.fftfreq(bins, 1 / (bins * STEP_MM))
     larger = _standardised(counts.before)
@@ -127,7 +130,7 @@ def _likelier(counts: SizeCounts, groups: TwoGroups) -> TwoGroups:
 def _better_odds(
     groups: TwoGroups, by_start: Floats, persists: Floats, larger: Floats, fruitlets: int
 ) -> Floats:
-    """(2, R, 1) Newton's step of a logistic regression on the first size."""
+    """Return the (2, R, 1) Newton step of a logistic regression on the initial size."""
     everyone = by_start.sum(axis=0)
     left = by_start[FAST] - everyone * persists
     weight = everyone * persists * (1 - persists)
@@ -147,7 +150,7 @@ def _sums(*of_bins: Floats) -> Iterator[Floats]:
 
 
 def _standardised(counts: Floats) -> Floats:
-    """(R, B) sizes of the bins in standard deviations from the mean of the counts."""
+    """Return the (R, B) bin sizes as z-scores of each histogram."""
     size = np.arange(counts.shape[1])
     mean, square = _sums(counts * size, counts * size**2)
     return np.asarray((size - mean) / np.sqrt(np.maximum(square - mean**2, _FLOOR)))
@@ -163,5 +166,5 @@ def _spectra(of_bins: Floats) -> Spectra:
 
 
 def _back(spectra: Spectra, bins: int) -> Floats:
-    """Counts, of which none is negative; an empty group keeps a trace."""
+    """Invert the transform, flooring the counts at a small positive value."""
     return np.maximum(np.fft.irfft(spectra, bins), _FLOOR)

@@ -18,12 +18,12 @@ from fieldcam.values import BlockRecord, SprayRecord
 from fieldcam.words import number_of
 
 MIN_GROUP_SHARE = 0.05
-"""Share of the second walk's fruitlets below which a group is not seen."""
+"""A group with a smaller fraction of the second walk's fruitlets counts as absent."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SizeOutlook:
-    """Two walks of a block, and what their sizes say."""
+    """The growth analysis of two walks from their size distributions alone."""
 
     block: str
     found: SizeForecast
@@ -44,11 +44,21 @@ def size_outlook(
     today: date | None = None,
     sprays: Sequence[SprayRecord] = (),
 ) -> SizeOutlook:
-    """Of the newest walk against the latest one at least a week before it, else the first.
+    """Compute the report of an untagged block from two of its walks.
 
-    `walks` are of different days, the earliest first; a day in `between` names another one.
-    `today` is what the clock says, None where the block's days are made up. Raises BadInput where
-    there are no such walks, or one has too few clusters.
+    By default, the latest walk is compared with the last one at least a week earlier, or else with
+    the first.
+
+    Args:
+        block: The block's name.
+        walks: The walks in date order, on different days.
+        between: The days of the two walks, to override the defaults.
+        plan: The bloom count and target, if known.
+        today: The current date; None for a simulated season.
+        sprays: The thinning sprays of the block.
+
+    Raises:
+        InputError: If there are no such walks, or one has too few clusters.
     """
     before, after = _chosen(block, walks, between)
     found = size_forecast(before, after)
@@ -60,7 +70,11 @@ def size_outlook(
 
 
 def outlook_of_tagged(block: BlockRecord, end: BlockVisit) -> SizeOutlook | None:
-    """A visit of tagged clusters against the first one; None before a week, and of too few."""
+    """Apply the untagged method to a tagged block's first visit and `end`.
+
+    Returns:
+        The report, or None if they are less than a week apart or have too few clusters.
+    """
     first = visits_of(block)[0]
     if (end.first - first.first).days < ENOUGH_DAYS:
         return None
@@ -75,7 +89,7 @@ def outlook_of_tagged(block: BlockRecord, end: BlockVisit) -> SizeOutlook | None
 
 
 def warnings_by_sizes(found: SizeForecast) -> Iterator[Warning]:
-    """What makes the method itself doubtful here."""
+    """Yield warnings about the reliability of the size distribution method."""
     few = [each for each in (found.before, found.after) if each.sized < ENOUGH_CLUSTERS]
     if few:
         counts = " and ".join(f"{each.sized} on {each.day}" for each in few)
@@ -119,7 +133,7 @@ def warnings_by_sizes(found: SizeForecast) -> Iterator[Warning]:
 def _chosen(
     block: str, walks: Sequence[SizeSample], between: tuple[date | None, date | None]
 ) -> tuple[SizeSample, SizeSample]:
-    """Raises BadInput where there are none."""
+    """Select the two walks to compare, or raise InputError."""
     start, end = (None if day is None else _walk_of(block, walks, day) for day in between)
     if len(walks) < 2:
         raise BadInput(

@@ -11,7 +11,7 @@ from fieldcam.growth.visits import BlockVisit
 from fieldcam.values import BlockRecord, Floats, Presence
 
 ENOUGH_CLUSTERS = 120
-"""On each walk, as published."""
+"""The published recommendation per walk."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,34 +19,35 @@ class SampledCluster:
     """One cluster of a walk."""
 
     key: Hashable
-    """Of the cluster where it is known again on the other walk, such as its tag; else its own."""
+    """An identifier that is shared between walks only if the cluster is the same, such as its tag.
+    """
     diameters_mm: tuple[float, ...]
-    """Of its fruitlets that have a size."""
+    """The diameters of its sized fruitlets."""
     hanging: int
-    """All that hang there, those without a size too."""
+    """The number of fruitlets, including unsized ones."""
 
 
 @dataclass(frozen=True, slots=True)
 class SizeSample:
-    """What one walk of a block measured."""
+    """The clusters measured on one walk."""
 
     day: date
-    """The first of its days."""
+    """The walk's first day."""
     clusters: tuple[SampledCluster, ...]
 
     @property
     def sized(self) -> int:
-        """Clusters with a size."""
+        """The number of clusters with at least one size."""
         return sum(bool(each.diameters_mm) for each in self.clusters)
 
     @property
     def diameters_mm(self) -> Floats:
-        """(N,) of all fruitlets, cluster by cluster."""
+        """The (N,) diameters of all fruitlets, cluster by cluster."""
         return np.array([*chain.from_iterable(each.diameters_mm for each in self.clusters)])
 
 
 def joined(samples: Sequence[SizeSample]) -> tuple[SizeSample, ...]:
-    """Those of one day, and of the next one, as one walk: so many clusters may take two."""
+    """Merge samples from the same or consecutive days, since a walk can take two days."""
     found: list[SizeSample] = []
     last: date | None = None
     for sample in samples:
@@ -59,7 +60,7 @@ def joined(samples: Sequence[SizeSample]) -> tuple[SizeSample, ...]:
 
 
 def sample_of_tagged(block: BlockRecord, visit: BlockVisit) -> SizeSample:
-    """The tagged clusters of a visit, as if nobody knew which fruitlet is which."""
+    """Convert a tagged visit to a size sample, discarding the fruitlets' identities."""
     found: dict[int, list[float | None]] = {tag_id: [] for tag_id in sorted(visit.clusters)}
     for fruitlet in block.fruitlets:
         seen = visit.sighting(fruitlet)

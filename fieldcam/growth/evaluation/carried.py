@@ -8,14 +8,14 @@ from fieldcam.growth.evaluation.sizing import SizingScore
 from fieldcam.words import number_of
 
 MIN_CLUSTERS = 10
-"""On which forecasts by camera and by calipers are compared: of fewer one fruitlet alone moves the
-share by points."""
+"""The minimum for comparing forecasts. With fewer clusters, one fruitlet shifts the set by points.
+"""
 NEXT_DAYS = 3
-"""Calipers that were read so soon before or after the pictures were meant for these."""
+"""Caliper sizes within this many days of a walk were probably meant for comparison with it."""
 
 
 def refused_sizes(score: SizingScore) -> Iterator[str]:
-    """Of all days' sizes; a sentence for each statement that is not made."""
+    """Yield a note for each overall sizing statistic that is withheld for lack of data."""
     n = 0 if score.agreement is None else score.agreement.n
     shared = f"camera and calipers share {number_of(n, 'size')}"
     if n < MIN_CASES:
@@ -25,7 +25,7 @@ def refused_sizes(score: SizingScore) -> Iterator[str]:
 
 
 def refused_forecasts(clusters: int) -> Iterator[str]:
-    """`clusters` are those that camera and calipers share."""
+    """Yield a note if the camera and calipers share too few clusters to compare forecasts."""
     if clusters < MIN_CLUSTERS:
         yield (
             f"The forecasts by camera and by calipers are not compared: they share"
@@ -34,7 +34,7 @@ def refused_forecasts(clusters: int) -> Iterator[str]:
 
 
 def refused_days(by_calipers: Collection[date], photographed: Collection[date]) -> Iterator[str]:
-    """Days of calipers that have no pictures, but a walk just before or after."""
+    """Yield a note for each caliper day that has no captures but is close to a walk."""
     for day in sorted(set(by_calipers) - set(photographed)):
         near = min(photographed, key=lambda other: abs(other - day), default=day)
         if 0 < abs((near - day).days) <= NEXT_DAYS:

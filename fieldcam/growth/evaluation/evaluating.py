@@ -1,4 +1,4 @@
-"""The whole evaluation of a block against calipers: the paper's Tables 2 and 4, and speed."""
+"""Evaluation of sizing, tracking and speed against calipers (paper Tables 2 and 4)."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -22,14 +22,14 @@ from fieldcam.growth.tracking import track
 from fieldcam.values import BlockRecord, FruitletRecord
 
 CALIPERS_S = 30.0
-"""By calipers, for each cluster, as growers say (paper, "Fruitlet Sizing")."""
+"""The time per cluster with calipers, as reported by growers (paper, "Fruitlet Sizing")."""
 PersistPct = Callable[[BlockRecord], float | None]
-"""A forecast: persisting fruitlets in percent; None where there is none."""
+"""A function that returns a block's predicted fruit set in percent, or None."""
 
 
 @dataclass(frozen=True, slots=True)
 class FollowingScore:
-    """One way of association, from pictures to the forecast."""
+    """The accuracy of one association method, from matches to the forecast."""
 
     method: Association
     association: AssociationScore
@@ -39,23 +39,23 @@ class FollowingScore:
 
 @dataclass(frozen=True, slots=True)
 class ReadingsScore:
-    """All that was made of one set of readings."""
+    """The scores of one set of results."""
 
     name: str
-    """Such as its stereo matcher."""
+    """A label, such as the stereo matcher."""
     pairs: tuple[SizePair, ...]
     by_day: Mapping[date, SizingScore]
     all_days: SizingScore
     unnamed: int
-    """Fruitlets of target clusters that have no name in their picture."""
+    """The number of target fruitlets that have no name in their capture."""
     known_persist_pct: float | None
-    """The forecast with known association."""
+    """The forecast with ground-truth association."""
     following: tuple[FollowingScore, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Seconds:
-    """Time for one cluster."""
+    """Statistics of the time per cluster."""
 
     n: int
     mean_s: float
@@ -63,25 +63,25 @@ class Seconds:
 
     @property
     def times_faster(self) -> float | None:
-        """Than calipers."""
+        """The speedup over calipers."""
         return stated(CALIPERS_S / self.median_s, self.n) if self.median_s else None
 
 
 @dataclass(frozen=True, slots=True)
 class Evaluation:
-    """A block by camera and by calipers."""
+    """A comparison of the camera with calipers for one block."""
 
     block: str
     persist_pct: float | None
-    """Of the calipers: what the forecasts by camera are compared with."""
+    """The caliper forecast, against which the camera forecasts are compared."""
     readings: tuple[ReadingsScore, ...]
     seconds: Mapping[str, Seconds] = field(default_factory=dict)
-    """By what was timed."""
+    """The timings by activity."""
     simulated: bool = False
     notes: tuple[str, ...] = ()
-    """What was assumed, and why there is no forecast where there is none."""
+    """Assumptions, and the reasons for any missing forecast."""
     refused: tuple[str, ...] = ()
-    """Statements that the numbers do not carry, a sentence each."""
+    """A note for each statistic that is withheld for lack of data."""
 
 
 def score_readings(
@@ -91,7 +91,7 @@ def score_readings(
     persist_pct: PersistPct,
     methods: Sequence[Association] = tuple(Association),
 ) -> ReadingsScore:
-    """Each cluster is looked at once and let go, since readings take room."""
+    """Score a set of results, processing one cluster at a time to save memory."""
     known: list[FruitletRecord] = []
     photographed: list[TrackedCluster] = []
     runs = [_Run(method) for method in methods]
@@ -117,20 +117,20 @@ def score_readings(
 
 
 def aapd(persist_pct: float | None, truth_pct: float | None) -> float | None:
-    """Absolute difference of two abscission rates, percentage points."""
+    """Return the absolute difference of two abscission rates in percentage points."""
     if persist_pct is None or truth_pct is None:
         return None
     return abs(persist_pct - truth_pct)
 
 
 def seconds_of(times_s: Sequence[float]) -> Seconds | None:
-    """None where nothing was timed."""
+    """Summarize durations, or return None if there are none."""
     return Seconds(len(times_s), mean(times_s), median(times_s)) if times_s else None
 
 
 @dataclass(slots=True)
 class _Run:
-    """What one way of association has come to so far."""
+    """The running totals of one association method."""
 
     method: Association
     clusters: list[TrackedCluster] = field(default_factory=list)

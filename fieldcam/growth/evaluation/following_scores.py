@@ -16,7 +16,7 @@ from fieldcam.values import FruitletRecord, Place, Presence
 
 @dataclass(frozen=True, slots=True)
 class AssociationScore:
-    """Matches of fruitlets that have a size on both of two visits."""
+    """Counts of matches between fruitlets that are sized on both of two visits."""
 
     right: int
     made: int
@@ -24,10 +24,12 @@ class AssociationScore:
 
     @property
     def precision_pct(self) -> float | None:
+        """The percentage of the matches made that are correct, or None if there are too few."""
         return stated_share_pct(self.right, self.made)
 
     @property
     def recall_pct(self) -> float | None:
+        """The percentage of the possible matches that were found, or None if there are too few."""
         return stated_share_pct(self.right, self.possible)
 
     def __add__(self, other: AssociationScore) -> AssociationScore:
@@ -39,28 +41,28 @@ NO_MATCHES = AssociationScore(0, 0, 0)
 
 @dataclass(frozen=True, slots=True)
 class FateScore:
-    """What was said of fruitlets that no picture of a visit shows, and what was true."""
+    """The confusion matrix of fallen versus not seen for missing fruitlets."""
 
     fallen: int
-    """Said to have fallen, and they had."""
+    """Correctly classified as fallen."""
     fallen_but_hangs: int
     not_seen: int
-    """Said to be not seen, and they hung there."""
+    """Classified as not seen, and in fact present."""
     not_seen_but_fell: int
 
     @property
     def cases(self) -> int:
-        """Visits on which something was said of a fruitlet, and the truth is known."""
+        """The number of classified absences with a known ground truth."""
         return self.fallen + self.not_seen + self.fallen_but_hangs + self.not_seen_but_fell
 
     @property
     def right(self) -> int:
-        """Cases in which what was said is true."""
+        """The number of correct classifications."""
         return self.fallen + self.not_seen
 
     @property
     def right_pct(self) -> float | None:
-        """Their share of all cases; None where that cannot be stated."""
+        """The percentage of correct classifications, or None if there are too few cases."""
         return stated_share_pct(self.right, self.cases)
 
     def __add__(self, other: FateScore) -> FateScore:
@@ -71,10 +73,10 @@ NO_FATES = FateScore(0, 0, 0, 0)
 
 
 def score_association(cluster: NamedCluster, tracks: Sequence[Track]) -> AssociationScore:
-    """Of each visit with the next one.
+    """Score the matches between each pair of consecutive visits.
 
-    A match counts as right when its fruitlets have one name on both visits. Where neither
-    has one, or a visit's pictures have no names at all, it is not judged.
+    A match is correct if both fruitlets have the same name. It is not scored if neither has a name,
+    or if a visit's captures have no names at all.
     """
     days = [visit.day for visit in cluster.visits]
     scores = [_score_days(cluster, tracks, one, other) for one, other in pairwise(days)]
@@ -84,10 +86,10 @@ def score_association(cluster: NamedCluster, tracks: Sequence[Track]) -> Associa
 def score_fates(
     cluster: NamedCluster, tracks: Iterable[Track], truth: Mapping[str, FruitletRecord]
 ) -> FateScore:
-    """Of visits whose pictures do not show a fruitlet and can tell why.
+    """Score the absences whose fruit name and true state are known.
 
-    Only as far as its name and the truth are known. Where a picture shows it after all, to be
-    matched with another one is a mistake of association, and is counted there.
+    Positions outside every capture are skipped. If a capture does show the fruit, the mistake is
+    counted as an association error instead.
     """
     days = {visit.day for visit in cluster.visits}
     told = {(name, day) for day in days for name in cluster.seen_on(day)} | cluster.out_of_sight

@@ -12,27 +12,29 @@ from fieldcam.values import BlockRecord, FruitletRecord, MatchWord, Place, Prese
 
 @dataclass(frozen=True, slots=True, eq=False)
 class NamedCluster:
-    """A cluster, and which fruit of the calipers its fruitlets are."""
+    """A cluster whose detections are labeled with the caliper table's fruit names."""
 
     tag_id: int
     visits: tuple[ClusterVisit, ...]
     names: Mapping[Place, str]
-    """By a person, or by the simulator. In a picture that has names, whoever has none is no
-    fruit that has one."""
+    """Labels from a person or the simulator.
+
+    In a labeled capture, an unlabeled detection is none of the named fruit.
+    """
     words: tuple[MatchWord, ...] = ()
-    """The operator's, on who is who over days."""
+    """The operator's manual matches across days."""
     out_of_sight: frozenset[tuple[str, date]] = frozenset()
-    """Fallen fruit whose place no picture of the day shows, so that they cannot tell; as far as
-    that is known, in simulations."""
+    """Fallen fruit whose position is outside every capture of that day. Known only in simulations.
+    """
 
     @property
     def unnamed(self) -> int:
-        """Fruitlets of its pictures that have no name there."""
+        """The number of detections that have no name."""
         shown = [s.place for visit in self.visits for v in visit.views for s in points_of(v).seen]
         return sum(place not in self.names for place in shown)
 
     def seen_on(self, day: date) -> dict[str, list[SeenFruitlet]]:
-        """What the pictures of a visit show of each named fruit."""
+        """Return the detections of each named fruit on one day."""
         found: dict[str, list[SeenFruitlet]] = {}
         for visit in self.visits:
             for seen in (s for v in visit.views if visit.day == day for s in points_of(v).seen):
@@ -42,16 +44,16 @@ class NamedCluster:
 
 
 def fruit_of(calipers: BlockRecord, tag_id: int) -> dict[str, FruitletRecord]:
-    """What calipers know of one cluster, by the fruits' names."""
+    """Return the caliper records of one cluster by fruit name."""
     return {f.fruitlet: f for f in calipers.fruitlets if f.tag_id == tag_id}
 
 
 def known_records(
     cluster: NamedCluster, calipers: Mapping[str, FruitletRecord]
 ) -> tuple[FruitletRecord, ...]:
-    """The camera's sizes with known association: by name, and on each visit the better known.
+    """Return camera records with ground-truth association and the most precise sizes.
 
-    A fruit that no picture shows has fallen where the calipers say so, and else is not seen.
+    A fruit that no capture shows is fallen if the calipers say so, and otherwise not seen.
     """
     sightings: dict[str, dict[date, Sighting]] = {}
     for visit in cluster.visits:

@@ -13,7 +13,7 @@ from fieldcam.values import Floats, FruitletRecord, Presence
 
 @dataclass(frozen=True, slots=True)
 class SizePair:
-    """One fruit on one day, matched by its name; one of the sizes may be missing."""
+    """The camera and caliper sizes of one named fruit on one day. Either may be missing."""
 
     tag_id: int
     fruit: str
@@ -21,13 +21,13 @@ class SizePair:
     camera_mm: float | None
     calipers_mm: float | None
     shown: bool
-    """A picture of that day shows it."""
+    """Whether a capture from that day shows the fruit."""
     outlier: bool = False
-    """Its size by camera is out of all proportion, and is left out."""
+    """Whether the camera size is an outlier and is excluded."""
 
     @property
     def error_mm(self) -> float | None:
-        """Camera less calipers; None where the two are not to be compared."""
+        """The camera size minus the caliper size, or None if they are not comparable."""
         if self.camera_mm is None or self.calipers_mm is None or self.outlier:
             return None
         return self.camera_mm - self.calipers_mm
@@ -35,33 +35,35 @@ class SizePair:
 
 @dataclass(frozen=True, slots=True)
 class SizingScore:
-    """How well the camera sizes fruit that calipers measured; None where too few were compared."""
+    """The camera's sizing accuracy. A statistic is None if there are too few pairs."""
 
     measured: int
-    """Fruit by calipers."""
+    """The number of fruit measured with calipers."""
     sized: int
-    """Of those by camera too, outliers among them."""
+    """The number of those that the camera also sized, including outliers."""
     outliers: int
     mae_mm: float | None
     mape_pct: float | None
-    """Errors in percent of the size by calipers."""
+    """The mean absolute error as a percentage of the caliper size."""
     r2: float | None
-    """Of a straight line fitted to camera over calipers, as in the paper: it says how well a
-    line fits, and nothing of bias and scale."""
+    """The R² of a linear fit of camera on caliper sizes, as in the paper.
+
+    It ignores bias and scale.
+    """
     agreement: Agreement | None
 
     @property
     def sized_pct(self) -> float | None:
-        """Of what calipers measured, how much the camera did."""
+        """The percentage of caliper-measured fruit that the camera sized."""
         return stated_share_pct(self.sized, self.measured)
 
 
 def pair_sizes(
     camera: Iterable[FruitletRecord], calipers: Iterable[FruitletRecord]
 ) -> tuple[SizePair, ...]:
-    """Matched by tag, name and day, and never by size; by day, tag and name.
+    """Pair sizes by tag, name and day (never by size), and mark the outliers.
 
-    Holds whatever has a size on either side; outliers are marked.
+    The result includes every fruit with a size from either source, sorted by day, tag and name.
     """
     ours = {(f.tag_id, f.fruitlet, day): s for f in camera for day, s in f.sightings.items()}
     theirs = {(f.tag_id, f.fruitlet, day): s for f in calipers for day, s in f.sightings.items()}
@@ -77,7 +79,7 @@ def pair_sizes(
 
 
 def score_sizes(pairs: Sequence[SizePair]) -> SizingScore:
-    """One column of the table: a day's pairs, or those of all days."""
+    """Compute the sizing statistics for one day's pairs or for all days."""
     measured = [p for p in pairs if p.calipers_mm is not None]
     sized = [p for p in measured if p.camera_mm is not None]
     camera, calipers = compared(pairs)
@@ -94,14 +96,14 @@ def score_sizes(pairs: Sequence[SizePair]) -> SizingScore:
 
 
 def compared(pairs: Iterable[SizePair]) -> tuple[Floats, Floats]:
-    """(N,) sizes by camera and (N,) by calipers of fruit that have both; outliers are left out."""
+    """Return the (N,) camera and (N,) caliper sizes of complete pairs, without outliers."""
     both = [(p.camera_mm, p.calipers_mm) for p in pairs if p.error_mm is not None]
     sizes = np.array(both, np.float64).reshape(-1, 2)
     return sizes[:, 0], sizes[:, 1]
 
 
 def line_r2(x: Floats, y: Floats) -> float | None:
-    """Share of the variance of y (N,) that the best straight line over x (N,) explains."""
+    """Return the R² of a linear fit of (N,) y on (N,) x."""
     if not len(x) or np.ptp(x) == 0 or np.ptp(y) == 0:
         return None
     return stated(float(np.corrcoef(x, y)[0, 1] ** 2), len(x))
@@ -112,12 +114,12 @@ def _stated_mean(errors: Floats) -> float | None:
 
 
 def only_by_camera(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:
-    """Fruit without a size by calipers on a day on which the camera has one."""
+    """Return the pairs that have a camera size but no caliper size."""
     return tuple(p for p in pairs if p.calipers_mm is None)
 
 
 def only_by_calipers(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:
-    """Fruit that no picture shows, or none names, on a day on which calipers measured it."""
+    """Return the pairs with a caliper size whose fruit is not named in any capture that day."""
     return tuple(p for p in pairs if not p.shown)
 
 

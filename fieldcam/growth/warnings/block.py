@@ -1,4 +1,4 @@
-"""What a grower should know before believing a forecast."""
+"""Warnings about the reliability of a tagged block's forecast."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
@@ -32,10 +32,10 @@ def warnings_about(
     by_size_order: Forecast | None = None,
     today: date | None = None,
 ) -> tuple[Warning, ...]:
-    """All that speaks against a forecast.
+    """Return all warnings about a forecast.
 
-    `by_size_order` is the same forecast with fruitlets matched by size order alone; `today`
-    is what the clock says, None where the block's days are made up.
+    `by_size_order` is the same forecast with fruitlets matched by size rank. `today` is the current
+    date, or None for a simulated season.
     """
     return (
         *doubtful_dates(found.block.visits, today),
@@ -121,7 +121,7 @@ def _not_measured(found: Forecast) -> Iterator[Warning]:
 
 
 def picture_warnings(block: BlockRecord) -> Iterator[Warning]:
-    """What was photographed and is left out."""
+    """Yield warnings about captures that are excluded from the forecast."""
     if text := unread_pictures(block):
         yield Warning("unread_pictures", text)
     if text := undecided_pictures(block):
@@ -129,7 +129,7 @@ def picture_warnings(block: BlockRecord) -> Iterator[Warning]:
 
 
 def _not_counted(found: Forecast) -> Iterator[Warning]:
-    """An empty cell was perhaps forgotten; what a camera sees later was often hidden."""
+    """Warn about late additions. Late fruitlets are normal for a camera, but not a table."""
     first = visits_of(found.block)[0]
     added = (found.start.clusters | found.end.clusters) - first.clusters
     if added:
@@ -194,7 +194,7 @@ def _odd_fruitlets(found: Forecast) -> Iterator[Warning]:
 def _doubted(
     found: Forecast, doubt: Doubt, state: FruitletState | None = None
 ) -> list[FruitletRecord]:
-    """Whom a doubt is about; of one state only where it is named."""
+    """Return the fruitlets with a flag, optionally only those in one state."""
     return [
         each.fruitlet
         for each in found.fruitlets
@@ -239,7 +239,7 @@ def _apart(found: Forecast, other: Forecast) -> Iterator[Warning]:
 
 
 def blank_warnings(found: Forecast, others: Mapping[BlankMeaning, Forecast]) -> Iterator[Warning]:
-    """Warn if another reading of a table's blank cells changes the predicted fruit set."""
+    """Warn if another interpretation of a table's blank cells changes the fruit set."""
     for meaning, other in others.items():
         if other.set_pct is None or found.set_pct is None:
             continue

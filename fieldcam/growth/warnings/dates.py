@@ -9,15 +9,15 @@ from fieldcam.values import SprayRecord
 from fieldcam.words import number_of
 
 EARLIEST_YEAR = 1990
-"""No older table is in use; two figures, or a slip, make such years."""
+"""An earlier year comes from a typo or a two-digit year."""
 MAX_INTERVAL = timedelta(days=60)
-"""Between two visits; fruitlets are thinned, and have fallen, within weeks of bloom."""
+"""The longest plausible gap between visits. Thinning and drop end within weeks of bloom."""
 MAX_SEASON = timedelta(days=150)
-"""Between two visits of one block; more is another season."""
+"""A longer gap between visits means that they are in different seasons."""
 
 
 def doubtful_dates(days: Sequence[date], today: date | None = None) -> Iterator[Warning]:
-    """About rising days; `today` is what the clock says."""
+    """Yield warnings about implausible dates, given in ascending order."""
     later = [] if today is None else [day for day in days if day > today]
     if later:
         yield Warning(
@@ -39,7 +39,7 @@ def doubtful_dates(days: Sequence[date], today: date | None = None) -> Iterator[
 
 
 def other_year(days: Set[date], others: Set[date]) -> str:
-    """A sentence where two kinds of days have only the year not in common; else empty."""
+    """Return a hint if two sets of dates match only when the year is ignored, or else ""."""
     if days & others:
         return ""
     without_year = {(day.month, day.day) for day in others}
@@ -66,6 +66,6 @@ def _lie(days: Sequence[date]) -> str:
 
 
 def last_spray(sprays: Sequence[SprayRecord], until: date) -> SprayRecord | None:
-    """The last one up to a day; None where there was none."""
+    """Return the last spray on or before a day, or None if there was none."""
     past = [spray for spray in sprays if spray.sprayed_on <= until]
     return max(past, key=lambda spray: spray.sprayed_on, default=None)

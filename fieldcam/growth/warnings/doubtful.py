@@ -9,25 +9,25 @@ from fieldcam.growth.warnings.doubts import Doubt
 
 @dataclass(frozen=True, slots=True)
 class DoubtfulMatch:
-    """A fruitlet that may be another one than on the visits before."""
+    """A fruitlet whose match with earlier visits is uncertain."""
 
     tag_id: int
     tree: str | None
     fruitlet: str
     state: FruitletState
     certainty: float
-    """That it is the same one wherever it was seen, 0 to 1: the lowest of its visits."""
+    """The lowest match confidence over its visits, from 0 to 1."""
     day: date
-    """Of that visit."""
+    """The date of that visit."""
 
     @property
     def rank(self) -> tuple[float, int, str]:
-        """The least certain come first."""
+        """A sort key that puts the least certain match first."""
         return self.certainty, self.tag_id, self.fruitlet
 
 
 def doubtful_matches(found: Forecast) -> tuple[DoubtfulMatch, ...]:
-    """The least certain first."""
+    """Return a forecast's uncertain matches, least certain first."""
     doubtful = (_match(each, found) for each in found.fruitlets if Doubt.MATCH in each.doubts)
     return tuple(sorted(doubtful, key=lambda each: each.rank))
 

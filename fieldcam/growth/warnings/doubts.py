@@ -9,32 +9,31 @@ from fieldcam.growth.noise import NOISE, SizingNoise
 from fieldcam.values import FruitletRecord, Sighting, SizeSource
 
 SURE = 0.9
-"""Matches below this certainty are doubtful: marked, and no part of the reference."""
+"""Matches with a lower confidence are flagged and excluded from the reference."""
 MAX_MM_PER_DAY = 2.5
-"""No fruitlet grows faster: one of its two sizes is wrong, or they are of two fruitlets."""
+"""A faster rate means that a size is wrong or that two fruitlets were confused."""
 SHRUNK_SD = 3.0
-"""No fruitlet shrinks: one that seems to by so many standard deviations of what it grew has a
-wrong size, or is another one."""
+"""Shrinking by this many standard deviations means that a size or the match is wrong."""
 
 
 class Doubt(StrEnum):
-    """Why a fruitlet's growth between two visits may be none."""
+    """A reason to distrust a fruitlet's growth between two visits."""
 
     MATCH = "doubtful_match"
-    """It may be another fruitlet than on the visits before."""
+    """The match with earlier visits is uncertain."""
     GROWTH = "impossible_growth"
-    """No fruitlet grows so fast."""
+    """The growth rate is impossibly high."""
     SHRUNK = "shrunk"
-    """It shrank by more than the errors of its two sizes."""
+    """The fruitlet shrank by more than the measurement error."""
 
 
 def is_doubtful(seen: Sighting) -> bool:
-    """Whether it may be another fruitlet than on the visits before."""
+    """Return whether a sighting's match with earlier visits is uncertain."""
     return seen.confidence < SURE
 
 
 def growth_doubt(growth: Growth, noise: SizingNoise) -> Doubt | None:
-    """What its two sizes say against it; `noise` is that of sizes which do not say their own."""
+    """Flag impossible growth. `noise` applies to sizes without their own standard deviation."""
     if growth.rate_mm_per_day > MAX_MM_PER_DAY:
         return Doubt.GROWTH
     if growth.grown_mm >= 0:
@@ -44,14 +43,17 @@ def growth_doubt(growth: Growth, noise: SizingNoise) -> Doubt | None:
 
 
 def may_be_reference(doubts: Iterable[Doubt]) -> bool:
-    """Whether one of the fastest with these doubts counts; what shrank is never among them."""
+    """Return whether a fruitlet with these flags may be part of the reference.
+
+    Shrinking does not exclude it, because it can never be among the fastest.
+    """
     return all(doubt is Doubt.SHRUNK for doubt in doubts)
 
 
 def doubts_told(
     fruitlet: FruitletRecord, days: Sequence[date], source: SizeSource = SizeSource.CAMERA
 ) -> Iterator[str]:
-    """All that is doubtful about its sizes on these days, such as "53 % sure on 2026-05-14"."""
+    """Yield a note for each suspicious size, such as "53% sure on 2026-05-14"."""
     seen_on = [(day, seen) for day in days if (seen := fruitlet.sightings.get(day)) is not None]
     before: Measured | None = None
     for day, seen in seen_on:

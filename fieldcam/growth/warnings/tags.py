@@ -11,20 +11,20 @@ from fieldcam.values import Presence, SizeSource
 from fieldcam.words import number_of
 
 MAX_SHRUNK_MM = 1.0
-"""Of a cluster's median fruitlet: more than any measuring error."""
+"""A larger shrinkage of a cluster's median fruitlet exceeds any measurement error."""
 MIN_FRUITLETS = 2
-"""Fruitlets of a cluster that say more together than one by itself."""
+"""The minimum number of fruitlets for a conclusion about a whole cluster."""
 STRANGE_SHARE = 0.25
-"""Of a cluster's fruitlets that two visits share: so few may be matched by chance."""
+"""If two visits share at most this fraction of a cluster's fruitlets, the matches may be chance."""
 NAMED = 5
 Hanging = Mapping[BlockVisit, frozenset[str]]
-"""Names of a cluster's fruitlets that were seen, by visit."""
+"""The names of a cluster's fruitlets that were seen, by visit."""
 
 
 def tag_warnings(found: Forecast) -> Iterator[Warning]:
-    """A tag that hangs at another cluster than before shows other fruitlets.
+    """Warn about tags that may have moved, and clusters that may not have been measured.
 
-    Empty cells of a table say that fruit has fallen, but also that nobody measured.
+    A moved tag shows different fruitlets. Blank table cells can mean either fallen or not measured.
     """
     odd = [tag for tag, each in found.by_tag.items() if _are_others(each)]
     if odd:
@@ -60,13 +60,13 @@ def tag_warnings(found: Forecast) -> Iterator[Warning]:
 
 
 def named(things: Sequence[object]) -> str:
-    """The first few, and how many more there are."""
+    """List the first few items, followed by the number of remaining ones."""
     more = len(things) - NAMED
     return ", ".join(map(str, things[:NAMED])) + (f" and {more} more" if more > 0 else "")
 
 
 def _strange_pictures(found: Forecast) -> list[str]:
-    """Somebody may have photographed the neighbour; calipers know their fruit by name."""
+    """Find visits that may show a neighboring cluster. This cannot happen with calipers."""
     if found.block.source is not SizeSource.CAMERA:
         return []
     return [
@@ -77,7 +77,7 @@ def _strange_pictures(found: Forecast) -> list[str]:
 
 
 def _hanging(found: Forecast) -> Mapping[int, Hanging]:
-    """By tag, up to the second of the two visits."""
+    """Return the fruitlets present by tag and visit, up to the end of the interval."""
     clusters: dict[int, dict[BlockVisit, frozenset[str]]] = {}
     visits = [visit for visit in visits_of(found.block) if visit.first <= found.end.first]
     for each in found.block.fruitlets:
@@ -90,7 +90,7 @@ def _hanging(found: Forecast) -> Mapping[int, Hanging]:
 
 
 def _strange_visits(hanging: Hanging) -> list[BlockVisit]:
-    """Visits that share nearly nothing with any other; of only two the second one."""
+    """Return the visits that match almost no other visit. If none match, omit the first."""
     several = {visit: names for visit, names in hanging.items() if len(names) >= MIN_FRUITLETS}
     strange = [
         visit
@@ -116,7 +116,7 @@ def _are_others(fruitlets: Sequence[FruitletForecast]) -> bool:
 
 
 def _emptied(found: Forecast) -> list[int]:
-    """Clusters of several fruitlets on the first of the two visits, all of which have fallen."""
+    """Return the clusters that had several fruitlets at the start and have lost them all."""
     return [
         tag
         for tag, fruitlets in found.by_tag.items()

@@ -1,11 +1,11 @@
-"""One reason to doubt a forecast."""
+"""The type of forecast warnings, and warnings about implausible visit dates."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class Warning:
-    """`code` stays the same, `text` is a sentence for the grower."""
+    """A warning with a stable `code` and a `text` for the grower."""
 
     code: str
     text: str
