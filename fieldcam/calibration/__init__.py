@@ -1,1 +1,1 @@
-"""Reads calibrations, rectifies raw pairs, and notices when a calibration has drifted."""
+"""Stereo calibration: file formats, board detection, solving, rectification and drift."""

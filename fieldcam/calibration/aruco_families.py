@@ -22,7 +22,7 @@ FAMILIES = {
 
 
 def marker_counts(grey: ImageU8, least_side_px: float) -> dict[str, int]:
-    """How many markers of each family are seen, one channel (H, W); smaller ones do not count."""
+    """Count the markers of each family in an (H, W) image, ignoring small ones."""
     corners, _ids, _rejected, families = _detector().detectMarkersMultiDict(grey)
     counts = dict.fromkeys(FAMILIES, 0)
     for square, family in zip(corners, np.ravel(families) if len(corners) else (), strict=True):

@@ -1,4 +1,4 @@
-"""Calibration boards, and their corners in a picture to a few hundredths of a pixel."""
+"""Calibration boards, and detection of their corners to a few hundredths of a pixel."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -18,45 +18,49 @@ Pixels = npt.NDArray[np.float32]
 Ids = npt.NDArray[np.intp]
 
 MIN_SQUARES, MAX_SQUARES = 4, 40
-"""To a side; below, OpenCV looks for no board."""
+"""Per side. OpenCV cannot detect smaller boards."""
 MARKER_CELLS, SQUARE_CELLS = 7, 9
-"""Of a ChArUco board: a marker of 5x5 bits and its border, one cell of white around it."""
+"""A ChArUco square holds a 5x5-bit marker, its border and a one-cell white margin."""
 MARKERS = (
     (50, cv2.aruco.DICT_5X5_50),
     (100, cv2.aruco.DICT_5X5_100),
     (250, cv2.aruco.DICT_5X5_250),
     (1000, cv2.aruco.DICT_5X5_1000),
 )
-"""Each family begins with the one before it; a small one is searched twelve times as fast.
-None of these markers is an AprilTag."""
+"""Each dictionary extends the previous one, and a small one is searched 12 times faster.
+
+None of these markers is an AprilTag.
+"""
 MARKER_FAMILY = "ArUco 5x5"
 MIN_MARKERS, MIN_MARKER_PX = 3, 10.0
-"""Of one family, before a picture counts as showing it."""
+"""The evidence needed to report that an image contains a marker family."""
 MIN_LINES = 3
-"""Columns and rows of corners that must be seen; fewer lie as good as in one line."""
+"""The minimum number of corner columns and rows. Fewer are nearly collinear."""
 LOOKS = (cv2.CALIB_CB_NORMALIZE_IMAGE, 0)
-"""Without the first some boards near the edge of a flash's light are not found, and with it
-some in even light are not."""
+"""The flags to try in turn.
+
+Normalization finds some boards at the edge of the flash's light but misses some in even light.
+"""
 REFINED = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 40, 1e-3)
 NARROWEST_PX, WIDEST_PX = 2, 11
-"""Half the side of the window in which a corner is refined."""
+"""The limits of half the corner refinement window."""
 
 
 class Kind(StrEnum):
-    """What is printed on a board."""
+    """The pattern on a board."""
 
     CHECKERBOARD = "checkerboard"
     CHARUCO = "charuco"
-    """Squares with markers in the white ones; a part of the board is enough."""
+    """A checkerboard with markers in the white squares, which may be partly visible."""
 
 
 @dataclass(frozen=True)
 class Board:
-    """A flat board of black and white squares; a corner is where four of them meet."""
+    """A flat board of black and white squares. Its corners are where four squares meet."""
 
     kind: Kind
     columns: int
-    """Of squares, not of corners."""
+    """The number of squares, not corners."""
     rows: int
     square_mm: float
 
@@ -75,26 +79,26 @@ class Board:
 
     @property
     def grid(self) -> tuple[int, int]:
-        """Columns and rows of corners."""
+        """The numbers of corner columns and rows."""
         return self.columns - 1, self.rows - 1
 
     @cached_property
     def corners_mm(self) -> Pixels:
-        """(N, 3) float32: every corner by its id, row by row, z = 0."""
+        """The (N, 3) float32 corner positions in ID order, row by row, with z = 0."""
         row, column = np.divmod(np.arange(self.grid[0] * self.grid[1]), self.grid[0])
         flat = np.column_stack((column + 1, row + 1, np.zeros_like(row)))
         return (flat * self.square_mm).astype(np.float32)
 
     @cached_property
     def older_charuco(self) -> cv2.aruco.CharucoBoard:
-        """The board as OpenCV drew it before 4.6; another one only where its rows are even."""
+        """The pattern used before OpenCV 4.6, which differs only for an even number of rows."""
         board = self._drawn()
         board.setLegacyPattern(True)
         return board
 
     @cached_property
     def charuco(self) -> cv2.aruco.CharucoBoard:
-        """The board as OpenCV knows it."""
+        """The OpenCV board object."""
         return self._drawn()
 
     def _drawn(self) -> cv2.aruco.CharucoBoard:
@@ -108,7 +112,7 @@ class Board:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Corners:
-    """The corners of a board that one eye sees; none at all where it sees no board."""
+    """The board corners detected in one image. Empty if no board was found."""
 
     ids: Ids
     """(N,)"""
@@ -117,7 +121,7 @@ class Corners:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class BoardView:
-    """The same corners of the board as both eyes see them."""
+    """The board corners that are visible in both images of a pair."""
 
     name: str
     board_mm: Pixels
@@ -127,7 +131,7 @@ class BoardView:
 
 
 def find_corners(board: Board, image: ImageU8) -> Corners:
-    """What is seen of the board in a picture (H, W) or (H, W, 3); distortion is left in it."""
+    """Detect board corners in an (H, W) or (H, W, 3) image, without undistorting them."""
     grey = as_grey(image)
     if board.kind is Kind.CHARUCO:
         return _find_charuco(board, grey)
@@ -135,7 +139,7 @@ def find_corners(board: Board, image: ImageU8) -> Corners:
 
 
 def seen_markers(image: ImageU8) -> str:
-    """The family of most markers of a picture (H, W, 3) or (H, W); empty where too few tell."""
+    """Return the most common marker family in an image, or "" if there are too few markers."""
     grey = as_grey(image)
     counts = marker_counts(grey, MIN_MARKER_PX)
     family = max(counts, key=lambda name: counts[name])
@@ -143,9 +147,9 @@ def seen_markers(image: ImageU8) -> str:
 
 
 def match_eyes(board: Board, name: str, left: Corners, right: Corners) -> BoardView | None:
-    """The corners that both eyes see; None where they are too few to tell the board's pose."""
+    """Return the corners common to both images, or None if they cannot determine a pose."""
     if board.kind is Kind.CHECKERBOARD and _opposed(left, right):
-        # From the other side a checkerboard is another one; nothing marks its first corner.
+        # A checkerboard has no marked first corner, so the corner order may be reversed.
         right = Corners(right.ids, np.ascontiguousarray(right.places_px[::-1]))
     ids, of_left, of_right = np.intersect1d(left.ids, right.ids, return_indices=True)
     lines = (len(np.unique(part)) for part in np.divmod(ids, board.grid[0]))
@@ -165,11 +169,11 @@ def _find_checkerboard(board: Board, grey: ImageU8) -> Corners:
 
 
 def _find_charuco(board: Board, grey: ImageU8) -> Corners:
-    """Of either pattern: before OpenCV 4.6 a board of even rows began with the other colour."""
+    """Try both patterns. Before OpenCV 4.6, boards with even rows began with the other color."""
     for pattern in (board.charuco, board.older_charuco):
         places, ids, _, _ = cv2.aruco.CharucoDetector(pattern).detectBoard(grey)
         if ids is not None and len(ids) >= MIN_LINES:
-            # A wider window would reach the markers.
+            # A wider window would include the markers.
             known = np.asarray(ids, np.intp).ravel()
             return _refined(board, grey, known, places, SQUARE_CELLS + 1)
     return _nothing()
@@ -180,7 +184,7 @@ def _nothing() -> Corners:
 
 
 def _opposed(left: Corners, right: Corners) -> bool:
-    """Whether the rows of corners run against each other in the two eyes."""
+    """Return whether the corner order is reversed between the two images."""
     if not (len(left.ids) and len(right.ids)):
         return False
     ways = (eye.places_px[-1] - eye.places_px[0] for eye in (left, right))
@@ -188,7 +192,7 @@ def _opposed(left: Corners, right: Corners) -> bool:
 
 
 def _spacing_px(board: Board, ids: Ids, places: Pixels) -> float:
-    """The smallest distance of two neighbours; a whole board's length where none is known."""
+    """Return the smallest distance between adjacent corners, or 0 if none are adjacent."""
     at = dict(zip(ids.tolist(), places.astype(np.float64), strict=True))
     columns = board.grid[0]
     gaps = [
@@ -201,7 +205,7 @@ def _spacing_px(board: Board, ids: Ids, places: Pixels) -> float:
 
 
 def _refined(board: Board, grey: ImageU8, ids: Ids, places: npt.ArrayLike, part: int) -> Corners:
-    """Each corner looked for anew around its place, as far as this part of the way to the next."""
+    """Refine each corner within a window of 1 / `divisor` of the corner spacing."""
     start = np.ascontiguousarray(np.reshape(places, (-1, 2)), np.float32)
     half_px = _spacing_px(board, ids, start) / part
     half = round(min(max(half_px, NARROWEST_PX), WIDEST_PX))

@@ -1,4 +1,9 @@
-"""From pictures of a board to a calibration and all that is to be said about it."""
+"""The calibration procedure, from board images to a report and calibration files.
+
+`left.yml` and `right.yml` are ROS CameraInfo files. `intrinsics.yml` and `extrinsics.yml` follow
+OpenCV's stereo sample. `calibration.yml` combines those two and is stored with the captures. By
+convention, lengths in all of these files are in meters.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -23,12 +28,12 @@ from fieldcam.errors import CalibrationInvalid
 from fieldcam.values import ImageU8
 
 POOR_PX, POOR_ROWS_PX = 0.5, 0.5
-"""A good calibration is several times better than that."""
+"""A good calibration is several times more accurate than this."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class BoardPair:
-    """One picture of each eye, not rectified."""
+    """An unrectified stereo pair of a board."""
 
     name: str
     left: ImageU8
@@ -36,24 +41,24 @@ class BoardPair:
 
     @property
     def size_px(self) -> tuple[int, int]:
-        """Width and height."""
+        """The image width and height."""
         return self.left.shape[1], self.left.shape[0]
 
 
 @dataclass(frozen=True, slots=True)
 class UnseenBoard:
-    """A pair in which the board was not found in both eyes."""
+    """A pair in which the board was not detected in both images."""
 
     name: str
     by_left: bool
-    """Whether this eye saw any of it."""
+    """Whether any part of the board was detected in the left image."""
     by_right: bool
     markers: str = ""
-    """The family of markers in the left picture, where a board has some and was not seen."""
+    """The marker family in the left image, if a ChArUco board was expected and not found."""
 
     @property
     def why(self) -> str:
-        """Such as `only the left eye sees the board`."""
+        """The reason for the failure, such as `only the left camera sees the board`."""
         if self.by_left and self.by_right:
             return "the eyes see too few of the same corners"
         if self.by_left or self.by_right:
@@ -63,7 +68,7 @@ class UnseenBoard:
 
 @dataclass(frozen=True, slots=True)
 class Looked:
-    """What was found in all pairs."""
+    """The board detections in all pairs."""
 
     views: tuple[BoardView, ...]
     unseen: tuple[UnseenBoard, ...]
@@ -72,16 +77,16 @@ class Looked:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ViewReport:
-    """One view of the board and how well it fits; see Judged."""
+    """One view of the board with its reprojection and epipolar errors."""
 
     judged: Judged
     rows_px: float
-    """Root mean square difference of rows between the rectified eyes."""
+    """The RMS row difference between the rectified images."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Calibrated:
-    """A calibrated camera and the evidence for it."""
+    """A solved calibration with its quality measures."""
 
     board: Board
     camera: RawStereo
@@ -89,26 +94,26 @@ class Calibrated:
     views: tuple[ViewReport, ...]
     unseen: tuple[UnseenBoard, ...]
     coverage: Coverage
-    """Of the views that count."""
+    """The coverage of the views that were used."""
 
     @property
     def kept(self) -> tuple[ViewReport, ...]:
-        """Views that the calibration rests on."""
+        """The views used in the solution."""
         return tuple(each for each in self.views if not each.judged.why_dropped)
 
     @property
     def rms_px(self) -> float:
-        """Median over views of the worse eye's distance from where corners should be."""
+        """The median over views of the worse camera's RMS reprojection error."""
         return median(each.judged.worst_px for each in self.kept)
 
     @property
     def rows_px(self) -> float:
-        """Median over views of the epipolar error."""
+        """The median epipolar error over views."""
         return median(each.rows_px for each in self.kept)
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """Sentences about what makes the result doubtful; none where it is good."""
+        """Warnings about the calibration's quality. Empty if it is good."""
         return tuple(self._warnings())
 
     def _warnings(self) -> Iterator[str]:
@@ -122,7 +127,7 @@ class Calibrated:
 
 
 def see(board: Board, pair: BoardPair) -> BoardView | UnseenBoard:
-    """The board in one pair."""
+    """Detect the board in one pair."""
     left, right = find_corners(board, pair.left), find_corners(board, pair.right)
     if view := match_eyes(board, pair.name, left, right):
         return view
@@ -132,7 +137,7 @@ def see(board: Board, pair: BoardPair) -> BoardView | UnseenBoard:
 
 
 def look(board: Board, pairs: Iterable[BoardPair]) -> Looked:
-    """The board in all pairs, one after the other; raises CalibrationInvalid for mixed sizes."""
+    """Detect the board in all pairs, raising CalibrationError if their sizes differ."""
     found: list[BoardView | UnseenBoard] = []
     size_px: tuple[int, int] | None = None
     for pair in pairs:
@@ -154,7 +159,7 @@ def look(board: Board, pairs: Iterable[BoardPair]) -> Looked:
 
 
 def calibrate(board: Board, looked: Looked) -> Calibrated:
-    """The camera that took the pairs; raises CalibrationInvalid where they cannot tell it."""
+    """Calibrate from the detections, raising CalibrationError if they are insufficient."""
     if not looked.views:
         _refuse_unseen(board, looked.unseen)
     solution = solve(looked.views, looked.size_px)

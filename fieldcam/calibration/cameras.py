@@ -12,24 +12,25 @@ from fieldcam.values import Calibration, StereoPair
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Camera:
-    """Gives pairs that `calibration` describes."""
+    """A calibration and the rectifier that produces matching pairs."""
 
     calibration: Calibration
     rectifier: Rectifier | None = None
-    """None where the pairs are rectified already."""
+    """None if the pairs are already rectified."""
     serials: tuple[str, str] | None = None
-    """Of the left and right camera that were calibrated; None if unknown."""
+    """The serial numbers of the calibrated left and right cameras, or None if unknown."""
 
     def differs_from(self, serials: tuple[str, str] | None) -> bool:
         """Return whether these cameras are known not to be the calibrated ones, in order."""
         return None not in (serials, self.serials) and serials != self.serials
 
     def rectify(self, pair: StereoPair) -> StereoPair:
+        """Rectify a pair, unless it is already rectified."""
         return pair if self.rectifier is None else self.rectifier.rectify(pair)
 
 
 def open_camera(source: Calibration | Path, size_px: tuple[int, int] | None = None) -> Camera:
-    """`size_px` stands in where a file does not give the image size."""
+    """Load a calibrated camera, using `size_px` if the file lacks the image size."""
     if isinstance(source, Calibration):
         return Camera(source)
     found, serials = load_camera(source, size_px), read_serials(source)
@@ -40,5 +41,5 @@ def open_camera(source: Calibration | Path, size_px: tuple[int, int] | None = No
 
 @lru_cache(maxsize=4)
 def own_camera(calibration: Path, size_px: tuple[int, int]) -> Camera:
-    """As `open_camera`, for files that never change."""
+    """Load a calibrated camera from a file that never changes, caching the result."""
     return open_camera(calibration, size_px)

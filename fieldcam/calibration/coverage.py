@@ -1,7 +1,10 @@
-"""What a set of views tells about a camera, and what it does not tell yet.
+"""Board poses, the coverage of calibration views, and guidance for the next view.
 
-A lens is known only where a corner was seen, a focal length only from tilted boards,
-and both eyes' turn only from several distances.
+Lens distortion is known only where corners were seen. The focal length needs tilted boards, and the
+cameras' relative rotation needs several distances.
+
+During guidance the camera is not yet calibrated, so distances and tilts assume a typical lens. That
+is accurate enough to say closer or farther.
 """
 
 from collections.abc import Iterable, Sequence
@@ -16,32 +19,34 @@ from fieldcam.calibration.poses import BoardPose, Tilt
 from fieldcam.values import FARTHEST_MM, NEAREST_MM
 
 COLUMN_EDGES, ROW_EDGES = (0.0, 0.2, 0.5, 0.8, 1.0), (0.0, 0.25, 0.75, 1.0)
-"""Of the cells that a picture is divided into, in widths and heights of it. The outer ones
-are narrow, since lenses bend most there. Within the working range, the left eye's first
-column and the right eye's last show what the other eye does not see."""
+"""The edges of the coverage cells, as fractions of the image size.
+
+The outer cells are narrow because distortion is greatest there. In the working range, the left
+image's first column and the right image's last are outside the other camera's view.
+"""
 ROW_WORDS = ("upper ", "", "lower ")
 COLUMN_WORDS = ("left", "middle left", "middle right", "right")
 MIN_CORNERS = 4
-"""In a cell, before it counts as seen."""
+"""The number of corners that a cell needs to count as covered."""
 THIRD_MM = (FARTHEST_MM - NEAREST_MM) / 3
 NEAR_MM, FAR_MM = NEAREST_MM + THIRD_MM, FARTHEST_MM - THIRD_MM
-"""The working range in thirds: a view is needed nearer than the first, and beyond the second."""
+"""The working range in thirds. Views are needed in both the nearest and the farthest third."""
 TILTS = (Tilt.UPPER, Tilt.LOWER, Tilt.LEFT, Tilt.RIGHT)
 
 Counts = npt.NDArray[np.intp]
 
 
 class Cell(NamedTuple):
-    """A part of one eye's picture."""
+    """A coverage cell of the left or right image."""
 
     eye: str
-    """left or right"""
+    """Either `left` or `right`."""
     row: int
     column: int
 
     @property
     def words(self) -> str:
-        """Such as `in the upper left corner of the left picture`."""
+        """A description such as `in the upper left corner of the left image`."""
         corner = self.row != 1 and self.column in (0, len(COLUMN_WORDS) - 1)
         name = f"{ROW_WORDS[self.row]}{COLUMN_WORDS[self.column]} {'corner' if corner else 'part'}"
         return f"in the {name} of the {self.eye} picture"
@@ -49,19 +54,19 @@ class Cell(NamedTuple):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Coverage:
-    """What was seen so far."""
+    """The image cells, tilts and distances that a set of views covers."""
 
     left: Counts
-    """Corners by row and column of cells, in the left eye's picture."""
+    """The corner counts in the left image, by cell row and column."""
     right: Counts
     tilts: frozenset[Tilt]
     nearest_mm: float
-    """Infinity without a view."""
+    """Infinity if there are no views."""
     farthest_mm: float
 
     @property
     def missing_cells(self) -> tuple[Cell, ...]:
-        """What an eye has not seen of the part that it shares with the other."""
+        """The uncovered cells within the two cameras' common field of view."""
         return tuple(
             Cell(eye, int(row), int(column) + first)
             for eye, counts, first in (
@@ -73,12 +78,12 @@ class Coverage:
 
     @property
     def missing_tilts(self) -> tuple[Tilt, ...]:
-        """Ways in which no view shows the board."""
+        """The tilts that no view has."""
         return tuple(tilt for tilt in TILTS if tilt not in self.tilts)
 
     @property
     def missing_distances(self) -> tuple[str, ...]:
-        """In the words that `missing_words` has for them."""
+        """Descriptions of the distances that no view has."""
         near = f"closer ({NEAREST_MM / 10:.0f} to {NEAR_MM / 10:.0f} cm)"
         far = f"farther away ({FAR_MM / 10:.0f} to {FARTHEST_MM / 10:.0f} cm)"
         missing = (near, self.nearest_mm > NEAR_MM), (far, self.farthest_mm < FAR_MM)
@@ -86,12 +91,12 @@ class Coverage:
 
     @property
     def missing_words(self) -> tuple[str, ...]:
-        """All that is missing; each goes on after `hold the board`. Nothing where all is seen."""
+        """A phrase for each gap in coverage, completing `hold the board`."""
         return tuple(word for words in self._missing for word in words)
 
     @property
     def next_words(self) -> tuple[str, ...]:
-        """One thing of each sort that is missing, so that one view can give them all."""
+        """The first missing cell, distance and tilt, which one view can cover together."""
         return tuple(words[0] for words in self._missing if words)
 
     @property
@@ -105,7 +110,7 @@ class Coverage:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SeenBoard:
-    """One view: where its corners are, and how the board was held."""
+    """The corner positions and board pose of one view."""
 
     left_px: Pixels
     right_px: Pixels
@@ -113,7 +118,7 @@ class SeenBoard:
 
 
 def coverage(seen: Sequence[SeenBoard], size_px: tuple[int, int]) -> Coverage:
-    """Of pictures of this size (width, height)."""
+    """Compute the coverage of views in images of the given (width, height)."""
     ranges_mm = [each.pose.range_mm for each in seen]
     return Coverage(
         left=_counts((each.left_px for each in seen), size_px),
@@ -128,7 +133,7 @@ def _counts(places: Iterable[Pixels], size_px: tuple[int, int]) -> Counts:
     counts = np.zeros((len(ROW_WORDS), len(COLUMN_WORDS)), np.intp)
     for places_px in places:
         x, y = (places_px / size_px).T
-        # By the inner edges: what lies beyond the picture belongs to its outer cells.
+        # Use only the inner edges, so that points outside the image go to the outer cells.
         row, column = np.digitize(y, ROW_EDGES[1:-1]), np.digitize(x, COLUMN_EDGES[1:-1])
         np.add.at(counts, (row, column), 1)
     return counts

@@ -1,8 +1,8 @@
-"""Signs that a calibration no longer fits its camera, read off a tag of known size.
+"""Detection of calibration drift from a tag of known size.
 
-A printed tag is the one thing of known size in the picture, and both eyes see
-it: a wrong side length means a wrong baseline or focal length, corners on
-different rows mean that the eyes have turned against each other.
+The printed tag is the only object of known size, and both cameras see it. A wrong side length
+indicates a wrong baseline or focal length. Corners on different rows indicate that the cameras have
+rotated relative to each other.
 """
 
 import numpy as np
@@ -13,18 +13,18 @@ from fieldcam.values import TAG_SIZE_MM, Calibration, TagPose
 Corners = npt.NDArray[np.float64]
 
 TAG_SIZE_BIAS = -0.0055
-"""White grows into black by the camera's gamma, also with a perfect calibration."""
+"""The camera's gamma makes white bleed into black, even with a perfect calibration."""
 BLEEDING = 0.015
-"""How much farther it grows in bright or soft pictures; the tag then looks smaller."""
+"""The extra bleed in bright or soft images, which makes the tag look smaller."""
 DRIFT_SIZE = 0.02
-"""A size that is farther off is no accident; those of fruitlets are off by as much."""
+"""A larger relative size error is not noise. Fruitlet sizes have the same relative error."""
 
 TagMatch = tuple[TagPose, TagPose]
 """The same tag in the left and in the right image."""
 
 
 def tag_disparity_px(match: TagMatch) -> float:
-    """Mean disparity of the tag's corners; negative where the eyes are swapped."""
+    """Return the mean disparity of the tag's corners, negative if the cameras are swapped."""
     left, right = _corners(match)
     return float((left - right)[:, 0].mean())
 
@@ -32,10 +32,10 @@ def tag_disparity_px(match: TagMatch) -> float:
 def tag_size_error(
     match: TagMatch, calibration: Calibration, tag_size_mm: float = TAG_SIZE_MM
 ) -> float | None:
-    """(measured - printed) / printed side, by triangulation; None where a corner has no depth.
+    """Return the triangulated tag side's (measured - printed) / printed.
 
-    A camera with a gamma curve makes white grow into black: on rendered pairs
-    with gamma 1.7 to 2.4 a good calibration gives -0.006 to -0.005, not 0.
+    The result is None if a corner has no depth. Gamma makes white bleed into black: on rendered
+    pairs with gamma 1.7 to 2.4, a good calibration gives -0.006 to -0.005 instead of 0.
     """
     left, right = _corners(match)
     disparity_px = left[:, 0] - right[:, 0]
@@ -47,15 +47,15 @@ def tag_size_error(
 
 
 def unbiased(size_error: float) -> float:
-    """The same less what white growing into black explains: how far calibration or card is off.
+    """Remove the gamma bias, leaving the error of the calibration or the printed tag.
 
-    A card that calipers have measured agrees with this, not with the error as it is.
+    This value, not the raw error, agrees with a caliper measurement of the tag.
     """
     return size_error - TAG_SIZE_BIAS
 
 
 def size_off(size_error: float | None) -> float:
-    """How far the tag's triangulated size is off, less what bleeding light explains."""
+    """Return the absolute tag size error that light bleed cannot explain."""
     if size_error is None:
         return 1.0
     off = unbiased(size_error)
@@ -63,11 +63,11 @@ def size_off(size_error: float | None) -> float:
 
 
 def row_disagreement_px(match: TagMatch) -> float:
-    """Median |y_left - y_right| over the corners."""
+    """Return the median |y_left - y_right| of the corners."""
     left, right = _corners(match)
     return float(np.median(np.abs(left - right)[:, 1]))
 
 
 def _corners(match: TagMatch) -> Corners:
-    """(2, 4, 2) float64, px: of both eyes."""
+    """Return the left and right corners as (2, 4, 2) float64 pixels."""
     return np.array([tag.corners_px for tag in match], np.float64)

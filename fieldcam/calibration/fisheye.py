@@ -9,9 +9,9 @@ from fieldcam.calibration.boards import Pixels
 from fieldcam.calibration.poses import centred
 
 FOCAL_GUESSES = (0.45, 0.3, 0.6)
-"""Of the picture's width; the solver finds nothing from a start that is far off."""
+"""Initial focal lengths in image widths. The fisheye solver fails from a poor start."""
 BETTER = 0.5
-"""By so much must a fisheye lens fit better: of what this package's model leaves."""
+"""The fisheye model's error must be at most this fraction of the standard model's."""
 FLAGS = cv2.CALIB_RECOMPUTE_EXTRINSIC | cv2.CALIB_USE_INTRINSIC_GUESS | cv2.CALIB_FIX_SKEW
 ENDED = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 30, 1e-6)
 
@@ -19,10 +19,13 @@ ENDED = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 30, 1e-6)
 def fits_fisheye(
     boards: Sequence[Pixels], places: Sequence[Pixels], size_px: tuple[int, int], rms_px: float
 ) -> bool:
-    """Whether a fisheye lens explains one eye's corners far better than to `rms_px`.
+    """Return whether a fisheye model fits one camera's corners much better than `rms_px`.
 
-    Of each view, `boards` has the corners (N, 3) and `places` where they were seen (N, 2).
-    `size_px` is the picture's width and height.
+    Args:
+        boards: The (N, 3) board corners of each view.
+        corners: Their (N, 2) image positions in each view.
+        size_px: The image width and height.
+        rms_px: The reprojection error of the standard model.
     """
     return any(
         found <= BETTER * rms_px
@@ -34,7 +37,7 @@ def fits_fisheye(
 def _rms_px(
     boards: Sequence[Pixels], places: Sequence[Pixels], size_px: tuple[int, int], focal_px: float
 ) -> float | None:
-    """Of the best fisheye lens from this start; None where the solver finds none."""
+    """Return the fisheye model's RMS error from this start, or None if the solver fails."""
     points = [np.asarray(board, np.float64).reshape(1, -1, 3) for board in boards]
     pixels = [np.asarray(place, np.float64).reshape(1, -1, 2) for place in places]
     try:

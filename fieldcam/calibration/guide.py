@@ -14,42 +14,42 @@ from fieldcam.calibration.poses import usual_pose
 
 ENOUGH_VIEWS = 20
 MOVED_SHARE = 0.04
-"""Of the picture's width: how far the corners must have moved to make another view."""
+"""The corner movement that makes a view new, as a fraction of the image width."""
 
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """What one picture was worth."""
+    """Whether to keep a view, with a message for the operator."""
 
     keep: bool
     text: str
 
 
 class Guide:
-    """Collects views until they tell enough."""
+    """A collector of views that tells the operator how to hold the board next."""
 
     def __init__(self, size_px: tuple[int, int], enough: int = ENOUGH_VIEWS) -> None:
-        """`enough` views at least, even where they cover all before."""
+        """Require at least `enough` views, even if fewer give full coverage."""
         self._size_px, self._enough = size_px, enough
         self._seen: list[SeenBoard] = []
 
     @property
     def kept(self) -> int:
-        """How many views there are."""
+        """The number of views kept."""
         return len(self._seen)
 
     @property
     def coverage(self) -> Coverage:
-        """Of the views so far."""
+        """The coverage of the views so far."""
         return coverage(self._seen, self._size_px)
 
     @property
     def done(self) -> bool:
-        """There are enough views, and they miss nothing."""
+        """Whether there are enough views and their coverage is complete."""
         return self.kept >= self._enough and not self.coverage.missing_words
 
     def consider(self, view: BoardView) -> Advice:
-        """Whether the view is worth keeping; it counts from then on."""
+        """Keep a view if it adds information, and return advice for the next one."""
         pose = usual_pose(view.board_mm, view.left_px, self._size_px)
         if pose is None:
             return Advice(False, f"The board's place cannot be told. {self.wish}")
@@ -63,7 +63,7 @@ class Guide:
 
     @property
     def wish(self) -> str:
-        """The sentence that says how to hold the board next."""
+        """The instruction for how to hold the board next."""
         if self.done:
             return "That is enough."
         parts = self.coverage.next_words
@@ -72,13 +72,13 @@ class Guide:
         return f"Hold the board {', '.join(parts)}."
 
     def _is_known(self, seen: SeenBoard) -> bool:
-        """Whether it is as good as a view that was kept."""
+        """Return whether a view nearly duplicates one that was kept."""
         far_px = MOVED_SHARE * self._size_px[0]
         return any(_moved_px(seen, other) < far_px for other in self._seen)
 
 
 def _moved_px(seen: SeenBoard, other: SeenBoard) -> float:
-    """How far the corners moved; of different ones, how far their outlines did."""
+    """Return the mean movement of the corners, or of their bounding box if the sets differ."""
     if seen.left_px.shape == other.left_px.shape:
         return float(np.linalg.norm(seen.left_px - other.left_px, axis=1).mean())
     outlines = ([eye.min(axis=0), eye.max(axis=0)] for eye in (seen.left_px, other.left_px))

@@ -12,12 +12,12 @@ from fieldcam.calibration.formats.documents import Array
 from fieldcam.calibration.rig import pinhole
 
 USUAL_FOCAL = 1.2
-"""Focal length of a stereo head's lens in widths of its picture, before it is known."""
+"""A typical focal length in image widths, used before calibration."""
 FLAT_DEG, TILTED_DEG = 10.0, 15.0
 
 
 class Tilt(StrEnum):
-    """Which edge of the board, as it is seen, is nearer to the camera."""
+    """The edge of the board that is nearer to the camera, as seen in the image."""
 
     FLAT = "flat"
     UPPER = "upper edge nearer"
@@ -28,34 +28,34 @@ class Tilt(StrEnum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class BoardPose:
-    """Where a board is in an eye's frame: points become turn @ point + place."""
+    """A board's pose in a camera frame: `rotation @ point + translation_mm`."""
 
     turn: Array
     """(3, 3)"""
     place_mm: Array
     """(3,)"""
     middle_mm: Array
-    """(3,): of the corners that are seen."""
+    """The (3,) centroid of the visible corners."""
 
     @property
     def range_mm(self) -> float:
-        """Depth of the board's middle before the left eye."""
+        """The depth of the board's center in the left camera."""
         return float(self.middle_mm[2])
 
     @property
     def normal(self) -> Array:
-        """(3,): unit length, towards the camera."""
+        """The (3,) unit normal, pointing toward the camera."""
         normal = self.turn[:, 2]
         return -normal if normal @ self.middle_mm > 0 else normal
 
     @property
     def tilt_deg(self) -> float:
-        """Between the board's normal and the way to the camera's plane."""
+        """The angle between the board's normal and the optical axis."""
         return math.degrees(math.acos(min(1.0, abs(float(self.normal[2])))))
 
     @property
     def tilt(self) -> Tilt | None:
-        """None between flat and tilted."""
+        """The tilt direction, or None if the board is neither flat nor clearly tilted."""
         if self.tilt_deg < FLAT_DEG:
             return Tilt.FLAT
         if self.tilt_deg < TILTED_DEG:
@@ -67,7 +67,7 @@ class BoardPose:
 
 
 def board_pose(board_mm: Pixels, turn: Array, place_mm: Array) -> BoardPose:
-    """`turn`: (3,) rotation vector, or anything that reshapes to it, as is `place_mm`."""
+    """Build a pose from a rotation vector and a translation, each reshapable to (3,)."""
     matrix = np.asarray(cv2.Rodrigues(turn.reshape(3))[0], np.float64)
     place = place_mm.reshape(3)
     return BoardPose(matrix, place, matrix @ board_mm.mean(axis=0) + place)
@@ -76,7 +76,7 @@ def board_pose(board_mm: Pixels, turn: Array, place_mm: Array) -> BoardPose:
 def find_pose(
     board_mm: Pixels, places_px: Pixels, camera_matrix: Array, distortion: Array
 ) -> BoardPose | None:
-    """The pose that explains corners (N, 3) seen at (N, 2) best; None where none does."""
+    """Estimate the pose from (N, 3) corners seen at (N, 2) pixels, or return None."""
     try:
         found, turn, place = cv2.solvePnP(board_mm, places_px, camera_matrix, distortion)
     except cv2.error:
@@ -87,12 +87,12 @@ def find_pose(
 
 
 def usual_pose(board_mm: Pixels, places_px: Pixels, size_px: tuple[int, int]) -> BoardPose | None:
-    """Of corners (N, 3) seen at (N, 2): near enough for advice, before the camera is known."""
+    """Estimate a rough pose from (N, 3) corners at (N, 2) pixels, assuming a typical lens."""
     matrix = centred(USUAL_FOCAL * size_px[0], size_px)
     return find_pose(board_mm, places_px, matrix, np.zeros(5))
 
 
 def centred(focal_px: float, size_px: tuple[int, int]) -> Array:
-    """The camera matrix (3, 3), px, of a lens before the middle of its picture."""
+    """Return a (3, 3) camera matrix with the principal point at the image center."""
     width, height = size_px
     return pinhole(focal_px, (width - 1) / 2, (height - 1) / 2)

@@ -1,4 +1,4 @@
-"""Turns raw pairs into rectified ones."""
+"""Demosaicing and rectification of raw stereo pairs."""
 
 from dataclasses import replace
 
@@ -21,19 +21,19 @@ Maps = tuple[FloatMap, FloatMap]
 
 
 def demosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
-    """RGB (H, W, 3) from an image as the camera gave it."""
+    """Convert a raw image to (H, W, 3) RGB."""
     if pixel_format is PixelFormat.RGB8:
         return image
     return np.asarray(cv2.cvtColor(image, DEMOSAIC[pixel_format]), np.uint8)
 
 
 def develop(raw: RawPair) -> StereoPair:
-    """Both eyes in colour, not yet rectified."""
+    """Convert both raw images to RGB without rectifying them."""
     return StereoPair(demosaic(raw.left, raw.pixel_format), demosaic(raw.right, raw.pixel_format))
 
 
 class Rectifier:
-    """Rectifies the pairs of one raw camera; its maps are worked out once."""
+    """A rectifier for one stereo rig, with precomputed maps."""
 
     def __init__(self, rig: StereoRig) -> None:
         self.rig = rig
@@ -41,7 +41,7 @@ class Rectifier:
         self._right = _maps(rig, rig.right)
 
     def rectify(self, pair: StereoPair) -> StereoPair:
-        """The pair as the rectified camera would have seen it; black where it sees nothing."""
+        """Rectify a pair. Pixels outside the raw images are black."""
         for image in (pair.left, pair.right):
             check_size((image.shape[1], image.shape[0]), self.rig.size_px)
         return replace(
@@ -57,5 +57,5 @@ def _maps(rig: StereoRig, eye: EyeLens) -> Maps:
 
 
 def _remap(image: ImageU8, maps: Maps) -> ImageU8:
-    # Cubic, because linear interpolation blurs the edges that sizes are read from.
+    # Use bicubic interpolation, because bilinear blurs the edges used for sizing.
     return np.asarray(cv2.remap(image, *maps, cv2.INTER_CUBIC), np.uint8)

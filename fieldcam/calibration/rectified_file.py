@@ -6,9 +6,10 @@ from fieldcam.values import Calibration
 
 
 def rectified_file(camera: Calibration) -> bytes:
-    """A ROS CameraInfo of the right eye, whose P gives focal length, centre and -f times b.
+    """Serialize a rectified camera as the right camera's ROS CameraInfo.
 
-    As JSON, which is YAML too; numbers come back as they were, but for the last digit of b.
+    P holds the focal length, the principal point and -f b. The output is JSON, which is also valid
+    YAML and needs no library. Values round-trip except for the baseline's last digit.
     """
     focal, cx, cy = (float(each) for each in (camera.focal_px, camera.cx_px, camera.cy_px))
     shift = -focal * float(camera.baseline_mm) / 1000

@@ -12,9 +12,10 @@ from fieldcam.values import Calibration
 
 
 def rectified_rig(camera: RawStereo) -> StereoRig:
-    """Both eyes turned onto one row; no pixel of theirs sees beyond its picture.
+    """Compute a rectification in which every pixel lies inside the raw images.
 
-    Raises CalibrationInvalid where the eyes do not stand as those of a stereo head.
+    Raises:
+        CalibrationError: If the cameras are not arranged as a horizontal stereo pair.
     """
     _check_baseline(camera)
     left_turn, right_turn, projection, *_ = cv2.stereoRectify(
@@ -43,13 +44,13 @@ def rectified_rig(camera: RawStereo) -> StereoRig:
 
 
 def rows_off_px(rig: StereoRig, view: BoardView) -> Array:
-    """(N,): how much lower the left eye sees each corner than the right one, rectified."""
+    """Return the (N,) rectified row differences, left minus right, of a view's corners."""
     left, right = _placed(rig, rig.left, view.left_px), _placed(rig, rig.right, view.right_px)
     return np.asarray((left - right)[:, 1], np.float64)
 
 
 def _check_baseline(camera: RawStereo) -> None:
-    """The right eye sees from the right: its frame has the left eye at -baseline."""
+    """Check that the left camera is at x = -baseline in the right camera's frame."""
     x_mm, y_mm, z_mm = camera.translation_mm
     if abs(x_mm) < max(abs(y_mm), abs(z_mm)):
         raise CalibrationInvalid(
@@ -75,7 +76,7 @@ def _eye(lens: Lens, turn: object) -> EyeLens:
 
 
 def _placed(rig: StereoRig, eye: EyeLens, places_px: Pixels) -> Array:
-    """(N, 2): where the rectified eye has these pixels."""
+    """Return the (N, 2) rectified positions of raw pixels."""
     found = cv2.undistortPoints(
         places_px, eye.camera_matrix, eye.distortion, R=eye.rotation, P=rig.projection
     )

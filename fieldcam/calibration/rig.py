@@ -1,4 +1,4 @@
-"""A raw stereo camera: two lenses, and how their images become rectified ones."""
+"""The stereo rig model: two lenses and the rectified camera that they form."""
 
 from dataclasses import dataclass
 
@@ -8,32 +8,33 @@ from fieldcam.calibration.formats.documents import MILLIMETRES_PER_UNIT, Array, 
 from fieldcam.values import Calibration
 
 BASELINE_RANGE_MM = (10.0, 1000.0)
-"""Outside it the file's unit of length is surely not what it is taken for."""
+"""A baseline outside this range means that the file's length unit was misinterpreted."""
 MAX_UNSAID_MM = 100.0
-"""Of a hand-held head, where OpenCV's T comes without a unit: 0.6 may be metres or squares."""
+"""The longest baseline accepted if OpenCV's T has no unit, because 0.6 could be meters or squares.
+"""
 
 FEW_SQUARES = 10.0
-"""A baseline is a few squares of a board long, and more than so many mm."""
+"""A baseline is usually less than this many board squares and more than this many mm."""
 
 FOCAL_TOLERANCE = 1e-4
-"""Relative; rectified focal lengths that differ by more are different ones."""
+"""The relative tolerance within which rectified focal lengths are equal."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EyeLens:
-    """One lens of a raw stereo camera."""
+    """The intrinsics and rectifying rotation of one camera."""
 
     camera_matrix: Array
     """(3, 3), px."""
     distortion: Array
     """(N,) in OpenCV's order."""
     rotation: Array
-    """(3, 3), from this eye's frame to the rectified one."""
+    """(3, 3), from this camera's frame to the rectified frame."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoRig:
-    """Both eyes of a raw stereo camera and the rectified camera they make."""
+    """The two cameras of a stereo rig and their rectified calibration."""
 
     left: EyeLens
     right: EyeLens
@@ -41,23 +42,23 @@ class StereoRig:
 
     @property
     def size_px(self) -> tuple[int, int]:
-        """Width and height of the raw images, and of the rectified ones."""
+        """The width and height of both the raw and the rectified images."""
         return self.rectified.size_px
 
     @property
     def projection(self) -> Array:
-        """(3, 3), px: of both rectified eyes."""
+        """The (3, 3) camera matrix of both rectified cameras, in pixels."""
         camera = self.rectified
         return pinhole(camera.focal_px, camera.cx_px, camera.cy_px)
 
 
 def pinhole(focal_px: float, cx_px: float, cy_px: float) -> Array:
-    """The camera matrix (3, 3), px, of square pixels."""
+    """Return the (3, 3) camera matrix for square pixels."""
     return np.array([(focal_px, 0, cx_px), (0, focal_px, cy_px), (0, 0, 1)], np.float64)
 
 
 def projection_focal_px(document: CalibrationDocument, projection: Array, name: str) -> float:
-    """The one focal length of a rectified camera's projection matrix (3, 4)."""
+    """Return the focal length of a rectified (3, 4) projection matrix."""
     focal, focal_y = float(projection[0, 0]), float(projection[1, 1])
     if focal <= 0 or focal_y <= 0:
         raise document.refuse(f"has a focal length of {min(focal, focal_y):g} px in {name}.")
@@ -72,7 +73,7 @@ def projection_focal_px(document: CalibrationDocument, projection: Array, name: 
 
 
 def projection_baseline_mm(document: CalibrationDocument, projection: Array, name: str) -> float:
-    """Baseline in mm from the right eye's projection matrix (3, 4), whose P[0, 3] is -f b."""
+    """Return the baseline in mm from the right (3, 4) projection, where P[0, 3] = -f b."""
     if projection[0, 3] == 0:
         if projection[1, 3] != 0:
             raise document.refuse("describes a pair with one eye above the other.")
@@ -84,7 +85,7 @@ def projection_baseline_mm(document: CalibrationDocument, projection: Array, nam
 
 
 def check_translation(document: CalibrationDocument, translation: Array) -> None:
-    """T, (3,), carries a point from the left eye's frame to the right's: its x is -b."""
+    """Validate the (3,) translation T from the left to the right frame, whose x is -b."""
     if abs(translation[0]) < abs(translation[1]):
         raise document.refuse("describes a pair with one eye above the other.")
     length = float(np.copysign(np.linalg.norm(translation), -translation[0]))
@@ -94,9 +95,10 @@ def check_translation(document: CalibrationDocument, translation: Array) -> None
 def check_baseline(
     document: CalibrationDocument, length: float, longest_mm: float | None = None
 ) -> float:
-    """The distance between the eyes in mm, from what the file gives in its own unit.
+    """Convert a baseline from the file's unit to mm.
 
-    Refuses one that no such camera has, or that is more than `longest_mm`.
+    Raises:
+        CalibrationError: If it is implausible or longer than `longest_mm`.
     """
     baseline_mm = length * document.millimetres_per_unit()
     if baseline_mm < 0:
@@ -115,7 +117,7 @@ def check_baseline(
 
 
 def _which_unit(length: float) -> str:
-    """What the number could mean, since the file's word for it cannot be right."""
+    """Suggest units in which the baseline would be plausible."""
     shortest, longest = BASELINE_RANGE_MM
     fitting = [
         unit
@@ -140,11 +142,10 @@ def assemble_rig(
     projections: tuple[Array, Array],
     size_px: tuple[int, int],
 ) -> StereoRig:
-    """Joins two eyes whose rectified projections (3, 4) are known.
+    """Build a rig from two lenses and their rectified (3, 4) projections.
 
-    Both get the left one's principal point, whatever the file says: where the
-    file keeps two of them, the right image is moved, so that disparity is zero
-    at infinity.
+    Both cameras get the left principal point. If the file has two, the right image is shifted so
+    that disparity is zero at infinity.
     """
     left_projection, right_projection = projections
     focal_px = projection_focal_px(document, left_projection, "the left projection")

@@ -1,8 +1,8 @@
-"""From views of a board to a stereo camera, with what each view says about it.
+"""The stereo calibration solver and the computation of the rectified rig.
 
-Each eye is solved alone, then both together, which also says where they stand. Views
-that the others contradict are dropped, and the rest is solved again, until all agree:
-one picture in which the board moved would otherwise bend the whole camera.
+Each camera is solved separately and then both jointly, which gives their relative pose. Outlier
+views are dropped and the rest solved again until all agree, because one view in which the board
+moved would distort the whole solution.
 """
 
 from collections.abc import Sequence
@@ -21,20 +21,22 @@ from fieldcam.errors import CalibrationInvalid
 
 MIN_VIEWS = 8
 TURNED_DEG = 12.0
-"""Between the two views that are tilted most differently; from less no focal length comes."""
+"""The minimum angle between the two most differently tilted views.
+
+Less cannot determine the focal length.
+"""
 FLOOR_PX, TIMES_MEDIAN = 0.3, 3.0
-"""A view is dropped above both: so many pixels, and so many times what is usual here."""
+"""A view is dropped if its error exceeds both this floor and this multiple of the median."""
 MAX_ROUNDS = 10
 ROUGH_PX = 1.5
-"""No camera is that far from its views in the middle, unless they contradict each other."""
+"""A larger median reprojection error means that the views are inconsistent."""
 DOUBTFUL_PX, GOOD_PX = 0.4, 0.25
-"""Of a usual lens, corners of a stereo view, and of one eye alone, lie nearer to where they
-should be."""
+"""Upper limits on the reprojection error of a normal lens, for the stereo and single-camera fits.
+"""
 UNSURE_FOCAL = 0.01
-"""Of the focal length: its standard deviation, beyond which nothing is known."""
+"""The largest acceptable relative standard deviation of the focal length."""
 FLAT_AND_PAIRED = "Is the board flat and glued to something stiff, and are the pairs of one moment?"
-# Three radial terms cannot be told apart in a lens of 45 degrees: the third takes what
-# the others should have.
+# A 45-degree lens cannot constrain three radial terms: the third would absorb the other two.
 LENS_FLAGS = cv2.CALIB_FIX_K3
 BOTH_FLAGS = LENS_FLAGS | cv2.CALIB_USE_INTRINSIC_GUESS
 ENDED = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 30, 1e-7)
@@ -42,71 +44,72 @@ ENDED = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 30, 1e-7)
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Lens:
-    """One eye before anything is rectified."""
+    """The intrinsics of one unrectified camera."""
 
     camera_matrix: Array
     """(3, 3), px."""
     distortion: Array
     """(5,): k1, k2, p1, p2, k3 of the plumb-bob model."""
     focal_sigma_px: float
-    """Standard deviation of the focal length, as the eye's own views give it."""
+    """The focal length's standard deviation from the single-camera calibration."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class RawStereo:
-    """Two lenses and where they stand."""
+    """Two cameras and their relative pose."""
 
     left: Lens
     right: Lens
     rotation: Array
-    """(3, 3): a point of the left eye's frame is rotation @ point + translation in the right's."""
+    """(3, 3). A left-frame point is `rotation @ point + translation_mm` in the right frame."""
     translation_mm: Array
     """(3,)"""
     size_px: tuple[int, int]
-    """Width and height."""
+    """The image width and height."""
 
     @property
     def baseline_mm(self) -> float:
-        """Distance of the eyes."""
+        """The distance between the cameras."""
         return float(np.linalg.norm(self.translation_mm))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Judged:
-    """One view and how well it fits the camera."""
+    """One view and its reprojection errors."""
 
     view: BoardView
     pose: BoardPose
-    """In the left eye's frame."""
+    """The board's pose in the left camera's frame."""
     left_rms_px: float
     right_rms_px: float
     why_dropped: str = ""
-    """A sentence; empty where the view counted."""
+    """The reason why the view was dropped, or empty if it was used."""
 
     @property
     def worst_px(self) -> float:
-        """Root mean square of the worse eye."""
+        """The RMS reprojection error of the worse camera."""
         return max(self.left_rms_px, self.right_rms_px)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Solution:
-    """The camera, and every view in the order it came."""
+    """The solved camera and all views in their input order."""
 
     camera: RawStereo
     views: tuple[Judged, ...]
 
     @property
     def kept(self) -> tuple[Judged, ...]:
-        """Views that the solution rests on."""
+        """The views used in the solution."""
         return tuple(each for each in self.views if not each.why_dropped)
 
 
 def solve(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
-    """The stereo camera that took these views of one board.
+    """Solve for the stereo camera from views of one board.
 
-    Raises CalibrationInvalid where they are too few, too much alike, or do not agree, and
-    where the lens is one that no more pictures would help, as a fisheye.
+    Raises:
+        CalibrationError: If the views are too few, too similar or inconsistent, or if the lens is a
+            fisheye.
     """
     _check_variety(views, size_px)
     try:
@@ -188,7 +191,7 @@ def _check_count(agreeing: int, of: int) -> None:
 def _solve_and_judge(
     views: Sequence[BoardView], kept: Sequence[int], size_px: tuple[int, int]
 ) -> tuple[RawStereo, list[Judged]]:
-    """The camera by some of the views, and what all of them are by it."""
+    """Solve with the kept views, and compute the errors of all views."""
     camera, poses = _solve_all([views[i] for i in kept], size_px)
     known = dict(zip(kept, poses, strict=True))
     return camera, [
@@ -200,7 +203,7 @@ def _solve_and_judge(
 def _solve_all(
     views: Sequence[BoardView], size_px: tuple[int, int]
 ) -> tuple[RawStereo, tuple[BoardPose, ...]]:
-    """The camera by these views, all of which count, and the board's pose in each."""
+    """Solve with all given views, returning the camera and each view's board pose."""
     boards = [view.board_mm for view in views]
     eyes = [view.left_px for view in views], [view.right_px for view in views]
     try:
@@ -228,7 +231,7 @@ def _solve_all(
 def _solve_lens(
     boards: Sequence[Pixels], places: Sequence[Pixels], size_px: tuple[int, int]
 ) -> Lens:
-    """One eye alone."""
+    """Calibrate a single camera."""
     _, matrix, distortion, _, _, sigmas, _, _ = cv2.calibrateCameraExtended(
         boards, places, size_px, np.eye(3), np.zeros(5), flags=LENS_FLAGS, criteria=ENDED
     )
@@ -250,7 +253,7 @@ def _unsolved() -> CalibrationInvalid:
 
 
 def _check_camera(camera: RawStereo, rms_px: float) -> None:
-    """Whether the numbers are worth anything."""
+    """Raise CalibrationError if the solution is too inaccurate to use."""
     if rms_px > ROUGH_PX:
         raise CalibrationInvalid(
             f"The views contradict each other: corners are {rms_px:.1f} px off at best.",
@@ -281,7 +284,7 @@ def _judged(camera: RawStereo, view: BoardView, pose: BoardPose) -> Judged:
 
 
 def _why(camera: RawStereo, view: BoardView, limit_px: float) -> str:
-    """What may be wrong with a view that did not count: each eye's corners tell by themselves."""
+    """Explain why a view was dropped by fitting each camera's corners separately."""
     eyes = (camera.left, view.left_px), (camera.right, view.right_px)
     for lens, places in eyes:
         pose = _pose(lens, view.board_mm, places)
@@ -298,7 +301,7 @@ def _pose(lens: Lens, board_mm: Pixels, places_px: Pixels) -> BoardPose:
 
 
 def _rms_px(lens: Lens, board_mm: Pixels, places_px: Pixels, pose: BoardPose) -> float:
-    """Root mean square distance between where corners are and where they should be."""
+    """Return the RMS reprojection error of the corners."""
     expected, _ = cv2.projectPoints(
         board_mm, cv2.Rodrigues(pose.turn)[0], pose.place_mm, lens.camera_matrix, lens.distortion
     )

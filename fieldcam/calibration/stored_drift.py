@@ -12,32 +12,32 @@ MIN_PICTURES = 3
 
 @dataclass(frozen=True, slots=True)
 class TagSizes:
-    """What the last pictures say about the camera's calibration."""
+    """The tag size errors of recent captures."""
 
     errors: tuple[float, ...]
-    """(measured - printed) / printed side, one for each picture that tells."""
+    """The (measured - printed) / printed side for each capture with a triangulated tag."""
     printed_mm: float = TAG_SIZE_MM
 
     @property
     def measured_mm(self) -> float | None:
-        """Median side of the tags as they look, not less the bias; None without a picture."""
+        """The median measured tag side without bias correction, or None without captures."""
         return self.printed_mm * (1 + median(self.errors)) if self.errors else None
 
     @property
     def drift(self) -> float | None:
-        """How far it is off, less the bias; None where too few pictures tell."""
+        """The median bias-corrected error, or None if there are too few captures."""
         if len(self.errors) < MIN_PICTURES:
             return None
         return unbiased(median(self.errors))
 
     @property
     def drifted(self) -> bool:
-        """Whether a verdict on a picture of this size would ask for a look."""
+        """Whether a capture with the median error would need confirmation."""
         return self.drift is not None and size_off(median(self.errors)) > DRIFT_SIZE
 
 
 def tag_sizes(readings: Iterable[ClusterReading]) -> TagSizes:
-    """The check over some readings, the newest first: of cards of that one's size."""
+    """Collect tag size errors from results, newest first, that share the newest tag size."""
     known = [each for each in readings if each.tag_size_error is not None]
     printed_mm = known[0].settings.tag_size_mm if known else TAG_SIZE_MM
     same = (each for each in known if each.settings.tag_size_mm == printed_mm)

@@ -27,9 +27,12 @@ _METRE = MILLIMETRES_PER_UNIT["m"]
 def calibration_files(
     camera: RawStereo, rig: StereoRig, serials: tuple[str, str] | None = None
 ) -> dict[str, bytes]:
-    """Content by file name; `rig` is that camera rectified.
+    """Return the contents of the calibration files, by file name.
 
-    `serials` are those of its eyes, left before right, where they are known.
+    Args:
+        camera: The solved stereo camera.
+        rig: Its rectification.
+        serials: The left and right serial numbers, if they are known.
     """
     baseline_m = rig.rectified.baseline_mm / _METRE
     intrinsics = {
@@ -56,13 +59,13 @@ def calibration_files(
 
 
 def _projection(rig: StereoRig, baseline_m: float) -> Array:
-    """(3, 4): of an eye that stands so far to the right."""
+    """Return the (3, 4) projection matrix of a camera `baseline_m` to the right."""
     offset = np.array([-rig.rectified.focal_px * baseline_m, 0.0, 0.0])
     return np.column_stack((rig.projection, offset))
 
 
 def _camera_info(rig: StereoRig, eye: EyeLens, baseline_m: float) -> bytes:
-    """As `rostopic echo` prints it; matrices by rows."""
+    """Format a CameraInfo as `rostopic echo` does, with row-major matrices."""
     width, height = rig.size_px
     entries = {
         "height": height,
@@ -87,6 +90,6 @@ def _opencv(
     storage.write("image_height", size_px[1])
     for name, matrix in matrices.items():
         storage.write(name, np.ascontiguousarray(matrix))
-    # OpenCV escapes an apostrophe, which YAML does not know.
+    # OpenCV escapes apostrophes in a way that is invalid YAML.
     named = "".join(f"{k}: {json.dumps(v)}\n" for k, v in zip(SERIALS, serials or (), strict=False))
     return (storage.releaseAndGetString() + named).encode("ascii")

@@ -1,1 +1,1 @@
-"""Calibrations of all programs: their files, read."""
+"""Readers for the calibration files of ROS, OpenCV, Kalibr and other programs."""

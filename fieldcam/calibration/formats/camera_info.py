@@ -1,7 +1,7 @@
-"""ROS's CameraInfo: one eye of a camera, as its pictures are now.
+"""Conversion of ROS CameraInfo, OpenCV and Kalibr calibrations to a stereo rig.
 
-K and P are of the whole sensor; a picture that the camera bins, or cuts out (`roi`), has
-other ones.
+In a ROS CameraInfo, K and P describe the whole sensor. They are adjusted here for binning and for
+the region of interest (`roi`).
 """
 
 from dataclasses import dataclass
@@ -18,28 +18,28 @@ DISTORTION = ("D", "d", "distortion_coefficients", "distCoeffs", "dist_coeffs")
 RECTIFICATION = ("R", "r", "rectification_matrix")
 MAX_BINNED = 16
 NO_ENTRY = ("", "null", "none", "~")
-"""What stands in the place of named entries that there are none of, in lower case."""
+"""Lowercase values that stand for a missing entry."""
 
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """What of the sensor a picture shows, and how coarsely."""
+    """The region of interest and binning of a sensor."""
 
     x_px: int
     y_px: int
     width_px: int
     height_px: int
-    """Of the sensor's pixels."""
+    """In sensor pixels."""
     binning_x: int
     binning_y: int
 
     @property
     def size_px(self) -> tuple[int, int]:
-        """Width and height of the pictures."""
+        """The width and height of the resulting images."""
         return self.width_px // self.binning_x, self.height_px // self.binning_y
 
     def applied(self, matrix: Array) -> Array:
-        """A camera (3, 3) or projection matrix (3, 4) of the whole sensor as that of a picture."""
+        """Adjust a full-sensor (3, 3) camera or (3, 4) projection matrix to this window."""
         moved, finer = np.eye(3), (0.5 * (1 / np.array([self.binning_x, self.binning_y]) - 1))
         moved[0] = 1 / self.binning_x, 0, finer[0] - self.x_px / self.binning_x
         moved[1] = 0, 1 / self.binning_y, finer[1] - self.y_px / self.binning_y
@@ -47,7 +47,7 @@ class Window:
 
 
 def window(document: CalibrationDocument, size_px: tuple[int, int]) -> Window:
-    """Raises CalibrationInvalid where it lies beyond a sensor of this size, or is none."""
+    """Read the sensor window, raising CalibrationError if it is empty or too large."""
     binning = [max(_whole(document, name), 1) for name in ("binning_x", "binning_y")]
     if max(binning) > MAX_BINNED:
         raise document.refuse(f"bins {binning[0]} x {binning[1]} pixels into one.")
@@ -68,9 +68,9 @@ def window(document: CalibrationDocument, size_px: tuple[int, int]) -> Window:
 def check_picture(
     document: CalibrationDocument, seen: Window, size_px: tuple[int, int] | None
 ) -> None:
-    """Refuses pictures of this size where it is the sensor's, and the file bins or cuts it.
+    """Reject a full-sensor image size if the file specifies binning or a region of interest.
 
-    A camera's driver gives the sensor's size, and some write that of their pictures.
+    Camera drivers write the sensor size into the file, but some programs write the image size.
     """
     if size_px is None or size_px == seen.size_px or size_px != document.size_px():
         return
@@ -84,13 +84,13 @@ def check_picture(
 
 
 def raw_eye(document: CalibrationDocument, seen: Window) -> EyeLens:
-    """The lens, as these pictures show it."""
+    """Read the lens, adjusted to the sensor window."""
     matrix, distortion = read_lens(document, CAMERA_MATRIX, DISTORTION)
     return EyeLens(seen.applied(matrix), distortion, document.rotation(*RECTIFICATION))
 
 
 def projection(document: CalibrationDocument, seen: Window) -> Array:
-    """(3, 4), px: of these pictures, rectified."""
+    """Read the rectified (3, 4) projection in pixels, adjusted to the sensor window."""
     return seen.applied(document.matrix((3, 4), *PROJECTION))
 
 
@@ -100,7 +100,7 @@ def _is_given(document: CalibrationDocument, name: str) -> bool:
 
 
 def _whole(document: CalibrationDocument, name: str) -> int:
-    """Not negative; 0 where the file does not say."""
+    """Read a nonnegative integer that defaults to 0."""
     if not _is_given(document, name):
         return 0
     found = document.matrix((1,), name)[0]

@@ -1,4 +1,4 @@
-"""One calibration file's entries, by whichever of their names its program uses."""
+"""Typed access to the entries of a calibration file under their alternative names."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import numpy.typing as npt
 from fieldcam.errors import CalibrationInvalid
 
 CALIBRATION_NAMES = ("calibration.yml", "calibration.yaml")
-"""Of the one file that describes both eyes; the first is written."""
+"""The names of a combined stereo calibration file. fieldcam writes the first."""
 MAX_SIDE_PX = 20_000
 UNITS = re.compile(r"(?:([0-9]{1,9}(?:\.[0-9]{1,9})?) ?)?([a-z]{1,20})", re.ASCII)
 
@@ -33,49 +33,49 @@ MILLIMETRES_PER_UNIT = {
 }
 
 SERIALS = ("left_serial", "right_serial")
-"""Which cameras a file describes, where it says so."""
+"""The optional keys that identify the calibrated cameras."""
 
 Array = npt.NDArray[np.float64]
 
 
 @dataclass(frozen=True, slots=True)
 class CalibrationDocument:
-    """One calibration file's top level; every scalar is still a string."""
+    """The top-level entries of a calibration file, with all scalars still strings."""
 
     path: Path
     entries: Mapping[str, object]
 
     def has(self, *names: str) -> bool:
-        """Any of these entries is there."""
+        """Return whether any of the named entries exists."""
         return any(name in self.entries for name in names)
 
     def refuse(self, sentence: str, hint: str = "") -> CalibrationInvalid:
-        """The error for this file: `sentence` goes on after its name."""
+        """Return an error for this file, with `message` following the file name."""
         return CalibrationInvalid(f"{self.path} {sentence}", hint)
 
     def entry(self, *names: str) -> object:
-        """The entry under the first of `names` that is there."""
+        """Return the first of the named entries that exists."""
         for name in names:
             if name in self.entries:
                 return self.entries[name]
         raise self.refuse(f"has no entry {' or '.join(names)}.")
 
     def part(self, name: str) -> CalibrationDocument:
-        """A mapping inside it, as a document of its own."""
+        """Return a nested mapping as a document."""
         entry = self.entry(name)
         if not isinstance(entry, Mapping):
             raise self.refuse(f"has an entry {name} that holds no named entries.")
         return CalibrationDocument(self.path, entry)
 
     def text(self, name: str) -> str:
-        """The text under `name`; empty where there is none."""
+        """Return a text entry, or an empty string if it is missing."""
         entry = self.entries.get(name, "")
         if not isinstance(entry, str):
             raise self.refuse(f"has a list under {name}, where a word is needed.")
         return entry.strip()
 
     def numbers(self, *names: str) -> Array:
-        """(N,) float64: a list, a matrix or list of rows, row by row, or one number; all finite."""
+        """Return a number, list or row-major matrix as a finite (N,) float64 array."""
         entry = self.entry(*names)
         if isinstance(entry, Mapping):
             entry = entry.get("data")
@@ -87,7 +87,7 @@ class CalibrationDocument:
         return values
 
     def matrix(self, shape: tuple[int, ...], *names: str) -> Array:
-        """Float64 of this shape."""
+        """Return an entry as a float64 array of the given shape."""
         values = self.numbers(*names)
         if values.size != math.prod(shape):
             raise self.refuse(
@@ -96,7 +96,7 @@ class CalibrationDocument:
         return values.reshape(shape)
 
     def rotation(self, *names: str) -> Array:
-        """(3, 3) float64, checked to be a rotation."""
+        """Return an entry as a validated (3, 3) float64 rotation matrix."""
         rotation = self.matrix((3, 3), *names)
         deviation = np.abs(rotation @ rotation.T - np.eye(3)).max()
         if deviation > 1e-3 or np.linalg.det(rotation) < 0:
@@ -104,7 +104,7 @@ class CalibrationDocument:
         return rotation
 
     def size_px(self) -> tuple[int, int] | None:
-        """Width and height, or None where the file does not say."""
+        """Return the image width and height, or None if the file lacks them."""
         for width, height in (("image_width", "image_height"), ("width", "height")):
             if self.has(width) and self.has(height):
                 return self._checked_size(self.numbers(width), self.numbers(height))
@@ -115,9 +115,9 @@ class CalibrationDocument:
         return None
 
     def millimetres_per_unit(self) -> float:
-        """What one unit of length in this file is; metres unless it says otherwise.
+        """Return the file's length unit in mm. The default unit is the meter.
 
-        Where lengths are in squares of a board, it says how long one is: `units: 25 mm`.
+        A file whose lengths are in board squares gives the square size, as in `units: 25 mm`.
         """
         said = self.text("units").lower()
         written = UNITS.fullmatch(said or "m")
@@ -131,7 +131,7 @@ class CalibrationDocument:
         return known
 
     def serials(self) -> tuple[str, str] | None:
-        """Of the left and the right eye, or None where the file does not say."""
+        """Return the left and right serial numbers, or None if the file lacks them."""
         left, right = (self.entries.get(key) for key in SERIALS)
         return (left, right) if isinstance(left, str) and isinstance(right, str) else None
 
@@ -145,7 +145,7 @@ class CalibrationDocument:
 
 
 def _number(item: object) -> float:
-    """NaN for whatever is no number; OpenCV writes `.Nan` and `-.Inf`."""
+    """Parse a number, returning NaN for anything else, such as OpenCV's `.Nan` and `-.Inf`."""
     if not isinstance(item, str):
         return math.nan
     try:

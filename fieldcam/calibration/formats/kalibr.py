@@ -1,21 +1,24 @@
-"""Kalibr's camchain: two cameras as OpenCV's programs would name their numbers."""
+"""Supported lens models, and conversion of Kalibr camchains to OpenCV's names.
+
+Only OpenCV's pinhole model can be rectified.
+"""
 
 from fieldcam.calibration.formats.documents import Array, CalibrationDocument
 from fieldcam.calibration.formats.lens_models import check_lens
 
 EYES = ("cam0", "cam1")
 FROM_FIRST = "T_cn_cnm1"
-"""Carries a point from the first camera's frame to this one's; metres."""
+"""The transform from the first camera's frame to the second's, in meters."""
 
 
 def is_kalibr(document: CalibrationDocument) -> bool:
-    """Whether it is a camera chain as Kalibr writes it."""
+    """Return whether a document is a Kalibr camchain."""
     first = document.entries.get(EYES[0])
     return isinstance(first, dict) and "intrinsics" in first
 
 
 def spelt_out(document: CalibrationDocument) -> CalibrationDocument:
-    """The same camera with M1, D1, M2, D2, R and T; raises CalibrationInvalid."""
+    """Convert a camchain to OpenCV's M1, D1, M2, D2, R and T, or raise CalibrationError."""
     if EYES[1] not in document.entries:
         raise document.refuse("describes one camera only.", "Calibrate both eyes together.")
     if "cam2" in document.entries:

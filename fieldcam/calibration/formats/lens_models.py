@@ -26,12 +26,12 @@ OTHERS = FISHEYE | {
     "ftheta", "f_theta", "stereographic", "equisolid", "ocam", "scaramuzza", "spherical",
     "equirectangular", "panoramic",
 }  # fmt: skip
-"""Models that programs name under any key."""
+"""Unsupported models, which are recognized under any key."""
 NOT_SET = ("", "0", "0.0", "false", "no")
 EITHER = 4
-"""Coefficients that a pinhole model and OpenCV's fisheye model both have."""
+"""The coefficient count that both the pinhole model and OpenCV's fisheye model use."""
 DISTORTION_LENGTHS = (0, 4, 5, 8, 12, 14)
-"""How many coefficients the pinhole models have."""
+"""The coefficient counts of the pinhole models."""
 HINT = (
     "Rectify its pictures with the program that calibrated it, and give the right eye's"
     " CameraInfo of the rectified ones."
@@ -41,8 +41,12 @@ HINT = (
 def read_lens(
     document: CalibrationDocument, matrices: Sequence[str], coefficients: Sequence[str]
 ) -> tuple[Array, Array]:
-    """Camera matrix (3, 3), px, and distortion (N,) in OpenCV's order, each by the first of its
-    names that is there; raises CalibrationInvalid where they are no pinhole lens.
+    """Read a (3, 3) camera matrix in pixels and (N,) distortion in OpenCV's order.
+
+    Each is read from the first of its names that exists.
+
+    Raises:
+        CalibrationError: If they do not describe a pinhole lens.
     """
     distortion = document.numbers(*coefficients)
     check_lens(document, distortion)
@@ -59,7 +63,7 @@ def read_lens(
 
 
 def check_lens(document: CalibrationDocument, distortion: Array) -> None:
-    """Refuses distortion (N,) whose model is another one, or is not said where it could be two."""
+    """Reject (N,) distortion coefficients whose model is unsupported or ambiguous."""
     said = [name for name in NAMED_UNDER if document.text(name)]
     for name in said:
         model = _plain(document.text(name))
@@ -87,5 +91,5 @@ def check_lens(document: CalibrationDocument, distortion: Array) -> None:
 
 
 def _plain(model: str) -> str:
-    """As the names above are written."""
+    """Normalize a model name to lowercase with underscores."""
     return "_".join(model.lower().replace("-", " ").split())

@@ -19,23 +19,23 @@ NAMES = {
     "rectification": "rectification_matrix",
     "projection": "projection_matrix",
 }
-"""What a CameraInfo calls the same."""
+"""The CameraInfo key for each `ost.txt` heading."""
 
 
 def is_ost(text: str) -> bool:
-    """Whether it is the text of ROS's calibrator."""
+    """Return whether text is an `ost.txt` from ROS's camera_calibration."""
     return SECTION.search(text) is not None and "camera matrix" in text and "width" in text
 
 
 def ost_eyes(text: str) -> dict[str, dict[str, Entry]]:
-    """A CameraInfo's entries for each eye, by its name, such as `narrow_stereo/right`."""
+    """Parse `ost.txt` into CameraInfo entries by section, such as `narrow_stereo/right`."""
     image: dict[str, Entry] = {}
     eyes: dict[str, dict[str, Entry]] = {}
     here, name = image, ""
     for line in text.splitlines():
         words = line.strip()
         if match := SECTION.fullmatch(words):
-            if match[1] == "image":  # once for each eye
+            if match[1] == "image":  # Occurs once per camera.
                 here = image = {}
             else:
                 here = eyes[match[1]] = image.copy()

@@ -7,14 +7,13 @@ from fieldcam.calibration.formats.yaml_entries import Entry
 from fieldcam.errors import CalibrationInvalid
 
 SAME_CAMERA = ("header",)
-"""Entries of a printed CameraInfo that may change from one print to the next."""
+"""The entries that may differ between printouts of the same CameraInfo."""
 
 
 def one_camera(path: Path, mappings: list[dict[str, Entry]]) -> dict[str, Entry]:
-    """The first of the prints; raises CalibrationInvalid where another one follows.
+    """Return the first of repeated printouts, raising CalibrationError if they differ.
 
-    Printed without `-n 1`, the same camera comes again and again, and the last print may
-    end in its middle.
+    Without `-n 1`, ROS prints the same camera repeatedly, and the last printout may be truncated.
     """
     first, *others = (
         {name: entry for name, entry in mapping.items() if name not in SAME_CAMERA}
@@ -31,7 +30,7 @@ def one_camera(path: Path, mappings: list[dict[str, Entry]]) -> dict[str, Entry]
 
 
 def unwrapped(mapping: Mapping[str, object]) -> Mapping[str, object]:
-    """What stands under the only name, such as `camera_info`, beside which there are words only."""
+    """Return the only nested mapping, such as `camera_info`, if all other entries are text."""
     inner = [entry for entry in mapping.values() if not isinstance(entry, str)]
     if len(inner) == 1 and isinstance(inner[0], dict) and "data" not in inner[0]:
         return inner[0]
@@ -39,7 +38,7 @@ def unwrapped(mapping: Mapping[str, object]) -> Mapping[str, object]:
 
 
 def _is_cut(last: Mapping[str, Entry], whole: Mapping[str, Entry]) -> bool:
-    """Whether a print is the beginning of another; what its last entry became says little."""
+    """Return whether a printout is a truncated copy of another."""
     names = list(whole)[: len(last)]
     same = all(last.get(name) == whole[name] for name in names[:-1])
     if list(last) != names or not same:
@@ -48,7 +47,7 @@ def _is_cut(last: Mapping[str, Entry], whole: Mapping[str, Entry]) -> bool:
 
 
 def _begins(cut: Entry, whole: Entry) -> bool:
-    """Whether one may be what was left of the other; a name that was cut became a text."""
+    """Return whether an entry could be a prefix of another. A truncated key parses as text."""
     if isinstance(cut, str):
         texts = [whole] if isinstance(whole, str) else list(whole)
         return any(isinstance(text, str) and text.startswith(cut) for text in texts)

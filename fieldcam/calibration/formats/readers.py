@@ -43,16 +43,15 @@ from fieldcam.values import Calibration
 
 MATRICES = ("M{}", "K{}", "cameraMatrix{}", "CM{}")
 COEFFICIENTS = ("D{}", "distCoeffs{}", "dist{}")
-"""What programs call those of eye 1 and eye 2."""
+"""The keys that programs use for cameras 1 and 2."""
 CENTRE_TOLERANCE_PX = 0.1
-"""Of disparity: 0.04 % of a size."""
+"""A disparity error of 0.1 px changes a size by 0.04%."""
 
 
 def load_rectified(path: Path, size_px: tuple[int, int] | None = None) -> Calibration:
-    """The rectified camera that the right eye's CameraInfo describes.
+    """Load the calibration of an already rectified pair from the right CameraInfo.
 
-    Its D and K are history and not applied. `size_px` (width, height) is that of the pictures,
-    where they are known.
+    The file's D and K are not applied. `size_px` is the images' (width, height), if known.
     """
     if path.is_dir():
         raise CalibrationInvalid(
@@ -81,10 +80,9 @@ def load_rectified(path: Path, size_px: tuple[int, int] | None = None) -> Calibr
 
 
 def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> StereoRig:
-    """The raw stereo camera in a folder, an archive or a file.
+    """Load an unrectified stereo rig from a folder, archive or file.
 
-    `size_px` (width, height) stands in where the file does not give the image
-    size, as those of OpenCV's programs don't.
+    `size_px` is the (width, height) to use if the file lacks it, as OpenCV's files do.
     """
     documents = open_documents(path)
     if INTRINSICS in documents and EXTRINSICS in documents:
@@ -106,7 +104,7 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
 
 
 def load_camera(path: Path, size_px: tuple[int, int] | None = None) -> Calibration | StereoRig:
-    """Whichever camera a file or folder describes: a rectified one, or both raw eyes."""
+    """Load either a rectified calibration or a stereo rig, whichever the path describes."""
     documents = open_documents(path)
     one_eye = len(documents) == 1 and not any(map(_is_opencv_rig, documents.values()))
     load = load_rectified if one_eye and not path.is_dir() else load_stereo_rig
@@ -114,7 +112,7 @@ def load_camera(path: Path, size_px: tuple[int, int] | None = None) -> Calibrati
 
 
 def _rectified(path: Path, documents: Documents) -> CalibrationDocument:
-    """The right eye's, where there are several."""
+    """Return the right camera's document, or else one that has a projection matrix."""
     if not documents:
         raise CalibrationInvalid(
             f"{path} holds no calibration.", "It needs right.yaml, or ost.txt of the right eye."
@@ -123,16 +121,16 @@ def _rectified(path: Path, documents: Documents) -> CalibrationDocument:
 
 
 def _left_beside(path: Path) -> CalibrationDocument | None:
-    """The other eye's file, where the name of the right one's says what it is called."""
+    """Read the left camera's file if it is next to the right one and named alike."""
     left = path.with_name(path.name.replace(RIGHT, LEFT))
     if left != path and left.is_file():
-        with suppress(CalibrationInvalid):  # nothing is read from it but what it may contradict
+        with suppress(CalibrationInvalid):  # It is used only for a consistency check.
             return read_document(left)
     return None
 
 
 def _check_one_camera(document: CalibrationDocument, right: Array, left: Array) -> None:
-    """Both (3, 4): disparity is counted from one centre, and sizes from one focal length."""
+    """Check that two (3, 4) projections share their focal length and principal point."""
     if abs(left[0, 0] - right[0, 0]) > FOCAL_TOLERANCE * abs(right[0, 0]):
         raise document.refuse(
             f"and the left eye's have two focal lengths: {right[0, 0]:g} and {left[0, 0]:g} px.",
@@ -168,7 +166,7 @@ def _without_projection(document: CalibrationDocument) -> CalibrationInvalid:
 
 
 def _refuse_other_names(document: CalibrationDocument) -> None:
-    """Where it has several camera matrices, whatever a program calls them."""
+    """Raise CalibrationError if a file has several camera matrices under unknown keys."""
     names = [name for name in document.entries if _is_camera_matrix(document, name)]
     if len(names) > 1:
         raise document.refuse(
@@ -259,10 +257,11 @@ def _rectified_eyes(
     translation: Array,
     size_px: tuple[int, int],
 ) -> tuple[tuple[Array, Array], tuple[Array, Array]]:
-    """Both eyes' rotations (3, 3) and projections (3, 4), where the file leaves them to the
-    reader; each eye is given by camera matrix and distortion.
+    """Compute both (3, 3) rotations and (3, 4) projections if the file lacks them.
+
+    `left` and `right` each hold a camera matrix and distortion coefficients.
     """
-    import cv2  # here, so that reading a rectified camera's file does not load it
+    import cv2  # Imported lazily so that the UI process does not load OpenCV.
 
     rotation, shift = document.rotation("R"), translation.reshape(3, 1)
     try:

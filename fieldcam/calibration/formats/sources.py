@@ -1,7 +1,10 @@
-"""Opens a calibration, whichever program wrote it: as documents by the eye they are of.
+"""Parsing of calibration files into documents, keyed by the camera they describe.
 
-A file is CameraInfo as ROS 1 and ROS 2 print or save it, OpenCV's YAML or JSON,
-`ost.txt`, Kalibr's camchain, or camera_calibration's tarball, told by its content.
+The format is detected from the content: CameraInfo as printed or saved by ROS 1 and ROS 2, OpenCV's
+YAML or JSON, `ost.txt`, a Kalibr camchain, or a camera_calibration tarball.
+
+YAML is assembled from parser events into plain strings, lists and mappings. Size and depth are
+checked along the way, so an alias bomb is rejected before it is built and a file cannot run code.
 """
 
 import codecs
@@ -21,15 +24,15 @@ from fieldcam.foreign.files import open_foreign, too_large
 LEFT, RIGHT = "left", "right"
 INTRINSICS, EXTRINSICS = "intrinsics", "extrinsics"
 PAIRS = ({INTRINSICS, EXTRINSICS}, {LEFT, RIGHT})
-"""Parts that make a camera together."""
+"""The sets of documents that together describe a stereo camera."""
 WHOLE = "camera"
-"""A document of a whole camera, or of one eye that does not say which."""
+"""The key of a document that describes a whole rig or an unspecified camera."""
 
 TAR_STARTS = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ")
 TAR_MAGIC_AT = 257
 WIDE = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 LETTERS = 64
-"""So many bytes tell by their zeros whether letters have two of them."""
+"""The number of leading bytes whose zeros are checked to detect UTF-16."""
 AS_YAML = "Save the calibration as .yml."
 AS_OPENCV = "Save M1, D1, M2, D2, R and T as OpenCV's .yml."
 OTHERS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
@@ -42,14 +45,14 @@ OTHERS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
     ((b"\x89PNG", b"\xff\xd8"), "a picture", "Give the calibration of the camera that took it."),
     (b"[LEFT_CAM", "a ZED camera's settings", AS_OPENCV),
 )
-"""How files begin that are no calibration of these kinds, and what they are."""
+"""The magic bytes of unsupported formats, each with a description and a hint."""
 
 Documents = Mapping[str, CalibrationDocument]
-"""By the eye, or the part, that each describes."""
+"""Documents keyed by the camera or part that they describe."""
 
 
 def open_documents(path: Path) -> Documents:
-    """What a file, a tarball or a folder holds; raises CalibrationInvalid."""
+    """Parse a calibration file, tarball or folder, or raise CalibrationError."""
     if path.is_dir():
         return _by_name(path, _folder_texts(path))
     content = _start(path)
@@ -69,7 +72,7 @@ def read_serials(path: Path) -> tuple[str, str] | None:
 
 
 def read_document(path: Path) -> CalibrationDocument:
-    """A file that describes one camera, or one eye."""
+    """Read a file that holds exactly one calibration document."""
     found = tuple(open_documents(path).values())
     if len(found) != 1:
         raise CalibrationInvalid(f"{path} describes {len(found)} cameras.", "Give one file of one.")
@@ -77,7 +80,7 @@ def read_document(path: Path) -> CalibrationDocument:
 
 
 def _start(path: Path) -> bytes:
-    """The whole of a text, or the beginning of an archive."""
+    """Read a whole text file, or the beginning of an archive."""
     with open_foreign(path, TARBALL) as file:
         content = file.read(CALIBRATION.most_bytes + 1)
     if not content.strip():
@@ -93,7 +96,7 @@ def _folder_texts(folder: Path) -> Iterator[tuple[str, bytes]]:
 
 
 def _by_name(path: Path, texts: Iterable[tuple[str, bytes]]) -> Documents:
-    """As far as they are needed: what lies beside a whole camera may be anything."""
+    """Parse files until a stereo camera is complete, since the rest may be unrelated."""
     found: dict[str, CalibrationDocument] = {}
     for name, content in texts:
         for part, document in _parsed(path / name, content).items():
@@ -112,7 +115,7 @@ def _parsed(path: Path, content: bytes) -> Documents:
     text = _decoded(content)
     if is_ost(text):
         return _of_eyes(path, ost_eyes(text))
-    if text.startswith("%YAML"):  # OpenCV's `%YAML:1.0` is none of YAML's own
+    if text.startswith("%YAML"):  # OpenCV's `%YAML:1.0` is not valid YAML.
         text = text.partition("\n")[2]
     try:
         mappings = yaml_mappings(text)
@@ -125,7 +128,7 @@ def _parsed(path: Path, content: bytes) -> Documents:
 
 
 def _decoded(content: bytes) -> str:
-    """PowerShell's `>` writes UTF-16; only what nothing is read from may be in another code."""
+    """Decode UTF-8 or UTF-16 (written by PowerShell's `>`), replacing invalid bytes."""
     if content.startswith(WIDE):
         return content.decode("utf-16", errors="replace")
     for begin, code in ((1, "utf-16-le"), (0, "utf-16-be")):
@@ -135,7 +138,7 @@ def _decoded(content: bytes) -> str:
 
 
 def _of_eyes(path: Path, eyes: Mapping[str, dict[str, Entry]]) -> Documents:
-    """Where there is one only, it is the whole."""
+    """Key the documents by side, or as `WHOLE` if there is only one."""
     if len(eyes) == 1:
         return {WHOLE: CalibrationDocument(path, next(iter(eyes.values())))}
     found = {}

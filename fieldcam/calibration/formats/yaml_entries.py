@@ -13,20 +13,19 @@ import yaml
 from fieldcam.foreign.bounds import DEEPEST_YAML, MAX_YAML_PARTS
 
 LOADER = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
-"""Ten times as fast where PyYAML was built with libyaml."""
+"""The C loader is ten times faster if PyYAML was built with libyaml."""
 
 Entry = str | list["Entry"] | dict[str, "Entry"]
 
 
 class YamlRefused(Exception):
-    """Its text goes on after the file's name, as in `is no YAML file`."""
+    """YAML input is invalid. The message follows the file name, as in `is not valid YAML`."""
 
 
 def yaml_mappings(text: str) -> list[dict[str, Entry]]:
-    """The documents of a stream that are mappings; at least one.
+    """Return the one or more mapping documents of a YAML stream.
 
-    What is damaged behind a whole document is left out: a printed stream that was stopped
-    ends anywhere.
+    Errors after a complete document are ignored, because an interrupted printout can end anywhere.
     """
     found: list[dict[str, Entry]] = []
     try:
@@ -45,7 +44,7 @@ def yaml_mappings(text: str) -> list[dict[str, Entry]]:
 
 @dataclass(slots=True)
 class _Open:
-    """A list or mapping whose end has not come yet."""
+    """A list or mapping that is still being parsed."""
 
     entry: list[Entry] | dict[str, Entry]
     anchor: str | None
@@ -55,11 +54,11 @@ class _Open:
 
 @dataclass(slots=True)
 class _Builder:
-    """Puts one document together."""
+    """A builder of one document from parser events."""
 
     stack: list[_Open] = field(default_factory=list)
     anchors: dict[str, tuple[Entry, int]] = field(default_factory=dict)
-    """With the parts that each stands for."""
+    """Each anchor's entry and its number of parts."""
     done: Entry | None = None
 
     def open(self, entry: list[Entry] | dict[str, Entry], anchor: str | None) -> None:
