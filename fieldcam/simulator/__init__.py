@@ -1,7 +1,7 @@
-"""The simulated orchard: tagged clusters over days, rendered with full truth.
+"""A synthetic orchard: tagged clusters that grow over days, rendered with ground truth.
 
-For the demo, for tests, and to train the networks on. Needs the `simulator`
-extra (Embree). Everything follows from seeds.
+It is used for the demo, for tests and for training the networks. It needs the `simulator` extra
+(Embree). All output is determined by seeds.
 """
 
 from fieldcam.simulator.capture import SimulatedCapture, calibration_of, capture

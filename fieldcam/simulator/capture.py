@@ -1,4 +1,4 @@
-"""One simulated capture of one tagged cluster, with the truth about it."""
+"""A simulated capture of a tagged cluster, with its ground truth."""
 
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -27,15 +27,15 @@ CALIBRATIONS = (
     Calibration(1440, 1080, 1739.84, 790.9, 459.0, 60.20),
     Calibration(1440, 1080, 1769.98, 661.5, 522.7, 60.30),
 )
-"""Focal lengths, principal points and baselines of the authors' real camera."""
+"""The focal lengths, principal points and baselines of the authors' real camera."""
 
 FRAMING = {Spoiling.TOO_NEAR, Spoiling.TOO_FAR, Spoiling.CUT_BY_BORDER, Spoiling.TAG_HIDDEN}
-"""Faults of what is looked at; the others spoil how it is taken."""
+"""The faults that change the framing. The others affect the exposure."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SimulatedCapture:
-    """A rectified pair, as the camera would give it, and what is really there."""
+    """A rectified pair as the camera would deliver it, with its ground truth."""
 
     raw: RawPair
     calibration: Calibration
@@ -43,29 +43,29 @@ class SimulatedCapture:
 
     @property
     def pair(self) -> StereoPair:
-        """As the analysis takes it: rendered images are rectified."""
+        """The pair for analysis. Rendered images are already rectified."""
         return StereoPair(self.raw.left, self.raw.right)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class RandomExposure:
-    """Everything random about one exposure of one scene."""
+    """The random parameters of one exposure of one scene."""
 
     pose: EyePose
     light: SceneLight
     sensor: Sensor
     tilt_px: float
-    """How far the right image sits too low: what rectification left over."""
+    """The right image's downward offset, which models residual rectification error."""
 
 
 def calibration_of(block: BlockPlan) -> Calibration:
-    """The camera that a block is walked with."""
+    """Return the calibration of the camera used for a block."""
     return CALIBRATIONS[block.seed % len(CALIBRATIONS)]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Aim:
-    """A cluster before the camera, ready to be rendered."""
+    """A cluster posed in front of the camera, ready to render."""
 
     plan: ClusterPlan
     cluster_index: int
@@ -77,7 +77,7 @@ class Aim:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Sight:
-    """What both eyes see of a cluster, before light becomes pictures."""
+    """The radiance and geometry seen by both cameras, before sensor effects."""
 
     aimed: Aim
     left: EyeView
@@ -88,18 +88,18 @@ class Sight:
 def capture(
     block: BlockPlan, cluster_index: int, day: float, view: int = 0, faults: Faults | None = None
 ) -> SimulatedCapture:
-    """Photograph a cluster of a block on a day; equal arguments give equal pixels."""
+    """Render a cluster of a block on a day. Equal arguments give identical pixels."""
     faults = faults or Faults()
     return develop(look(block, cluster_index, day, view, faults), faults)
 
 
 def look(block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults) -> Sight:
-    """Aim at a cluster; of the faults only those in FRAMING make a difference here."""
+    """Frame and render a cluster. Only the faults in `FRAMING` have an effect here."""
     return both_eyes(aim(block, cluster_index, day, view, faults))
 
 
 def both_eyes(aimed: Aim) -> Sight:
-    """Look at what is before the camera through both eyes."""
+    """Render a framed cluster from both cameras."""
     renderer, calibration = aimed.renderer, aimed.renderer.calibration
     region = Region.whole(*calibration.size_px)
     left, right = (renderer.view(x, region) for x in (0.0, calibration.baseline_mm))
@@ -107,7 +107,7 @@ def both_eyes(aimed: Aim) -> Sight:
 
 
 def aim(block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults) -> Aim:
-    """Point the camera at a cluster and part the leaves before its tag."""
+    """Point the camera at a cluster and remove the leaves in front of its tag."""
     plan = block.clusters[cluster_index]
     calibration = calibration_of(block)
     scene = build_scene(plan, day)
@@ -121,7 +121,7 @@ def aim(block: BlockPlan, cluster_index: int, day: float, view: int, faults: Fau
 
 
 def develop(sight: Sight, faults: Faults) -> SimulatedCapture:
-    """Expose both eyes, with the faults of light, lens, pairing or rectification."""
+    """Turn rendered views into images, applying exposure, lens and stereo faults."""
     aimed, calibration = sight.aimed, sight.aimed.renderer.calibration
     images = expose(_spoiled(aimed.shot, faults), sight.left, _later(sight, faults), calibration)
     if faults.kind is Spoiling.SWAPPED_EYES:
@@ -131,7 +131,7 @@ def develop(sight: Sight, faults: Faults) -> SimulatedCapture:
 
 
 def parted(scene: Scene, shot: RandomExposure, calibration: Calibration) -> Scene:
-    """The scene after the operator's free hand has parted the leaves before the tag."""
+    """Remove whatever occludes the tag, as the operator's free hand would."""
     hiding = hiding_the_tag(scene, shot.pose, (0.0, calibration.baseline_mm))
     while hiding:
         kept = tuple(m for i, m in enumerate(scene.meshes) if i not in hiding)
@@ -143,7 +143,7 @@ def parted(scene: Scene, shot: RandomExposure, calibration: Calibration) -> Scen
 def draw_shot(
     plan: ClusterPlan, scene: Scene, day: float, view: int, calibration: Calibration, faults: Faults
 ) -> RandomExposure:
-    """Aim, light and expose as an operator would, or as a fault makes it."""
+    """Draw a camera pose, lighting and exposure, with the given fault applied."""
     rng = _shot_random(plan, day, view)
     pose = _aim(rng, scene.tag_center_mm, calibration, faults)
     light = SceneLight.draw(rng, calibration.baseline_mm)
@@ -155,14 +155,14 @@ def draw_shot(
 def stand(
     plan: ClusterPlan, tag_center_mm: F32, day: float, view: int, calibration: Calibration
 ) -> EyePose:
-    """Where the camera is when `capture` takes this picture of a tag with its centre at (3,)."""
+    """Return the pose that `render_capture` uses for a tag whose (3,) center is given."""
     return _aim(_shot_random(plan, day, view), tag_center_mm, calibration, Faults())
 
 
 def expose(
     shot: RandomExposure, left: EyeView, right: EyeView, calibration: Calibration
 ) -> tuple[ImageU8, ImageU8]:
-    """Both pictures (h, w, 3) of an exposure, each as large as its view."""
+    """Return both (h, w, 3) images of an exposure, each the size of its view."""
     sensors = (shot.sensor, shot.sensor.other_eye())
     pictures = []
     for sensor, view, shift in zip(sensors, (left, right), (0.0, shot.tilt_px), strict=True):
@@ -195,7 +195,7 @@ def _shot_random(plan: ClusterPlan, day: float, view: int) -> np.random.Generato
 def _aim(
     rng: np.random.Generator, tag_center_mm: F32, calibration: Calibration, faults: Faults
 ) -> EyePose:
-    """Point the camera so that the cluster and its tag stand near the image's middle."""
+    """Point the camera so that the cluster and its tag are near the image center."""
     range_mm = float(np.clip(rng.normal(438, 45), 345, 545))
     aside = rng.normal(0, 18, 2)
     if faults.kind is Spoiling.TOO_NEAR:
@@ -221,7 +221,7 @@ def _aim(
 
 
 def _spoiled(shot: RandomExposure, faults: Faults) -> RandomExposure:
-    """The same shot with its light, lens or rectification at fault."""
+    """Apply a lighting, lens or rectification fault to an exposure."""
     sensor, bad = shot.sensor, faults.severity
     match faults.kind:
         case Spoiling.DARK:
@@ -239,7 +239,7 @@ def _spoiled(shot: RandomExposure, faults: Faults) -> RandomExposure:
 
 
 def _later(sight: Sight, faults: Faults) -> EyeView:
-    """The right view of this exposure, or of another one where the pair is mixed up."""
+    """Return the right view, taken from a shifted pose if the pair is out of sync."""
     if faults.kind is not Spoiling.MISPAIRED:
         return sight.right
     aimed, before = sight.aimed, sight.aimed.renderer
@@ -253,8 +253,8 @@ def _later(sight: Sight, faults: Faults) -> EyeView:
 
 
 def raw_pair(images: tuple[ImageU8, ...], day: float, cluster_index: int, view: int) -> RawPair:
-    """As the simulated camera gives both eyes' pictures (h, w, 3)."""
-    # Far enough apart that the views of one cluster do not reach into the next ones' turn.
+    """Wrap both (h, w, 3) images as the simulated camera delivers them."""
+    # Space the views so that one cluster's timestamps do not overlap those of the next ones.
     taken = FIRST_DAY + timedelta(days=day, minutes=10 * view, seconds=20 * cluster_index)
     stamp = int(taken.timestamp() * 1e9)
     return RawPair(

@@ -5,7 +5,7 @@ from enum import StrEnum
 
 
 class Spoiling(StrEnum):
-    """One way to spoil a pair."""
+    """A way to degrade a capture."""
 
     NONE = "none"
     DARK = "dark"
@@ -26,7 +26,7 @@ SEVERITIES = (1, 2, 3, 4, 5)
 
 @dataclass(frozen=True, slots=True)
 class Faults:
-    """A fault and how bad it is: 1 can just be told, 5 cannot be missed."""
+    """A fault and its severity, from 1 (barely noticeable) to 5 (obvious)."""
 
     kind: Spoiling = Spoiling.NONE
     severity: int = 5

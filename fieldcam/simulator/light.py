@@ -12,24 +12,24 @@ from fieldcam.simulator.raycast import RayCaster
 from fieldcam.values import BoolMask, ImageU8
 
 REFERENCE_MM = 440.0
-"""Range at which a lamp's strength is stated."""
+"""The range at which a lamp's strength is specified."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Sun:
-    """A far light, equally strong everywhere that it reaches."""
+    """A distant light without falloff."""
 
     place_mm: F32
-    """(3,) in the left eye's frame, some metres away."""
+    """The (3,) position in the left camera's frame, several meters away."""
     strength: float
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SceneLight:
-    """All light of one exposure; strengths are linear, 1 lights white paper fully."""
+    """The lighting of one exposure. Strengths are linear, and 1 fully lights white paper."""
 
     lamps_mm: F32
-    """(L, 3) in the left eye's frame."""
+    """(L, 3) positions in the left camera's frame."""
     lamp_strength: float
     lamp_color: F32
     sky: F32
@@ -37,7 +37,7 @@ class SceneLight:
     ground: F32
     """(3,) daylight from below."""
     backdrop: F32
-    """(h, w, 3) what is seen where nothing is hit, over the whole field of view."""
+    """The (h, w, 3) background over the whole field of view."""
     sun: Sun | None = None
 
     @classmethod
@@ -72,7 +72,7 @@ class SceneLight:
         self, caster: RayCaster, points_mm: F32, normals: F32, toward_eye: F32, albedo: F32,
         part: ImageU8, gloss: F32,
     ) -> F32:  # fmt: skip
-        """Light leaving points (N, 3) towards the eye, linear RGB (N, 3)."""
+        """Return the (N, 3) linear RGB radiance from (N, 3) points toward the camera."""
         facing = np.einsum("ij,ij->i", normals, toward_eye)
         outward = np.where(facing[:, None] < 0, -normals, normals)
         up = (0.5 - 0.5 * outward[:, 1])[:, None]
@@ -93,7 +93,7 @@ class SceneLight:
         return np.asarray(albedo * diffuse + 0.6 * shine[:, None] * self.lamp_color, np.float32)
 
     def _arriving(self, caster: RayCaster, lamp_mm: F32, points_mm: F32, facing: BoolMask) -> F32:
-        """Strength of one light at points (N, 3); 0 in shadow or turned away."""
+        """Return one light's strength at (N, 3) points, or 0 if shadowed or facing away."""
         chosen = np.flatnonzero(facing)
         if self.sun is not None and lamp_mm is self.sun.place_mm:
             bright = np.full(len(chosen), self.sun.strength, np.float32)
@@ -106,7 +106,7 @@ class SceneLight:
         return arriving
 
     def far(self, tangent: F32) -> F32:
-        """The backdrop (N, 3) in directions given as tangents x/z and y/z (N, 2)."""
+        """Return the (N, 3) backdrop in directions given as (N, 2) tangents x/z and y/z."""
         height, width = self.backdrop.shape[:2]
         x = ((tangent[:, 0] / 0.9 + 0.5) * (width - 1)).astype(np.float32)
         y = ((tangent[:, 1] / 0.9 + 0.5) * (height - 1)).astype(np.float32)
@@ -122,7 +122,7 @@ class SceneLight:
 
 
 def _backdrop(rng: np.random.Generator, daylight: float) -> F32:
-    """Far trees, sky and grass: dark at night, bright by day; blurred, more or less."""
+    """Paint blurred distant trees, sky and grass, as bright as the daylight."""
     side = 400
     layers = np.zeros((side, side, 1), np.float32)
     for cells, weight in ((4, 1.0), (9, 0.7), (22, 0.5), (50, 0.3)):
@@ -142,7 +142,7 @@ def _backdrop(rng: np.random.Generator, daylight: float) -> F32:
 def _dab(
     rng: np.random.Generator, scene: F32, color: F32, count: int, sizes_px: tuple[float, float]
 ) -> None:
-    """Far leaves and specks of light on a backdrop."""
+    """Paint distant leaves and specks of light on a backdrop."""
     places = rng.uniform(0, scene.shape[0], (count, 2)).astype(np.int32)
     halves = rng.uniform(*sizes_px, (count, 2)).round().astype(np.int32)
     colors = color * np.exp(rng.normal(0, 0.6, (count, 1)) + rng.normal(0, 0.15, (count, 3)))

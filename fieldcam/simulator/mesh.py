@@ -1,4 +1,9 @@
-"""Triangle meshes with what the renderer needs at each vertex."""
+"""Triangle meshes, and builders for fruitlets, leaves, stems and tags.
+
+Lengths are in millimeters, and each object has its own frame. A fruitlet is centered at the origin
+with +z from stem to calyx. A leaf runs from the origin along +x with its upper face toward +z. A
+tag is in the plane z = 0 with its rows running down +y.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,7 @@ I32 = npt.NDArray[np.int32]
 
 
 class MeshPart(IntEnum):
-    """What a triangle belongs to; decides its texture and its truth."""
+    """The kind of object that a triangle belongs to, which sets its texture and label."""
 
     FRUIT = 0
     SEPAL = 1
@@ -29,11 +34,10 @@ class MeshPart(IntEnum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Mesh:
-    """One connected thing.
+    """One connected object.
 
-    `vertices_mm` (V, 3) and `normals` (V, 3) share a frame; `local` (V, 3) are
-    coordinates fixed to the thing, which its texture is looked up by (for a
-    leaf or a tag: u and v in 0 to 1); `albedo` (V, 3) is linear RGB.
+    `vertices_mm` and `normals` are (V, 3) in the same frame. `local` holds (V, 3) object-fixed
+    texture coordinates (u and v from 0 to 1 for a leaf or tag). `albedo` is (V, 3) linear RGB.
     """
 
     vertices_mm: F32
@@ -44,10 +48,10 @@ class Mesh:
     part: MeshPart
     gloss: float = 0.0
     fruitlet: int = -1
-    """Index into the scene's fruitlets, -1 for anything else."""
+    """The index into the scene's fruitlets, or -1 for other objects."""
 
     def moved(self, rotation: F32, translation_mm: F32) -> Mesh:
-        """The same thing after x -> rotation (3, 3) @ x + translation (3,)."""
+        """Return the mesh after x -> rotation @ x + translation, with shapes (3, 3) and (3,)."""
         return replace(
             self,
             vertices_mm=(self.vertices_mm @ rotation.T + translation_mm).astype(np.float32),
@@ -57,7 +61,7 @@ class Mesh:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Soup:
-    """All meshes of a scene joined; per-triangle arrays have length T."""
+    """All meshes of a scene concatenated. Per-triangle arrays have length T."""
 
     vertices_mm: F32
     normals: F32
@@ -68,7 +72,7 @@ class Soup:
     gloss: F32
     fruitlet: npt.NDArray[np.int16]
     thing: I32
-    """Index of the mesh that a triangle came from: it changes at outlines."""
+    """The index of each triangle's source mesh, which changes at outlines."""
 
 
 def join(meshes: Sequence[Mesh]) -> Soup:
@@ -91,13 +95,13 @@ def join(meshes: Sequence[Mesh]) -> Soup:
 
 
 def unit(vectors: F32) -> F32:
-    """Vectors (N, 3) scaled to length one."""
+    """Scale (N, 3) vectors to unit length."""
     length = np.sqrt(np.einsum("ij,ij->i", vectors, vectors))
     return np.asarray(vectors / np.maximum(length, 1e-6)[:, None], np.float32)
 
 
 def grid_triangles(rows: int, columns: int) -> I32:
-    """Two triangles for each cell of a (rows, columns) grid of vertices."""
+    """Return two triangles for each cell of a (rows, columns) vertex grid."""
     index = np.arange(rows * columns, dtype=np.int32).reshape(rows, columns)
     a, b, c, d = index[:-1, :-1], index[:-1, 1:], index[1:, :-1], index[1:, 1:]
     return np.concatenate(
@@ -106,7 +110,7 @@ def grid_triangles(rows: int, columns: int) -> I32:
 
 
 def grid_normals(points: F32) -> F32:
-    """Unit normals of a (rows, columns, 3) grid of points, flattened to (V, 3)."""
+    """Return the (V, 3) unit normals of a (rows, columns, 3) grid of points."""
     du = np.gradient(points, axis=1)
     dv = np.gradient(points, axis=0)
     return unit(np.cross(du, dv).reshape(-1, 3))

@@ -19,17 +19,17 @@ from fieldcam.values import TAG_SIZE_MM, Calibration, Floats, ImageU8
 
 NOTHING = -1
 BEHIND_MM = 650.0
-"""Depth of what stands behind every cluster."""
+"""The depth of the background."""
 _LEAVES = 60
 _LEAF_MM = (14.0, 45.0)
 _SKIN, _LEAF, _DARK = (np.array(rgb, np.float32) for rgb in ((150, 186, 92), (58, 92, 40), 14))
 _CARD_CELLS = 10
-"""Of the tag's print, its white border included."""
+"""The width of the printed tag in cells, including its white border."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Ball:
-    """One fruitlet before an eye."""
+    """A fruitlet as a sphere in the camera frame."""
 
     center_mm: F32
     diameter_mm: float
@@ -37,21 +37,21 @@ class Ball:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class PaintedEye:
-    """What one eye sees, (h, w) each."""
+    """One camera's painted image, with (h, w) depth and sphere indices."""
 
     picture: ImageU8
     """(h, w, 3)"""
     depth_mm: F32
     ball: I32
-    """Index of the ball that is seen, NOTHING elsewhere."""
+    """The index of the visible sphere, or `NO_BALL`."""
 
 
 def paint(
     balls: Sequence[Ball], corners_mm: Floats, tag_id: int, camera: Calibration, seed: int
 ) -> PaintedEye:
-    """Balls and the printed tag (4 corners, clockwise from the upper left) in camera frame.
+    """Paint spheres and a tag, given in the camera frame, over leaves drawn from `seed`.
 
-    `seed` is that of the leaves behind them.
+    The tag's four corners run clockwise from the upper left.
     """
     shape = camera.height_px, camera.width_px
     canvas = _leaves(camera, seed).copy()
@@ -65,7 +65,7 @@ def paint(
 
 @lru_cache(maxsize=1)
 def _leaves(camera: Calibration, seed: int) -> F32:
-    """(h, w, 3) for both eyes: so far away things hardly shift."""
+    """Paint the (h, w, 3) background, which is distant enough for both cameras to share."""
     rng = np.random.default_rng(seed)
     canvas = np.empty((camera.height_px, camera.width_px, 3), np.float32)
     canvas[:] = _DARK
@@ -115,7 +115,7 @@ def _paint_ball(
 
 
 def card_corners_mm(center_mm: F32, rotation: F32) -> Floats:
-    """(4, 3) of the tag's print with its white border, clockwise from the upper left."""
+    """Return the tag's (4, 3) corners with its white border, clockwise from the upper left."""
     half = TAG_SIZE_MM * _CARD_CELLS / 8 / 2
     corners = np.array([[-1, -1, 0], [1, -1, 0], [1, 1, 0], [-1, 1, 0]], np.float32) * half
     return np.asarray(corners @ rotation.T + center_mm)

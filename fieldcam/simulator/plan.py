@@ -1,7 +1,7 @@
-"""What grows in a simulated block: clusters, fruitlets, and their sizes by day.
+"""Growth plans of simulated blocks and of the demo season, and injectable faults.
 
-Only numbers here, no geometry. Everything follows from the block's seed, so a
-block can be planned again from the number that is stored with its captures.
+Plans contain only numbers, not geometry. Everything follows from the block's seed, so a block can
+be recreated from the seed stored with its captures.
 """
 
 from __future__ import annotations
@@ -11,13 +11,13 @@ from dataclasses import dataclass
 import numpy as np
 
 EARLY_DAYS = 2.0
-"""Growth rates are one broad hump before this day and split in two after it."""
+"""Growth rates are unimodal before this day and bimodal after it."""
 FIRST_TAG_ID = 8
 
 
 @dataclass(frozen=True, slots=True)
 class FruitletPlan:
-    """One fruitlet of a tagged cluster over the days of a season."""
+    """The growth of one fruitlet over a season."""
 
     id: int
     first_diameter_mm: float
@@ -26,25 +26,25 @@ class FruitletPlan:
     late_rate_mm_per_day: float
     persists: bool
     falls_on_day: float
-    """Infinite for a fruitlet that stays."""
+    """Infinite for a fruitlet that never falls."""
     elongation: float
-    """Length over equatorial diameter, at least 1."""
+    """The length divided by the equatorial diameter, at least 1."""
 
     def diameter_mm(self, day: float) -> float:
-        """Equatorial diameter on a day, as if it still hung there."""
+        """Return the equatorial diameter on a day, ignoring whether the fruitlet has fallen."""
         early = min(day, EARLY_DAYS)
         late = max(day - EARLY_DAYS, 0.0)
         grown = early * self.early_rate_mm_per_day + late * self.late_rate_mm_per_day
         return self.first_diameter_mm + grown
 
     def hangs(self, day: float) -> bool:
-        """Whether it has not fallen by this day."""
+        """Return whether the fruitlet is still on the tree on a day."""
         return day < self.falls_on_day
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterPlan:
-    """One tagged cluster: which fruitlets it has and the seed of its shape."""
+    """A tagged cluster's fruitlets and the seed of its shape."""
 
     tag_id: int
     seed: int
@@ -60,7 +60,7 @@ class BlockPlan:
 
     @classmethod
     def plan(cls, seed: int, clusters: int, variety: Variety | None = None) -> BlockPlan:
-        """Plan a block of a variety, else of a drawn one; equal arguments give equal blocks."""
+        """Plan a block deterministically, drawing a random variety if none is given."""
         rng = np.random.default_rng([seed, 1])
         drawn = Variety.draw(rng)
         variety = variety or drawn
@@ -76,7 +76,7 @@ class BlockPlan:
 
 @dataclass(frozen=True, slots=True)
 class Variety:
-    """What the fruitlets of one block have in common in one season."""
+    """The parameters shared by a block's fruitlets in one season."""
 
     mean_diameter_mm: float
     persist_share: float
@@ -84,6 +84,7 @@ class Variety:
 
     @classmethod
     def draw(cls, rng: np.random.Generator) -> Variety:
+        """Draw a random variety."""
         return cls(rng.uniform(6.5, 11.5), rng.uniform(0.28, 0.55), rng.uniform(1.03, 1.15))
 
 
@@ -98,7 +99,7 @@ def _fruitlets(rng: np.random.Generator, variety: Variety) -> tuple[FruitletPlan
 def _fruitlet(
     rng: np.random.Generator, variety: Variety, index: int, mean_mm: float
 ) -> FruitletPlan:
-    """Draw one fruitlet; index 0 is the king, which is larger and stays more often."""
+    """Draw one fruitlet. Index 0 is the king fruit, which is larger and persists more often."""
     persists = bool(rng.random() < variety.persist_share + (0.2 if index == 0 else -0.04))
     size_factor = rng.lognormal(0.04 if persists else -0.06, 0.13)
     early = rng.normal(0.68 if persists else 0.42, 0.2)

@@ -17,27 +17,27 @@ MISS = -1
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Hits:
-    """First hits of N rays; where `triangle` is MISS the rest means nothing."""
+    """The first hits of N rays. Where `triangle` is MISS, the other values are undefined."""
 
     triangle: I32
     """(N,)"""
     weights: F32
     """(N, 3) barycentric weights of the triangle's vertices."""
     distance: F32
-    """(N,) in lengths of the ray's direction."""
+    """(N,) distances in units of each ray's direction vector."""
 
     def of(self, chosen: npt.NDArray[np.int64]) -> Hits:
-        """The hits of some of the rays, by index (n,)."""
+        """Return the hits at the given (n,) indices."""
         return Hits(self.triangle[chosen], self.weights[chosen], self.distance[chosen])
 
     @property
     def found(self) -> BoolMask:
-        """(n,) whether each ray met anything."""
+        """An (n,) mask of the rays that hit something."""
         return np.asarray(self.triangle != MISS)
 
 
 class RayCaster:
-    """Answers rays against one scene."""
+    """A ray caster for one scene."""
 
     def __init__(self, soup: Soup) -> None:
         self.soup = soup
@@ -45,7 +45,7 @@ class RayCaster:
         TriangleMesh(self._scene, soup.vertices_mm, soup.triangles)
 
     def first_hits(self, origins_mm: F32, directions: F32) -> Hits:
-        """Cast rays (N, 3); a single origin (3,) is shared by all."""
+        """Cast (N, 3) rays. A single (3,) origin is shared by all."""
         starts = np.ascontiguousarray(np.broadcast_to(origins_mm, directions.shape), np.float32)
         found = self._scene.run(
             starts, np.ascontiguousarray(directions, np.float32), query="INTERSECT", output=1
@@ -55,7 +55,7 @@ class RayCaster:
         return Hits(found["primID"].astype(np.int32), weights, found["tfar"].astype(np.float32))
 
     def blocked(self, points_mm: F32, target_mm: F32) -> BoolMask:
-        """Whether something stands between each point (N, 3) and one target (3,)."""
+        """Return whether each of (N, 3) points is occluded from a (3,) target."""
         path = (target_mm - points_mm).astype(np.float32)
         starts = points_mm + unit(path) * np.float32(0.15)
         hit = self._scene.run(

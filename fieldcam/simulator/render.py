@@ -1,4 +1,7 @@
-"""Renders one eye of the camera, with the geometry behind every pixel."""
+"""Ray-traced rendering of one camera's view with Embree, with per-pixel geometry.
+
+Scenes are lit by flash lamps next to the lenses and by weak daylight, against a distant backdrop.
+"""
 
 from dataclasses import dataclass
 
@@ -16,40 +19,40 @@ _SUBPIXELS = np.array(
     [[-0.375, -0.125], [-0.125, 0.375], [0.125, -0.375], [0.375, 0.125]],
     np.float32,
 )  # fmt: skip
-"""Where inside a pixel an outline is sampled again."""
+"""The subpixel offsets at which outlines are supersampled."""
 _CHUNK = 65_536
-"""Rays that are shaded at once: what the processor's cache holds."""
+"""The number of rays shaded at once, chosen to fit the CPU cache."""
 _NEIGHBOURS = ((0, 0), (0, -1), (0, 1), (-1, 0), (1, 0), (-1, -1), (-1, 1), (1, -1), (1, 1))
 I64 = npt.NDArray[np.int64]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EyePose:
-    """Scene to camera: x -> rotation @ x + translation_mm."""
+    """The scene-to-camera transform x -> rotation @ x + translation_mm."""
 
     rotation: F32
     translation_mm: F32
 
     def apply(self, points_mm: F32) -> F32:
-        """Points (n, 3) in the frame of this eye."""
+        """Transform (n, 3) points to the camera frame."""
         return np.asarray(points_mm @ self.rotation.T + self.translation_mm, np.float32)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EyeView:
-    """What one eye sees through a window of its image, of shape (h, w)."""
+    """One camera's view of an (h, w) image window."""
 
     region: Region
     radiance: F32
     """(h, w, 3) linear RGB."""
     depth_mm: F32
-    """(h, w) z at pixel centres, infinite where nothing is hit."""
+    """(h, w) z at pixel centers, or infinity where nothing is hit."""
     fruitlet: npt.NDArray[np.int16]
-    """(h, w) index of the fruitlet at pixel centres, -1 elsewhere."""
+    """(h, w) fruitlet index at pixel centers, or -1."""
 
 
 class Renderer:
-    """One posed and lit scene, ready to be looked at by either eye."""
+    """A posed and lit scene that can be rendered from either camera."""
 
     def __init__(
         self, scene: Scene, pose: EyePose, calibration: Calibration, light: SceneLight
@@ -61,7 +64,7 @@ class Renderer:
         self._tag = tag_image(scene.tag_id)
 
     def view(self, eye_x_mm: float, region: Region) -> EyeView:
-        """Render a window as seen from (eye_x_mm, 0, 0); smooth at outlines only."""
+        """Render a window from (camera_x_mm, 0, 0), anti-aliasing only the outlines."""
         places = _pixel_centres(region)
         rays, hits = self._cast(eye_x_mm, places)
         color = self._color(eye_x_mm, rays, hits)
@@ -76,7 +79,7 @@ class Renderer:
         return EyeView(region, color.reshape(*shape, 3), depth_mm, fruitlet)
 
     def _between(self, eye_x_mm: float, places: F32, pixels: I64, thing: I32, color: F32) -> F32:
-        """Colours (N, 3) at places beside pixels: a neighbour's of the same thing, else shaded."""
+        """Return (N, 3) subpixel colors, reusing a neighbor's if it shows the same object."""
         rays, hits = self._cast(eye_x_mm, places)
         wanted = self._things(hits)
         height, width = thing.shape
@@ -92,17 +95,17 @@ class Renderer:
         return out
 
     def seen_from(self, points_mm: F32, eye_x_mm: float) -> BoolMask:
-        """Which points (N, 3) of the scene's surfaces an eye sees."""
+        """Return which of (N, 3) surface points are visible from a camera."""
         return ~self.caster.blocked(points_mm, np.array([eye_x_mm, 0, 0], np.float32))
 
     def points_mm(self, view: EyeView) -> F32:
-        """Surface points (h, w, 3) behind a left-eye view's pixels."""
+        """Return the (h, w, 3) surface points of a left view."""
         rays = self._rays(_pixel_centres(view.region)).reshape(*view.depth_mm.shape, 3)
         depth_mm = np.where(np.isfinite(view.depth_mm), view.depth_mm, np.nan)
         return np.asarray(rays * depth_mm[..., None], np.float32)
 
     def _color(self, eye_x_mm: float, rays: F32, hits: Hits) -> F32:
-        """Colours (N, 3) that rays from an eye bring back."""
+        """Return the (N, 3) colors of rays from a camera."""
         eye = np.array([eye_x_mm, 0, 0], np.float32)
         found, missed = np.flatnonzero(hits.found), np.flatnonzero(~hits.found)
         color = np.empty((len(rays), 3), np.float32)
@@ -120,7 +123,7 @@ class Renderer:
         return rays, self.caster.first_hits(np.array([eye_x_mm, 0, 0], np.float32), rays)
 
     def _rays(self, places: F32) -> F32:
-        """Directions (N, 3) with z = 1 through image places (N, 2)."""
+        """Return (N, 3) directions with z = 1 through (N, 2) image positions."""
         c = self.calibration
         tangent = (places - np.array([c.cx_px, c.cy_px], np.float32)) / np.float32(c.focal_px)
         return np.concatenate([tangent, np.ones((len(places), 1), np.float32)], axis=1)
@@ -155,13 +158,13 @@ class Renderer:
 
 
 def _pixel_centres(region: Region) -> F32:
-    """Image places (N, 2) as x, y of a window's pixels, row by row."""
+    """Return the (N, 2) x, y of a window's pixels in row-major order."""
     rows, columns = np.mgrid[region.y0 : region.y1, region.x0 : region.x1].astype(np.float32)
     return np.stack([columns.ravel(), rows.ravel()], axis=-1)
 
 
 def _outlines(thing: I32) -> BoolMask:
-    """Pixels beside a change of thing."""
+    """Return the pixels at boundaries between objects."""
     edge = np.zeros(thing.shape, bool)
     across = thing[:, 1:] != thing[:, :-1]
     down = thing[1:] != thing[:-1]

@@ -1,7 +1,7 @@
-"""A whole scene: the tagged cluster, its tag, its neighbours and what is around.
+"""A complete scene: the tagged cluster on its spur, its tag, neighbors and clutter.
 
-Frame: origin at the tagged cluster's spur, x right, y down (gravity), z away
-from the operator, millimetres.
+The frame has its origin at the spur, x right, y down (gravity) and z away from the operator, in
+millimeters.
 """
 
 from __future__ import annotations
@@ -22,11 +22,10 @@ from fieldcam.values import TAG_SIZE_MM
 CARD_MM = TAG_SIZE_MM * 1.36
 NEIGHBOUR_ID = -1
 TURN_RAD = 0.31
-"""Of the whole spur about a random axis, between two visits; all that moves has its standard
-deviation here."""
+"""The spur's rotation between visits. This and the following constants are standard deviations."""
 SHIFT_MM = 6.0
 STEM_RAD = 0.11
-"""Of each stem by itself."""
+"""The rotation of each individual stem."""
 SAG_SD = 0.2
 TAG_SWING_RAD = 0.3
 TAG_SHIFT_MM = 8.0
@@ -34,21 +33,22 @@ TAG_SHIFT_MM = 8.0
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SceneFruitlet:
-    """The truth about one fruitlet of a scene."""
+    """The ground truth of one fruitlet in a scene."""
 
     id: int
-    """Identity over days in its cluster; NEIGHBOUR_ID outside the tagged one."""
+    """Its ID across days, or `NEIGHBOR_ID` outside the tagged cluster."""
     diameter_mm: float
     center_mm: F32
 
     @property
     def in_target(self) -> bool:
+        """Whether it belongs to the tagged cluster."""
         return self.id != NEIGHBOUR_ID
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Scene:
-    """Everything that the renderer draws, and the truth about it."""
+    """The meshes to render and their ground truth."""
 
     meshes: tuple[Mesh, ...]
     fruitlets: tuple[SceneFruitlet, ...]
@@ -59,13 +59,13 @@ class Scene:
     style: Style
 
     def changed(self, change: Callable[[Mesh], Mesh], *parts: MeshPart) -> Scene:
-        """The same scene with all its things of some kinds changed."""
+        """Return the scene with a change applied to all meshes of the given kinds."""
         return replace(self, meshes=tuple(change(m) if m.part in parts else m for m in self.meshes))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class HungCluster:
-    """Where the fruitlets of a tagged cluster and its tag hang on one day."""
+    """The positions of a tagged cluster's fruitlets and tag on one day."""
 
     fruitlets: tuple[SceneFruitlet, ...]
     tag_center_mm: F32
@@ -73,9 +73,7 @@ class HungCluster:
 
 
 def hung_cluster(plan: ClusterPlan, day: float) -> HungCluster:
-    """The places that `build_scene` gives them, without anything to look at: a hundredth of the
-    time.
-    """
+    """Return the positions that `build_scene` would give, 100 times faster without meshes."""
     fixed, moving = _random(plan, day)
     style = Style.draw(fixed)
     fruitlets = _hang(fixed, moving, plan, day, style).fruitlets
@@ -84,7 +82,7 @@ def hung_cluster(plan: ClusterPlan, day: float) -> HungCluster:
 
 
 def build_scene(plan: ClusterPlan, day: float) -> Scene:
-    """The scene of one tagged cluster on one day."""
+    """Build the scene of a tagged cluster on one day."""
     fixed, moving = _random(plan, day)
     style = Style.draw(fixed)
     target = _hang(fixed, moving, plan, day, style)
@@ -100,7 +98,7 @@ def build_scene(plan: ClusterPlan, day: float) -> Scene:
 
 
 def with_covered_tag(scene: Scene, share: float) -> Scene:
-    """The same scene with a leaf across the tag that hides its upper share from the operator."""
+    """Add a leaf that occludes the upper `fraction` of the tag."""
     length_mm, width_mm = 3.0 * TAG_SIZE_MM, 1.5 * TAG_SIZE_MM
     leaf = shapes.leaf(length_mm, width_mm, 0.15, 0.1, 0.0, scene.style.leaf)
     lower_edge_mm = (share - 0.5) * TAG_SIZE_MM
@@ -114,11 +112,11 @@ def with_covered_tag(scene: Scene, share: float) -> Scene:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Hung:
-    """The target's fruitlets in their places, and what their surfaces are made of."""
+    """The target's placed fruitlets and their surface parameters."""
 
     fruitlets: list[SceneFruitlet]
     placed: list[spur.HungFruitlet]
-    """In the spur's own frame, before it is turned and shifted."""
+    """Positions in the spur's frame, before its rotation and shift."""
     skins: list[F32]
     detail_seeds: list[int]
     leaves: list[Mesh]
@@ -127,7 +125,7 @@ class _Hung:
 
 
 def _random(plan: ClusterPlan, day: float) -> tuple[np.random.Generator, np.random.Generator]:
-    """For what stays as it is over the days, and for what moves."""
+    """Return one generator for what is fixed across days and one for what moves."""
     moving = np.random.default_rng([plan.seed, 3, round(day * 24)])
     return np.random.default_rng([plan.seed, 2]), moving
 
@@ -178,7 +176,7 @@ def _target_meshes(target: _Hung, style: Style) -> list[Mesh]:
 def _neighbour(
     rng: np.random.Generator, style: Style, first_index: int, tag_mm: F32
 ) -> tuple[list[Mesh], list[SceneFruitlet]]:
-    """Another cluster of the same tree, 60 to 250 mm away."""
+    """Build another cluster of the same tree, 60 to 250 mm away."""
     along = spur.heading(rng)
     sizes = [
         TrueSize(float(rng.uniform(5, 19)), float(rng.uniform(1.02, 1.15)))
@@ -198,7 +196,7 @@ def _neighbour(
 
 
 def _neighbour_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
-    """Where a neighbour's spur is; a tag is hung where no other cluster could be meant."""
+    """Draw a neighboring spur's position, keeping it clearly farther from the tag."""
     for _ in range(30):
         angle, away = rng.uniform(0, 2 * np.pi), rng.uniform(75, 230)
         depth = float(np.clip(rng.normal(25, 50), -70, 160))
@@ -209,14 +207,14 @@ def _neighbour_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
 
 
 def _tag_home(plan: ClusterPlan) -> F32:
-    """Where the tag hangs when no wind moves it, before it is pushed clear of fruitlets."""
+    """Return the tag's rest position, before wind and before it is moved clear of fruitlets."""
     rng = np.random.default_rng([plan.seed, 6])
     angle, away = rng.uniform(-0.6, np.pi + 0.6), rng.uniform(36, 62)
     return np.array([away * np.cos(angle), away * np.sin(angle), rng.uniform(-32, 6)], np.float32)
 
 
 def _clutter(rng: np.random.Generator, style: Style) -> list[Mesh]:
-    """The twig that carries the spur, leaves near and far, branches and maybe the trunk."""
+    """Build the spur's twig, near and far leaves, branches and sometimes the trunk."""
     wood = style.wood
     back = np.array([rng.normal(0, 60), rng.normal(0, 40), rng.uniform(20, 70)], np.float32)
     meshes = [_limb(np.zeros(3, np.float32), back, 2.2, 4.0, wood)]
@@ -258,7 +256,7 @@ def _tag(
     style: Style,
     beside: list[SceneFruitlet],
 ) -> tuple[list[Mesh], F32, F32]:
-    """The printed tag on a card that hangs on a string beside the cluster."""
+    """Build the tag on a card that hangs from a string next to the cluster."""
     center = (home_mm + moving.normal(0, 1, 3) * TAG_SHIFT_MM * [1, 0.5, 0.6]).astype(np.float32)
     center = _clear_of(center, beside)
     swing = moving.normal(0, 1, 3) * TAG_SWING_RAD
@@ -277,7 +275,7 @@ def _tag(
 
 
 def _clear_of(center_mm: F32, fruitlets: list[SceneFruitlet]) -> F32:
-    """Pushed away from the spur until no fruitlet hangs in front of the card."""
+    """Move the card away from the spur until no fruitlet is in front of it."""
     outward = center_mm[:2] / np.linalg.norm(center_mm[:2])
     moved = center_mm.copy()
     for _ in range(30):

@@ -12,15 +12,15 @@ from fieldcam.values import GeoPoint, Position
 SEED = 13
 TREES, PER_TREE = 10, 5
 DAYS = (0, 4, 8)
-"""Of its visits."""
+"""The days of the demo season's visits."""
 SPRAY_DAYS = (-8, -1)
 FROST_DAY = 5.0
-"""In the night before it."""
+"""The frost occurs during the night before this day."""
 LOW_TREES = 3
-"""The last ones of the row stand in the hollow where the cold air gathers."""
+"""The number of trees at the end of the row that are in a frost pocket."""
 GATE = GeoPoint(42.2531, -72.3601)
 PER_ROW, STEP_M, BETWEEN_ROWS_M = 5, 14.0, 20.0
-"""Tagged trees of a row, from one to the next, and to the next row that has some."""
+"""The tagged trees per row, their spacing, and the distance between sampled rows."""
 GPS_ERROR_M = 1.5
 _KILLED_SHARE = 0.6
 _VARIETY = Variety(mean_diameter_mm=6.6, persist_share=0.36, elongation=1.08)
@@ -28,7 +28,7 @@ _VARIETY = Variety(mean_diameter_mm=6.6, persist_share=0.36, elongation=1.08)
 
 @dataclass(frozen=True, slots=True)
 class LostTag:
-    """A card that was gone on the last visit, and the one that was hung in its place."""
+    """A tag that was missing on the last visit, and its replacement."""
 
     cluster_index: int
     new_tag_id: int
@@ -36,13 +36,13 @@ class LostTag:
 
 LOST = LostTag(17, 90)
 BROWN = (36, 42, 45)
-"""Clusters of the low trees whose fruitlets were cut open after the frost."""
+"""The clusters on the low trees whose fruitlets were cut open after the frost."""
 UNDECIDED = TREES * PER_TREE - 1
-"""Index of the cluster before which the season's last visit was left: it has lost a fruitlet."""
+"""The index of the cluster at which the last visit was interrupted. It has lost a fruitlet."""
 
 
 def season_block() -> BlockPlan:
-    """Equal each time."""
+    """Return the demo season's block, which is always the same."""
     block = BlockPlan.plan(SEED, TREES * PER_TREE, _VARIETY)
     low = (TREES - LOW_TREES) * PER_TREE
     clusters = [_frosted(each) if at >= low else each for at, each in enumerate(block.clusters)]
@@ -51,7 +51,7 @@ def season_block() -> BlockPlan:
 
 
 def position_of(cluster_index: int, visit: int) -> Position:
-    """What a receiver says at a cluster; its errors hold on for a whole walk."""
+    """Return a simulated GPS position whose error is correlated within a visit."""
     row, along = divmod(cluster_index // PER_TREE, PER_ROW)
     drift, own = (np.random.default_rng([SEED, visit, *of]) for of in ((), (cluster_index,)))
     errors = GPS_ERROR_M * drift.standard_normal(2) + 0.5 * own.standard_normal(2)
@@ -60,7 +60,7 @@ def position_of(cluster_index: int, visit: int) -> Position:
 
 
 def _frosted(plan: ClusterPlan) -> ClusterPlan:
-    """Of each cluster the largest fruitlet is spared."""
+    """Apply frost damage, sparing the cluster's largest fruitlet."""
     rng = np.random.default_rng([plan.seed, 9])
     largest = max(plan.fruitlets, key=lambda each: each.diameter_mm(FROST_DAY))
 
@@ -74,7 +74,7 @@ def _frosted(plan: ClusterPlan) -> ClusterPlan:
 
 
 def _one_less(plan: ClusterPlan) -> ClusterPlan:
-    """Its smallest fruitlet falls between the last two visits, and no other one."""
+    """Make only the smallest fruitlet fall, between the last two visits."""
     smallest = min(plan.fruitlets, key=lambda each: each.first_diameter_mm)
 
     def falls(each: FruitletPlan) -> float:

@@ -1,4 +1,4 @@
-"""From light to an 8-bit picture: lens, exposure, noise, Bayer filter, tone curve."""
+"""A camera sensor model: lens, exposure, noise, Bayer filter and tone curve."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from fieldcam.values import ImageU8, PixelFormat
 
 @dataclass(frozen=True, slots=True)
 class Sensor:
-    """What both eyes share in one exposure."""
+    """The sensor parameters of one exposure."""
 
     exposure: float
     gamma: float
@@ -22,7 +22,7 @@ class Sensor:
     lens_blur_px: float
     """Gaussian sigma of the lens in focus."""
     defocus_px: float
-    """Extra sigma for each 10 % that a point is away from the focused range."""
+    """The extra sigma for each 10% that a point is away from the focus distance."""
     focus_mm: float
     shake_px: float
     shake_rad: float
@@ -55,7 +55,7 @@ class Sensor:
         )
 
     def other_eye(self) -> Sensor:
-        """The second eye: nearly the same exposure, other noise and vignetting."""
+        """Return the second camera's sensor, with similar exposure and different noise."""
         rng = np.random.default_rng([self.seed, 1])
         return replace(
             self,
@@ -67,7 +67,7 @@ class Sensor:
         )
 
     def expose(self, radiance: F32, depth_mm: F32, center_px: tuple[float, float]) -> ImageU8:
-        """Picture (h, w, 3) of a window; `center_px` is the image centre in the window."""
+        """Return a window's (h, w, 3) image. `center_px` is the image center in the window."""
         rng = np.random.default_rng(self.seed)
         light = self._through_lens(radiance, depth_mm)
         light *= (self.exposure * self._falloff((light.shape[0], light.shape[1]), center_px))[
@@ -101,7 +101,7 @@ class Sensor:
 
 
 def _streak(length_px: float, angle_rad: float) -> F32:
-    """A line-shaped kernel for a camera that moved during the flash."""
+    """Return a line kernel for motion blur."""
     half = int(np.ceil(length_px)) + 1
     rows, columns = np.mgrid[-half : half + 1, -half : half + 1]
     along = columns * np.cos(angle_rad) + rows * np.sin(angle_rad)
@@ -111,13 +111,13 @@ def _streak(length_px: float, angle_rad: float) -> F32:
 
 
 def _smudges(rng: np.random.Generator, shape: tuple[int, int], strength: float) -> F32:
-    """Soft spots of dirt on the window in front of the lens."""
+    """Return soft attenuation spots that model dirt on the lens window."""
     coarse = rng.normal(0, 1, (7, 9)).astype(np.float32)
     spots = cv2.resize(coarse, (shape[1], shape[0]), interpolation=cv2.INTER_CUBIC)
     return np.asarray(1 - strength * np.clip(spots - 0.6, 0, 1), np.float32)
 
 
 def _demosaiced(picture: ImageU8) -> ImageU8:
-    """What a colour filter array and its interpolation leave of a picture."""
+    """Pass an image through a Bayer filter and demosaic it."""
     raw = mosaic(picture, PixelFormat.BAYER_RG8)
     return np.asarray(cv2.cvtColor(raw, cv2.COLOR_BayerRGGB2RGB), np.uint8)

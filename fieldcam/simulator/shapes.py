@@ -17,11 +17,10 @@ Rgb = F32 | tuple[float, float, float]
 def fruitlet(
     diameter_mm: float, elongation: float, skin: F32, gloss: float, index: int, segments: int = 64
 ) -> Mesh:
-    """A slightly elongated fruitlet with shallow hollows at both ends.
+    """Build a slightly elongated fruitlet with shallow hollows at both ends.
 
-    The cross-section at its equator is a circle of `diameter_mm`, which is
-    therefore the short axis of its silhouette from every side. `skin` is
-    (3, 3): linear RGB at the stem end, the equator and the calyx end.
+    Its equator is a circle of `diameter_mm`, which is therefore the minor axis of its silhouette
+    from any direction. `skin` is (3, 3) linear RGB at the stem end, the equator and the calyx end.
     """
     radius, half_length = diameter_mm / 2, diameter_mm / 2 * elongation
     polar: F32 = np.linspace(0.0, np.pi, segments // 2 + 1, dtype=np.float32)
@@ -46,7 +45,7 @@ def fruitlet(
 
 
 def grid_normals_closed(points: F32) -> F32:
-    """Normals of a grid whose last column repeats its first (V, 3)."""
+    """Return the (V, 3) normals of a grid whose last column repeats its first."""
     wrapped = np.concatenate([points[:, -2:-1], points, points[:, 1:2]], axis=1)
     rows, columns = points.shape[:2]
     normals = grid_normals(wrapped).reshape(rows, columns + 2, 3)[:, 1:-1]
@@ -55,7 +54,7 @@ def grid_normals_closed(points: F32) -> F32:
 
 
 def _blend(colors: F32, position: Floats) -> F32:
-    """Linear interpolation of three colours at positions 0 to 1 (N, 3)."""
+    """Interpolate three colors at positions from 0 to 1, returning (N, 3)."""
     knots = np.array([0.0, 0.5, 1.0])
     return np.stack([np.interp(position, knots, colors[:, c]) for c in range(3)], axis=-1).astype(
         np.float32
@@ -70,9 +69,9 @@ def sepals(
     color: Rgb,
     count: int = 5,
 ) -> list[Mesh]:
-    """The dried calyx lobes at the fruitlet's far end.
+    """Build the dried calyx lobes at a fruitlet's far end.
 
-    `spread` is 0 for lobes closed along the axis and 1 for lobes laid flat.
+    `spread` is 0 for lobes closed along the axis and 1 for flat ones.
     """
     base_z = diameter_mm / 2 * elongation * 0.84
     ring = diameter_mm * 0.11
@@ -98,7 +97,7 @@ def sepals(
 def leaf(
     length_mm: float, width_mm: float, bend_rad: float, fold_rad: float, teeth: float, color: Rgb
 ) -> Mesh:
-    """A leaf blade, bent down along its length and folded along its midrib."""
+    """Build a leaf blade, bent along its length and folded along its midrib."""
     rows, columns = 37, 9
     along = np.linspace(0, 1, rows, dtype=np.float32)
     outline = np.clip(np.sin(np.pi * along**0.8), 0, 1) ** 0.75
@@ -123,7 +122,7 @@ def leaf(
 
 
 def tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int = 10) -> Mesh:
-    """A round stem along a path (N, 3) with a radius at each point (N,)."""
+    """Build a round stem along an (N, 3) path with (N,) radii."""
     heading = np.gradient(path_mm, axis=0)
     heading /= np.maximum(np.linalg.norm(heading, axis=1, keepdims=True), 1e-6)
     helper = np.array([0.31, 0.77, 0.56])
@@ -146,7 +145,7 @@ def tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int
 
 
 def arc(start_mm: F32, end_mm: F32, sag_mm: float, points: int = 12) -> F32:
-    """A path from start to end that sags towards +y, gravity's direction (N, 3)."""
+    """Return an (N, 3) path from start to end that sags toward +y (gravity)."""
     t = np.linspace(0, 1, points, dtype=np.float32)[:, None]
     path = start_mm + (end_mm - start_mm) * t
     path[:, 1] += (4 * sag_mm * t * (1 - t))[:, 0]
@@ -154,7 +153,7 @@ def arc(start_mm: F32, end_mm: F32, sag_mm: float, points: int = 12) -> F32:
 
 
 def tag_card(card_mm: float, paper: Rgb) -> Mesh:
-    """A square card; `local` is (x, y, 0) in mm from its centre, for its print."""
+    """Build a square card whose `local` coordinates are (x, y, 0) in mm from its center."""
     side = np.linspace(-card_mm / 2, card_mm / 2, 5, dtype=np.float32)
     x, y = np.meshgrid(side, side)
     bow = 0.0004 * (x**2 - y**2)

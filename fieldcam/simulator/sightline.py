@@ -9,17 +9,17 @@ from fieldcam.simulator.scene import CARD_MM, Scene
 from fieldcam.values import TAG_SIZE_MM
 
 _SAMPLES = 12
-"""Points to a side of the print that are looked for from each eye."""
+"""The number of sample points along each side of the tag."""
 _ON_CARD = 0.9995
-"""Share of the way to the card beyond which a hit is the card's own surface."""
+"""A hit beyond this fraction of the distance to the tag is the tag itself."""
 
 
 HIDING = (MeshPart.LEAF, MeshPart.STEM, MeshPart.BARK)
-"""What a free hand parts, and the wood behind which nobody hangs a tag."""
+"""The parts that are removed: a hand moves leaves and stems, and nobody hangs a tag behind wood."""
 
 
 def hiding_the_tag(scene: Scene, pose: EyePose, eyes_x_mm: tuple[float, ...]) -> set[int]:
-    """Indices of the leaves, stems and wood that hide a part of the tag from an eye."""
+    """Return the indices of the leaves, stems and wood that occlude the tag from a camera."""
     points = pose.apply(_print_mm(scene))
     moved = {
         index: mesh.moved(pose.rotation, pose.translation_mm)
@@ -39,7 +39,7 @@ def hiding_the_tag(scene: Scene, pose: EyePose, eyes_x_mm: tuple[float, ...]) ->
 
 
 def _print_mm(scene: Scene) -> F32:
-    """Points (N, 3) all over the print, in the scene's frame."""
+    """Return (N, 3) sample points on the tag, in the scene frame."""
     side = np.linspace(-0.55, 0.55, _SAMPLES, dtype=np.float32) * np.float32(TAG_SIZE_MM)
     x, y = np.meshgrid(side, side)
     flat = np.stack([x.ravel(), y.ravel(), np.zeros(x.size, np.float32)], axis=1)
@@ -47,7 +47,7 @@ def _print_mm(scene: Scene) -> F32:
 
 
 def _may_hide(mesh: Mesh, eye: F32, tag_mm: F32) -> bool:
-    """Whether the mesh's bounding ball reaches into the line from an eye to the card."""
+    """Return whether a mesh's bounding sphere is near the line from a camera to the tag."""
     middle = (mesh.vertices_mm.min(axis=0) + mesh.vertices_mm.max(axis=0)) / 2
     reach_mm = float(np.linalg.norm(mesh.vertices_mm - middle, axis=1).max())
     line, offset = tag_mm - eye, middle - eye

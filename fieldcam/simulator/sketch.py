@@ -1,8 +1,8 @@
-"""A cluster's picture and reading without rendering and without networks.
+"""Fast synthetic images and results that need neither ray tracing nor networks.
 
-The truth is that of the simulated orchard, and places are those that its rendered pictures
-show; sizes have the errors that the camera's own have. A hundred of them take seconds, so
-that a whole season can be shown to somebody who has just begun.
+Positions match the rendered orchard, and sizes have the camera's typical errors. Fruitlets are
+painted as spheres, with depth and object IDs for occlusion. A hundred sketches take seconds, so a
+new user can explore a whole season.
 """
 
 from __future__ import annotations
@@ -37,26 +37,26 @@ from fieldcam.values import (
 from fieldcam.vision.judging.verdicts import combine_findings, judge_count
 
 SMALLER = 4
-"""A sketch has one pixel for so many of the camera's, each way."""
+"""The downsampling factor of a sketch relative to the camera."""
 FOUND_FROM, SIZED_FROM = 0.12, 0.45
-"""Visible shares from which a fruitlet is seen at all, and gets a size."""
+"""The visible fractions needed for a fruitlet to be detected and to be sized."""
 _CLOUD_POINTS = 60
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ClusterSketch:
-    """One picture of a cluster, and what an analysis would say of it."""
+    """A sketched capture of a cluster with its synthetic result."""
 
     raw: RawPair
     text: str
-    """The reading, as `codec.readings` writes it."""
+    """The serialized result."""
     fruit: tuple[FruitletPlan, ...]
-    """Who is who: the true one of each fruitlet of the reading, by its id."""
+    """The true fruitlet of each detection, by detection ID."""
 
 
 @dataclass(frozen=True, slots=True)
 class SketchedVisit:
-    """When a cluster is taken, and under which tag."""
+    """The day and tag of a sketched capture."""
 
     day: int
     tag_id: int
@@ -65,7 +65,7 @@ class SketchedVisit:
 def sketches(
     block: BlockPlan, cluster_index: int, visits: Sequence[SketchedVisit]
 ) -> Iterator[ClusterSketch]:
-    """A cluster's pictures, the earliest first; equal arguments give equal ones."""
+    """Yield a cluster's sketches in date order, deterministically."""
     before: int | None = None
     for visit in visits:
         sketch, before = _sketch(block, cluster_index, visit, before)
@@ -73,7 +73,7 @@ def sketches(
 
 
 def small_camera(camera: Calibration) -> Calibration:
-    """The same camera with fewer and larger pixels."""
+    """Return a calibration downsampled to the sketch resolution."""
     return Calibration(
         camera.width_px // SMALLER,
         camera.height_px // SMALLER,
@@ -87,7 +87,7 @@ def small_camera(camera: Calibration) -> Calibration:
 def _sketch(
     block: BlockPlan, cluster_index: int, visit: SketchedVisit, before: int | None
 ) -> tuple[ClusterSketch, int]:
-    """With the number of fruitlets that are seen."""
+    """Return a sketch and its number of detected fruitlets."""
     plan, camera = block.clusters[cluster_index], calibration_of(block)
     hung = hung_cluster(plan, visit.day)
     pose = stand(plan, hung.tag_center_mm, visit.day, 0, camera)
@@ -120,7 +120,7 @@ def _sketch(
 def _read(
     balls: Sequence[Ball], seen: PaintedEye, camera: Calibration, rng: np.random.Generator
 ) -> dict[int, Fruitlet]:
-    """Those balls that show enough, in no telling order: ids say nothing of who is who."""
+    """Detect the sufficiently visible spheres, shuffled so that IDs do not reveal identity."""
     sds = stated_sds_mm(rng, len(balls))
     errors = rng.normal(0.0, sds)
     found: dict[int, Fruitlet] = {}
@@ -170,7 +170,7 @@ def _fruitlet(
 
 
 def _surface(center_mm: F32, radius_mm: float) -> Points:
-    """Points of the half that faces the camera, spread evenly."""
+    """Return evenly spread points on the hemisphere that faces the camera."""
     step = np.arange(_CLOUD_POINTS)
     z = -(step + 0.5) / _CLOUD_POINTS
     around, level = step * np.pi * (3 - np.sqrt(5)), np.sqrt(1 - z**2)

@@ -25,7 +25,7 @@ class TrueSize:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class HungFruitlet:
-    """Where a fruitlet hangs: centre (3,) in mm and unit axis (3,) from stem to calyx."""
+    """A fruitlet's (3,) center in mm and (3,) unit axis from stem to calyx."""
 
     size: TrueSize
     center_mm: F32
@@ -33,13 +33,13 @@ class HungFruitlet:
 
 
 def heading(rng: np.random.Generator) -> F32:
-    """A spur's direction (3,): mostly towards the operator, any side up."""
+    """Draw a spur's (3,) direction, which points mostly toward the operator."""
     toward = np.array([rng.normal(0, 0.6), rng.normal(0.1, 0.6), -1.0])
     return _unit(toward)
 
 
 def stem_directions(rng: np.random.Generator, count: int, along: F32) -> F32:
-    """Unit stem directions (count, 3): the king along the spur, the others around it."""
+    """Draw (count, 3) stem directions, with the king along the spur and the others around it."""
     first, second = _frame(along)
     start = rng.uniform(0, 2 * np.pi)
     directions = [_unit(along + 0.2 * rng.normal(size=3))]
@@ -54,9 +54,9 @@ def stem_directions(rng: np.random.Generator, count: int, along: F32) -> F32:
 def hang(
     rng: np.random.Generator, sizes: list[TrueSize], directions: F32, stems_mm: Floats, sag: float
 ) -> list[HungFruitlet]:
-    """Put fruitlets at the ends of their stems, let them sag, and push them apart.
+    """Place fruitlets at the ends of their stems, let them sag and push them apart.
 
-    The stems have `directions` (N, 3) and lengths (N,).
+    The stems have (N, 3) `directions` and (N,) lengths.
     """
     down = np.array([0, 1.0, 0])
     bent = np.stack(
@@ -86,7 +86,7 @@ def fruitlet_meshes(
     skin: F32,
     segments: int,
 ) -> list[Mesh]:
-    """The fruitlet, its calyx and its stem, placed in the spur's frame; `skin` is RGB (3,)."""
+    """Build a fruitlet with its calyx and stem in the spur's frame. `skin` is (3,) RGB."""
     size = placed.size
     rotation = _to_axis(placed.axis, rng.uniform(0, 2 * np.pi))
     parts = [
@@ -120,7 +120,7 @@ def fruitlet_meshes(
 
 
 def leaf_meshes(rng: np.random.Generator, style: Style, along: F32, count: int) -> list[Mesh]:
-    """Leaves on petioles around the spur, leaning away from its direction `along` (3,)."""
+    """Build leaves on petioles around the spur, leaning away from its (3,) direction."""
     first, second = _frame(along)
     meshes = []
     for _ in range(count):
@@ -139,7 +139,7 @@ def leaf_meshes(rng: np.random.Generator, style: Style, along: F32, count: int) 
 def blade(
     rng: np.random.Generator, style: Style, foot_mm: F32, direction: F32, scale: float = 1.0
 ) -> Mesh:
-    """One leaf blade that starts at a point (3,) and runs along a direction (3,)."""
+    """Build one leaf blade from a (3,) point along a (3,) direction."""
     length = rng.uniform(30, 75) * scale
     mesh = shapes.leaf(
         length,
@@ -159,13 +159,13 @@ def _unit(vector: Floats) -> F32:
 
 
 def _frame(along: F32) -> tuple[F32, F32]:
-    """Two unit vectors that make a frame with a direction."""
+    """Return two unit vectors that form an orthonormal frame with a direction."""
     first = _unit(np.cross(along, [0.3, 0.5, 0.81]))
     return first, _unit(np.cross(along, first))
 
 
 def _to_axis(axis: F32, twist_rad: float) -> F32:
-    """A rotation that takes +z to an axis, after a twist about +z."""
+    """Return a rotation that twists about +z and then maps +z to an axis."""
     first, second = _frame(axis)
     turned = np.stack([first, second, axis], axis=1)
     if np.linalg.det(turned) < 0:

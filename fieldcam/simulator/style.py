@@ -1,7 +1,7 @@
-"""How things look in one scene: colours, gloss, leaf shape, dirt.
+"""The colors, gloss and procedural textures of a scene.
 
-Colours are linear RGB reflectances. They vary widely on purpose, from woolly
-grey-green fruitlets after bloom to red ones, from fresh to dull leaves.
+Colors are linear RGB reflectances. They vary widely on purpose, from fuzzy gray-green fruitlets
+after bloom to red ones, and from fresh to dull leaves. Textures use object-fixed coordinates.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ _WOOD = np.array([[0.16, 0.12, 0.09], [0.24, 0.20, 0.16], [0.12, 0.10, 0.09], [0
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Style:
-    """The looks that all things of one scene share."""
+    """The appearance shared by all objects in a scene."""
 
     skin: F32
     """(3, 3): reflectance at the stem end, the equator and the calyx end."""
     skin_spread: float
     skin_gloss: float
     wool: float
-    """0 smooth skin to 1 felt of young fruitlets."""
+    """From 0 for smooth skin to 1 for the fuzz of young fruitlets."""
     leaf: F32
     leaf_width: float
     leaf_teeth: float
@@ -41,7 +41,7 @@ class Style:
 
     @classmethod
     def draw(cls, rng: np.random.Generator) -> Style:
-        """Draw one look."""
+        """Draw a random style."""
         green = _mixed(rng, _GREENS)
         blush = _mixed(rng, _REDS)
         redness = float(
@@ -68,12 +68,12 @@ class Style:
 
 
 def _mixed(rng: np.random.Generator, palette: Floats) -> F32:
-    """A random convex mix of a palette's colours (3,), slightly off in brightness."""
+    """Return a random (3,) convex mix of a palette, with varied brightness."""
     weights = rng.dirichlet(np.full(len(palette), 0.6))
     return (weights @ palette * rng.uniform(0.75, 1.3)).astype(np.float32)
 
 
 def varied(rng: np.random.Generator, color: F32, spread: float) -> F32:
-    """A colour (3,) near another, in brightness and in hue."""
+    """Return a (3,) color with slightly varied brightness and hue."""
     shift = rng.normal(0, spread, 3) * 0.5 + rng.normal(0, spread)
     return np.clip(color * np.exp(shift), 0.01, 0.95).astype(np.float32)

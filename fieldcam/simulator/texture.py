@@ -14,7 +14,7 @@ _CELL_PX = 16
 
 
 def noise(points: F32, period: float) -> F32:
-    """Smooth noise in -1 to 1 at points (N, 3), one lattice cell per `period`."""
+    """Return smooth noise from -1 to 1 at (N, 3) points, with one cell per `period`."""
     scaled = points / period
     low = np.floor(scaled)
     t = (scaled - low).astype(np.float32)
@@ -37,13 +37,13 @@ def noise(points: F32, period: float) -> F32:
 
 
 def grain(points: F32, period: float) -> F32:
-    """Blocky noise in -1 to 1 at points (N, 3): cheap, for fine detail."""
+    """Return cheap blocky noise from -1 to 1 at (N, 3) points, for fine detail."""
     i = np.floor(points / period).astype(np.int32) & (_TILE - 1)
     return np.asarray(_LATTICE.reshape(-1)[(i[:, 0] * _TILE + i[:, 1]) * _TILE + i[:, 2]])
 
 
 def tag_image(tag_id: int) -> F32:
-    """The tag's print (H, H) at _CELL_PX pixels a bit, 1 white and 0 black."""
+    """Return a tag's (H, H) image at `_CELL_PX` pixels per cell, with 1 white and 0 black."""
     white = np.pad(tag_cells(tag_id), 1, constant_values=255)
     printed = np.kron(white, np.ones((_CELL_PX, _CELL_PX), np.uint8))
     return np.asarray(printed / 255, np.float32)
@@ -53,7 +53,7 @@ def reflectance(
     albedo: F32, local: F32, part: ImageU8, thing: npt.NDArray[np.int32],
     style: Style, tag_print: F32,
 ) -> F32:  # fmt: skip
-    """Patterned reflectance (N, 3) from the plain one of each hit's thing."""
+    """Return the (N, 3) textured reflectance of hits from their base albedo."""
     shifted = local + (thing % 97)[:, None].astype(np.float32) * np.float32(7.31)
     out = albedo * (1 + 0.10 * noise(shifted, 2.3))[:, None]
     out *= (1 + 0.05 * grain(shifted, 0.23))[:, None]
@@ -68,7 +68,7 @@ def reflectance(
 
 
 def _skin(local: F32, shifted: F32, style: Style) -> F32:
-    """Lenticels, patches of blush and the felt of young fruitlets."""
+    """Return the texture of lenticels, blush and the fuzz of young fruitlets."""
     dots = np.clip(noise(shifted, 0.7) - 0.62, 0, 1) * 1.6
     patches = 0.12 * noise(shifted, 5.0)
     felt = style.wool * (0.22 * grain(shifted, 0.16) + 0.16 * noise(shifted, 0.45))
@@ -78,7 +78,7 @@ def _skin(local: F32, shifted: F32, style: Style) -> F32:
 
 
 def _veins(local: F32, shifted: F32, style: Style) -> F32:
-    """A pale midrib and side veins, between blades of uneven green."""
+    """Return the texture of a pale midrib and side veins on uneven green."""
     side = np.abs(local[:, 1])
     midrib = np.exp(-((side / 0.7) ** 2))
     phase = (local[:, 0] - 0.9 * side) / 6.5
@@ -93,7 +93,7 @@ def _bark(local: F32, shifted: F32, style: Style) -> F32:
 
 
 def _print(local: F32, tag_print: F32) -> F32:
-    """The printed black of the tag; the card's margin stays paper."""
+    """Return the tag's ink pattern, leaving the card's margin white."""
     bit_mm = TAG_SIZE_MM / 8
     size = tag_print.shape[0]
     place = (local[:, :2] / bit_mm + 5) * _CELL_PX

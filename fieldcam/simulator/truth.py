@@ -1,4 +1,4 @@
-"""What is really there: the truth that belongs to a simulated capture."""
+"""The ground truth of a simulated capture."""
 
 from dataclasses import dataclass
 
@@ -12,49 +12,49 @@ from fieldcam.values import BoolMask, FloatMap, Mask
 SAME_PX = 0.5
 """Disparities that differ by less belong to one surface."""
 NEARER_PX = 1.5
-"""Something whose disparity is larger by this stands in front."""
+"""An object whose disparity is larger by this much is in front."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class TrueFruitlet:
-    """One fruitlet that stands at least partly in the left image."""
+    """A fruitlet that is at least partly inside the left image."""
 
     id: int
-    """Identity over the days of its cluster; -1 for another cluster's fruitlet."""
+    """Its ID across days, or -1 if it belongs to another cluster."""
     in_target: bool
     diameter_mm: float
     center_mm: tuple[float, float, float]
-    """Its middle in the camera frame, behind the visible surface."""
+    """Its center in the camera frame, behind the visible surface."""
     center_px: tuple[float, float]
     box_px: tuple[float, float, float, float]
-    """Of the visible part; of the whole silhouette where nothing is visible."""
+    """The box of the visible part, or of the whole silhouette if nothing is visible."""
     visible: Mask
     whole: Mask
     whole_area_px: int
-    """Of the whole silhouette, also beyond the image's border."""
+    """The area of the whole silhouette, including any part outside the image."""
 
     @property
     def range_mm(self) -> float:
-        """Depth of its centre before the left eye."""
+        """The depth of its center."""
         return self.center_mm[2]
 
     @property
     def visible_fraction(self) -> float:
-        """Of its outline, as the left eye sees it."""
+        """The fraction of its silhouette that is visible in the left image."""
         return self.visible.area_px / max(self.whole_area_px, 1)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Truth:
-    """Truth in the rectified left image, and its disparity."""
+    """The ground truth in the rectified left image, including disparity."""
 
     tag_id: int
     tag_center_mm: tuple[float, float, float]
     fruitlets: tuple[TrueFruitlet, ...]
     left_disparity_px: FloatMap
-    """(H, W) NaN where nothing is hit."""
+    """(H, W), with NaN where nothing is hit."""
     left_matched: BoolMask
-    """(H, W) the point is also seen in the right image."""
+    """An (H, W) mask of the points that are also visible in the right image."""
 
     @property
     def target(self) -> tuple[TrueFruitlet, ...]:
@@ -63,7 +63,7 @@ class Truth:
 
 
 def truth_of(renderer: Renderer, left: EyeView, right: EyeView) -> Truth:
-    """Of what both eyes see through their windows, which have the same rows."""
+    """Compute the ground truth from left and right views that cover the same rows."""
     x, y, z = renderer.pose.apply(renderer.scene.tag_center_mm).tolist()
     return Truth(
         tag_id=renderer.scene.tag_id,
@@ -75,7 +75,7 @@ def truth_of(renderer: Renderer, left: EyeView, right: EyeView) -> Truth:
 
 
 def disparity(renderer: Renderer, view: EyeView) -> FloatMap:
-    """Disparity (h, w) of one eye's view, NaN where nothing is hit."""
+    """Return a view's (h, w) disparity, with NaN where nothing is hit."""
     c = renderer.calibration
     with np.errstate(divide="ignore"):
         found = c.range_mm(view.depth_mm)
@@ -83,9 +83,9 @@ def disparity(renderer: Renderer, view: EyeView) -> FloatMap:
 
 
 def matched(renderer: Renderer, left: EyeView, right: EyeView) -> BoolMask:
-    """Pixels (h, w) whose point the right eye sees inside its image.
+    """Return an (h, w) mask of the left pixels that are visible in the right image.
 
-    The right view's depth answers for most; rays are cast at its edges only.
+    The right view's depth decides most pixels. Rays are cast only at its edges.
     """
     c, points = renderer.calibration, renderer.points_mm(left)
     with np.errstate(invalid="ignore"):
@@ -100,7 +100,7 @@ def matched(renderer: Renderer, left: EyeView, right: EyeView) -> BoolMask:
 def _compared(
     own: FloatMap, others: FloatMap, column: F32, other: EyeView
 ) -> tuple[BoolMask, BoolMask]:
-    """By the other view's disparity, of the same rows: what it sees, and where that is sure."""
+    """Return masks of what the other view sees, and of where its disparity is conclusive."""
     height, width = others.shape
     start = np.floor(np.nan_to_num(column, nan=-1e6)).astype(np.int64) - other.region.x0
     rows = np.arange(height)[:, None]
@@ -113,7 +113,7 @@ def _compared(
 
 
 def true_fruitlets(renderer: Renderer, view: EyeView) -> tuple[TrueFruitlet, ...]:
-    """All fruitlets whose silhouette reaches into the left view."""
+    """Return all fruitlets whose silhouette overlaps the left view."""
     soup = renderer.soup
     known = []
     for index, fruitlet in enumerate(renderer.scene.fruitlets):
@@ -146,13 +146,13 @@ def true_fruitlets(renderer: Renderer, view: EyeView) -> tuple[TrueFruitlet, ...
 
 
 def _outline_px(renderer: Renderer, vertices_mm: F32) -> F32:
-    """Silhouette of a convex thing in the left image, as a polygon (N, 2)."""
+    """Return the (N, 2) silhouette polygon of a convex object in the left image."""
     projected = renderer.calibration.places_px(vertices_mm).astype(np.float32)
     return np.asarray(cv2.convexHull(projected).reshape(-1, 2), np.float32)
 
 
 def _filled(outline: F32, view: EyeView) -> Mask | None:
-    """Pixels of the view whose centres lie inside a convex polygon."""
+    """Return the view's pixels whose centers are inside a convex polygon."""
     low = np.maximum(np.floor(outline.min(axis=0)).astype(int), [view.region.x0, view.region.y0])
     high = np.minimum(
         np.ceil(outline.max(axis=0)).astype(int) + 1, [view.region.x1, view.region.y1]
