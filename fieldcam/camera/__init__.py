@@ -1,1 +1,1 @@
-"""Flash stereo cameras: the port, and the cameras that need no hardware."""
+"""Stereo cameras with flash (USB3 Vision, simulated and replayed), and GPS."""

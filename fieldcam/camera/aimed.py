@@ -1,7 +1,7 @@
-"""A camera without hardware that takes whatever the walker stands before.
+"""A camera without hardware that captures whichever cluster the walk is at.
 
-It misbehaves on command, as a real one does unasked. Pictures are made ahead, so
-that the walker waits less for them.
+It can inject the faults of a real camera on command. Captures are prepared in advance, in a
+subprocess so that the UI process loads no imaging library.
 """
 
 import threading
@@ -20,22 +20,22 @@ from fieldcam.errors import CameraUnplugged, CaptureTimeout
 from fieldcam.values import Calibration, ImageU8, RawPair
 
 SLOW_S = 5.0
-"""A slow camera is given up after this time, whatever the deadline."""
+"""A slow camera times out after this long, whatever the deadline."""
 FLASH_S = 0.8
-"""Until the flash is charged again."""
+"""The flash's recharge time."""
 WALK_UP_S, FARTHEST = 3.0, 1.7
-"""How long the walker comes closer before a cluster, and from how many times its range."""
+"""The duration of the simulated approach to a cluster, and its starting distance as a multiple."""
 SHRUNK = 3
-"""A tag at 60 cm still has 26 px to a side then, three for each of its cells."""
+"""At this downsampling, a tag at 60 cm is still 26 px wide, or three pixels per cell."""
 
 
 class Mishap(StrEnum):
-    """What the camera can be told to do wrong; it lasts for one picture."""
+    """A fault to inject into the next capture."""
 
     UNPLUGGED = "unplugged"
-    """Lasts until it is plugged in again."""
+    """Lasts until it is cleared."""
     SLOW = "slow"
-    """Gives no pair before the deadline."""
+    """The pair does not arrive in time."""
     DARK = "dark"
     BLURRED = "blurred"
     MISPAIRED = "mispaired"
@@ -43,21 +43,21 @@ class Mishap(StrEnum):
 
 
 OF_THE_CABLE = (Mishap.UNPLUGGED, Mishap.SLOW)
-"""Here there is no picture; the others spoil it, and are faults of the simulator by name."""
+"""The faults that prevent a capture. The others degrade it and match simulator faults by value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """A picture to make."""
+    """A capture to produce."""
 
     tag_id: int
     view: int
-    """Counts the pictures of this cluster from 0."""
+    """The zero-based index of the capture for this cluster."""
     spoiled: Mishap | None = None
 
 
 class PictureSource(Protocol):
-    """Where the pictures come from."""
+    """A source of captures for a virtual camera."""
 
     @property
     def serials(self) -> tuple[str, str]: ...
@@ -67,22 +67,22 @@ class PictureSource(Protocol):
 
     @property
     def tag_ids(self) -> tuple[int, ...]:
-        """Of all clusters, in walking order."""
+        """The tags of all clusters, in walking order."""
         ...
 
     def make(self, wanted: Wanted) -> RawPair:
-        """One picture; waits for it."""
+        """Produce a capture, blocking until it is ready."""
         ...
 
 
 class AimedCamera:
-    """Takes the cluster that it is aimed at; that one and the next are made ahead.
+    """A camera that captures its current cluster and prefetches that one and the next.
 
-    It can be opened again after it was closed.
+    It can be reopened after it is closed.
     """
 
     def __init__(self, pictures: PictureSource, taken: Mapping[int, int] | None = None) -> None:
-        """`taken` says how many pictures of each tag there were before; their clock goes on."""
+        """Continue from `taken`, the number of earlier captures of each tag."""
         self._pictures = pictures
         self._lock = threading.Lock()
         self._maker: ThreadPoolExecutor | None = None
@@ -99,19 +99,21 @@ class AimedCamera:
 
     @property
     def serials(self) -> tuple[str, str]:
+        """The serial numbers of the left and right cameras."""
         return self._pictures.serials
 
     @property
     def calibration(self) -> Calibration | None:
+        """The source's calibration, if it has one."""
         return self._pictures.calibration
 
     @property
     def tag_ids(self) -> tuple[int, ...]:
-        """Of all clusters that it can be aimed at, in walking order."""
+        """The tags of all available clusters, in walking order."""
         return self._pictures.tag_ids
 
     def open(self) -> Self:
-        """Raises CameraUnplugged while it is told to be."""
+        """Open the camera, raising CameraUnpluggedError while that fault is active."""
         with self._lock:
             self._check_cable()
             self._maker = self._maker or ThreadPoolExecutor(1, thread_name_prefix="pictures")
@@ -119,14 +121,14 @@ class AimedCamera:
         return self
 
     def aim(self, tag_id: int | None) -> None:
-        """The walker stands before this cluster now; None: still before the last one."""
+        """Move to a cluster, or stay at the current one if `tag_id` is None."""
         with self._lock:
             if tag_id in self._pictures.tag_ids:
                 self._aim = tag_id
             self._make_ahead(self._aim, self._following)
 
     def make_first(self, tag_id: int, deadline_s: float) -> None:
-        """Wait until the picture that is due first is made, so that its shutter need not."""
+        """Wait until the first capture is prepared, so that the shutter responds at once."""
         self.aim(tag_id)
         self.open()
         with self._lock:
@@ -134,7 +136,7 @@ class AimedCamera:
         wait((making,), deadline_s)
 
     def misbehave(self, mishap: Mishap | None) -> None:
-        """Do this wrong from now on; None: behave again."""
+        """Set the fault to inject, or clear it with None."""
         with self._lock:
             self._mishap = mishap
             if mishap is Mishap.UNPLUGGED and not self._pulled.done():
@@ -144,20 +146,21 @@ class AimedCamera:
             self._make_ahead(self._aim, self._following)
 
     def press(self) -> None:
-        """As if its own shutter was pressed."""
+        """Simulate a press of the camera's shutter button."""
         if self._pressed is not None:
             self._pressed()
 
     def attend(self) -> None:
-        """Raises CameraUnplugged while it is told to be."""
+        """Raise CameraUnpluggedError while that fault is active."""
         with self._lock:
             self._check_cable()
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
+        """Register a callback for the shutter button."""
         self._pressed = pressed
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """The picture that comes next, as one sees it who walks up to it; None while it is made."""
+        """Return the next capture as seen on approach, or None while it is being prepared."""
         with self._lock:
             self._check_cable()
             wanted = self._wanted(self._aim)
@@ -170,7 +173,7 @@ class AimedCamera:
         return Preview(left, SHRUNK, monotonic() - self._flashed_s > FLASH_S)
 
     def capture(self, deadline_s: float) -> RawPair:
-        """The next view of the cluster that it is aimed at."""
+        """Return the next view of the current cluster."""
         with self._lock:
             self._check_cable()
             deadline_s = min(deadline_s, SLOW_S) if self._mishap is Mishap.SLOW else deadline_s
@@ -183,7 +186,7 @@ class AimedCamera:
         return (pulled if pulled in done else making).result()
 
     def close(self) -> None:
-        """What makes the pictures is left to its owner."""
+        """Stop prefetching. The source's owner is responsible for closing it."""
         with self._lock:
             if self._maker is not None:
                 self._maker.shutdown(wait=False, cancel_futures=True)
@@ -206,14 +209,14 @@ class AimedCamera:
             raise _unplugged()
 
     def _fire(self) -> Future[RawPair]:
-        """The promise of the picture; never kept where the camera is slow."""
+        """Return a future for the capture, which never completes if the camera is slow."""
         wanted, mishap = self._wanted(self._aim), self._mishap
         self._mishap = None
         if mishap is Mishap.SLOW:
             return Future()
         making = self._ahead.pop(wanted, None) or self._make(wanted)
         self._views[self._aim] += 1
-        # Most likely the walker goes on from here.
+        # The operator will most likely move on to the next cluster.
         self._make_ahead(self._following, self._aim)
         return making
 
@@ -223,7 +226,7 @@ class AimedCamera:
         return self._maker.submit(self._pictures.make, wanted)
 
     def _make_ahead(self, *tag_ids: int) -> None:
-        """These clusters in this order; what nobody waits for any more is dropped."""
+        """Prefetch these clusters in order, canceling captures that are no longer needed."""
         if self._maker is None:
             return
         wanted = [self._wanted(tag_id) for tag_id in dict.fromkeys(tag_ids)]
@@ -234,13 +237,13 @@ class AimedCamera:
                 self._ahead[each] = self._make(each)
 
     def _wanted(self, tag_id: int) -> Wanted:
-        """A mishap spoils the next picture, which is most likely one of where it is aimed."""
+        """Build a request, applying the fault only to the current cluster."""
         spoils = tag_id == self._aim and self._mishap not in (None, *OF_THE_CABLE)
         return Wanted(tag_id, self._views[tag_id], self._mishap if spoils else None)
 
 
 def walked_up(picture: ImageU8, seconds: float) -> ImageU8:
-    """A picture (H, W, …) shrunk, and smaller still for who is on the way to it."""
+    """Downsample an (H, W, ...) image, zooming out during the first seconds of approach."""
     away = 1 + (FARTHEST - 1) * max(0.0, 1 - seconds / WALK_UP_S)
     height, width = picture.shape[:2]
     rows, columns = (_sampled(length, away) for length in (height, width))
@@ -248,7 +251,7 @@ def walked_up(picture: ImageU8, seconds: float) -> ImageU8:
 
 
 def _sampled(length: int, away: float) -> np.ndarray[tuple[int], np.dtype[np.intp]]:
-    """Which of so many rows or columns are seen; the outermost stand for what lies beyond."""
+    """Return the row or column indices to sample, repeating the border when zoomed out."""
     places = np.arange(length // SHRUNK) * SHRUNK
     middle = (length - 1) / 2
     seen = np.clip(np.round(middle + (places - middle) * away), 0, length - 1)

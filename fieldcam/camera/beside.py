@@ -15,20 +15,22 @@ from fieldcam.safe_path import keep_children_safe
 from fieldcam.values import RawPair
 
 NICENESS = 5
-"""The screen goes before pictures that are made ahead. These go before the analysis, since the
-operator may be waiting for one by now, and nobody can hurry it then."""
+"""Prefetching yields to the UI but not to the analysis.
+
+The operator may be waiting for it, and its priority cannot be raised again.
+"""
 About = TypeVar("About")
 
 Make = Callable[[Any], RawPair]
 Prepare = Callable[..., tuple[About, Make]]
-"""Run once in the process: what is to be known beforehand, and what makes each picture."""
+"""A function, run once in the subprocess, that returns metadata and a capture function."""
 
 
 class PictureProcess(Generic[About]):
-    """Answers one request after the other; any thread may ask."""
+    """A subprocess that produces captures one at a time. Any thread may call it."""
 
     def __init__(self, prepare: Prepare[About], *arguments: object) -> None:
-        """Waits until it is prepared; raises what it cannot be prepared for."""
+        """Start the subprocess and wait until it is ready, raising any error from `prepare`."""
         keep_children_safe()
         context = get_context("spawn")
         self._connection, theirs = context.Pipe()
@@ -41,7 +43,7 @@ class PictureProcess(Generic[About]):
         self.about = cast(About, self._received())
 
     def picture(self, request: object) -> RawPair:
-        """One picture; waits for it."""
+        """Produce a capture, blocking until it is ready."""
         with self._lock:
             try:
                 self._connection.send(request)
@@ -50,12 +52,12 @@ class PictureProcess(Generic[About]):
             return cast(RawPair, self._received())
 
     def close(self) -> None:
-        """End it, in the middle of a picture too."""
+        """Kill the subprocess, even in the middle of a capture."""
         self._process.kill()
         self._process.join()
 
     def _received(self) -> object:
-        """What the process is trusted to answer, or why it cannot."""
+        """Receive a reply from the trusted subprocess, raising it if it is an error."""
         try:
             answer: object = self._connection.recv()
         except (EOFError, OSError) as error:
@@ -68,12 +70,12 @@ class PictureProcess(Generic[About]):
 def _serve(
     connection: Connection, parent_pid: int, prepare: Prepare[Any], *arguments: object
 ) -> None:
-    """The process; ends with the app, however that ends."""
+    """Run the subprocess, which exits whenever the app does."""
     die_with(parent_pid)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     nothing = os.open(os.devnull, os.O_RDWR)
     for stream in (1, 2):
-        os.dup2(nothing, stream)  # the terminal is the app's
+        os.dup2(nothing, stream)  # The terminal belongs to the app.
     try:
         about, make = prepare(*arguments)
     except FieldcamError as error:

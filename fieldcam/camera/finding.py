@@ -1,4 +1,4 @@
-"""The camera of this machine, whichever driver it needs."""
+"""Discovery and opening of the stereo camera connected to this machine."""
 
 from dataclasses import replace
 from functools import partial
@@ -14,22 +14,24 @@ MACHINE = Usb()
 
 
 class HeadFinder:
-    """Opens the head of a data folder; after it was unplugged, the same one again."""
+    """An opener for a data folder's stereo camera that reopens the same one after unplugging."""
 
     def __init__(self, data: Path | None, usb: Usb = MACHINE) -> None:
         self._data, self._usb = data, usb
         self._serials: tuple[str, str] | None = None
 
     def open(self) -> UsbStereoHead:
-        """Set up by `camera.toml`, which is read anew each time.
+        """Open the camera with the settings in `camera.toml`, which is read on every call.
 
-        Raises CameraUnplugged where there is none, CameraSettingsInvalid, and whatever
-        else keeps the camera from being used.
+        Raises:
+            CameraUnpluggedError: If no camera is connected.
+            CameraSettingsError: If the settings are invalid.
+            DeviceError: If the camera cannot be used for another reason.
         """
         return UsbStereoHead(partial(self._open_cameras, load_settings(self._data)))
 
     def _open_cameras(self, settings: HeadSettings) -> OpenHead:
-        """Also after a rest, in which another head may have been plugged in."""
+        """Open the cameras that were used before, since others may have been connected since."""
         if self._serials is not None and settings.left is None:
             left, right = self._serials
             alone = right == left or settings.has_one_camera
@@ -40,10 +42,10 @@ class HeadFinder:
 
 
 def look_for_camera(data: Path | None) -> None:
-    """Opens nothing; raises as `HeadFinder.open` does where no eye, or not every one, is there."""
+    """Raise as `RigFinder.open` would if a camera is missing, without opening anything."""
     choose(load_settings(data), MACHINE.cameras())
 
 
 def open_camera(data: Path | None = None) -> FlashStereoDevice:
-    """The head that is plugged in; raises as `HeadFinder.open` does."""
+    """Open the connected stereo camera, raising the same errors as `RigFinder.open`."""
     return HeadFinder(data).open()

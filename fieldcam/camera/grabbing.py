@@ -1,4 +1,4 @@
-"""Takes pairs into a folder of captures, without a walk, a database or an analysis."""
+"""Capturing of pairs directly to a folder, without a walk, database or analysis."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -16,41 +16,44 @@ from fieldcam.exchange.capture_folder import VIEW_FILE, CaptureFile, recording_d
 from fieldcam.values import ImageU8, RawPair, ReasonCode, StereoPair
 
 CLIPPED_FROM = 255
-"""A pixel of this value may have been lit by any amount of light."""
+"""A pixel with this value is saturated."""
 
 
 @dataclass(frozen=True, slots=True)
 class EyeLight:
-    """How bright one eye's image is, as the sensor gave it."""
+    """The brightness of one raw image."""
 
     mean: float
-    """0 to 255."""
+    """From 0 to 255."""
     clipped_fraction: float
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Grabbed:
-    """One pair that was taken and written."""
+    """A pair that was captured and written."""
 
     raw: RawPair
     file: CaptureFile
     took_ms: float
-    """From the command to the pair in memory, the exposure included."""
+    """The time from the command to the pair in memory, including the exposure."""
     saved_ms: float
     left: EyeLight
     right: EyeLight
     eyes: ReasonCode | None
-    """SWAPPED_EYES or MISPAIRED where the pictures speak against the eyes' order."""
+    """SWAPPED_CAMERAS or MISPAIRED if the images look swapped or out of sync."""
 
 
 def grab_pairs(
     camera: FlashStereoDevice, folder: Path, tag_id: int, count: int
 ) -> Iterator[Grabbed]:
-    """Take pairs one after the other, each written before the next one is taken.
+    """Capture pairs one at a time, writing each before taking the next.
 
-    They go on from the tag's views that the folder holds already. Raises as the
-    camera's `capture` does, and StorageError where a pair cannot be written; there is
-    never one eye of a pair without the other.
+    View numbers continue from those already in the folder. A pair is never left with only one
+    image.
+
+    Raises:
+        DeviceError: If the camera fails.
+        StorageError: If a pair cannot be written.
     """
     from fieldcam.calibration.rectification import develop
 
@@ -77,7 +80,7 @@ def _light(image: ImageU8) -> EyeLight:
 
 
 def _out_of_order(pair: StereoPair) -> ReasonCode | None:
-    """Where what both eyes see lies further right in the right one, or in one of them only."""
+    """Return the reason code if the images look swapped or do not match, or else None."""
     from fieldcam.images.grey import as_grey
     from fieldcam.vision.judging.eye_matches import match_eyes
     from fieldcam.vision.judging.eyes import eyes_out_of_order
@@ -89,7 +92,7 @@ def _out_of_order(pair: StereoPair) -> ReasonCode | None:
 
 
 def _write(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int) -> CaptureFile:
-    """In colour: a file of sensor values would not say which colour filter it had."""
+    """Write a pair in color, because a raw file would not record its Bayer pattern."""
     from fieldcam.exchange.images import encode_png
 
     day = recording_day(taken_at.astimezone())

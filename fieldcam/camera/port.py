@@ -1,4 +1,4 @@
-"""What any stereo head must do."""
+"""The interface of a stereo camera, and its preview images."""
 
 from collections.abc import Callable
 from typing import Protocol, Self
@@ -7,57 +7,58 @@ from fieldcam.camera.preview import Preview
 from fieldcam.values import Calibration, RawPair
 
 DEADLINE_S = 5.0
-"""How long a triggered pair may take to arrive."""
+"""The timeout for a triggered pair."""
 
 
 class FlashStereoDevice(Protocol):
-    """An open camera: two eyes and a flash, fired together.
+    """An open stereo camera with a flash.
 
-    One thread uses it at a time. After `close` it takes no more pictures;
-    closing twice is fine.
+    Only one thread may use it at a time. After `close` it takes no more captures, and closing twice
+    is harmless.
     """
 
     @property
     def serials(self) -> tuple[str, str]:
-        """Serial numbers of the left and right eye."""
+        """The serial numbers of the left and right cameras."""
         ...
 
     @property
     def calibration(self) -> Calibration | None:
-        """The rectified camera that the head itself describes, where it does."""
+        """The rectified calibration, if the camera provides its own."""
         ...
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """A sentence for each thing that is not as it should be, and stops no picture."""
+        """Warnings about problems that do not prevent captures."""
         ...
 
     def capture(self, deadline_s: float) -> RawPair:
-        """Fire once and give the pair.
+        """Trigger once and return the pair. A corrupted or unlit pair is never returned.
 
-        Raises CaptureTimeout when no whole pair came within `deadline_s`, CameraUnplugged
-        when the camera is gone, and another DeviceError where the pair cannot be used: a
-        damaged or unlit one is never handed on.
+        Raises:
+            CaptureTimeoutError: If no complete pair arrives within `deadline_s`.
+            CameraUnpluggedError: If the camera is disconnected.
+            DeviceError: If the pair is unusable.
         """
         ...
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """What the left eye sees now, without the flash; None where it sees nothing yet.
+        """Return the left camera's current view without flash, or None if there is none yet.
 
-        Raises as `capture` does. Costs nothing while nobody asks.
+        This raises the same errors as `capture`, and uses no resources unless it is called.
         """
         ...
 
     def attend(self) -> None:
-        """Raise CameraUnplugged where it went while nobody used it; wakes nothing."""
+        """Raise CameraUnpluggedError if the idle camera was disconnected, without waking it."""
         ...
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
-        """Call this whenever the camera's own shutter is pressed, from any thread."""
+        """Register a callback for the camera's shutter button. Any thread may call it."""
         ...
 
     def close(self) -> None:
-        """Give the device back."""
+        """Release the device."""
         ...
 
     def __enter__(self) -> Self: ...

@@ -7,10 +7,10 @@ from fieldcam.values import ImageU8
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Preview:
-    """What the left eye sees while the operator aims."""
+    """A small left image for aiming."""
 
     left: ImageU8
-    """(h, w) grey or (h, w, 3) RGB."""
+    """(h, w) grayscale or (h, w, 3) RGB."""
     shrunk: int
-    """Full-size pixels to a pixel of `left`, whose first one lies at the first of these."""
+    """The downsampling factor. Pixel 0 of the preview is pixel 0 of the full image."""
     flash_ready: bool

@@ -1,4 +1,4 @@
-"""The pairs of a recorded folder, for a camera that is aimed at their tags."""
+"""Replay of a recorded folder's pairs through a virtual camera."""
 
 from collections.abc import Callable, Sequence
 
@@ -10,17 +10,17 @@ from fieldcam.values.pictures import REPLAY_SERIALS
 
 
 class ReplayProcess(PictureProcess[None]):
-    """Decodes recorded pairs beside the app."""
+    """A subprocess that decodes recorded pairs."""
 
     def __init__(self) -> None:
         super().__init__(_prepare)
 
 
 class RecordedDay:
-    """What an aimed camera takes on one recorded day; after the last view the first comes again."""
+    """The capture source for one recorded day, which cycles through each tag's views."""
 
     def __init__(self, process: PictureProcess[None], captures: Sequence[CaptureFile]) -> None:
-        """`captures` are those of the day, by tag and view."""
+        """Use the day's `captures`, which are sorted by tag and view."""
         self._process = process
         self._views: dict[int, list[CaptureFile]] = {}
         for capture in captures:
@@ -28,18 +28,21 @@ class RecordedDay:
 
     @property
     def serials(self) -> tuple[str, str]:
+        """Placeholder serial numbers."""
         return REPLAY_SERIALS
 
     @property
     def calibration(self) -> Calibration | None:
-        """The recording's own file describes the camera; only the analysis reads it."""
+        """None, because only the analysis reads the recording's calibration file."""
         return None
 
     @property
     def tag_ids(self) -> tuple[int, ...]:
+        """The recorded tags."""
         return tuple(self._views)
 
     def make(self, wanted: Wanted) -> RawPair:
+        """Load the requested view."""
         views = self._views[wanted.tag_id]
         return self._process.picture(views[wanted.view % len(views)])
 
@@ -49,7 +52,7 @@ def _prepare() -> tuple[None, Callable[[CaptureFile], RawPair]]:
 
 
 def read_recorded(capture: CaptureFile) -> RawPair:
-    """The pair of two image files; loads OpenCV, which the app's own process must not."""
+    """Load a pair from two image files. This imports OpenCV, so the UI must not call it."""
     from fieldcam.exchange.images import read_pair
 
     left, right = read_pair(capture.left, capture.right)

@@ -1,8 +1,7 @@
-"""The simulated orchard behind the camera's port.
+"""The synthetic orchard behind the camera interface.
 
-While one capture is analysed the next one is rendered, so that the walker waits
-less for it. `SimulatedCamera` takes a planned walk; `OrchardDay` has whatever the
-walker stands before rendered in a process of its own, since the app's loads no
+The next capture is rendered while the current one is analyzed. `SimulatedCamera` follows a planned
+walk. `OrchardDay` renders any requested cluster in a subprocess, so that the UI process loads no
 rendering library.
 """
 
@@ -31,17 +30,17 @@ SERIALS = ("simulated-left", "simulated-right")
 
 @dataclass(frozen=True, slots=True)
 class SimulatedVisit:
-    """One picture to take: of which cluster, on which day, from which spot."""
+    """A planned capture: its cluster, day and viewpoint."""
 
     cluster_index: int
     day: int
     view: int = 0
     fault: str = "none"
-    """One of the simulator's, by its value."""
+    """The value of a simulator fault."""
 
 
 class SimulatedCamera:
-    """Takes the pictures of a planned walk, in its order."""
+    """A camera that takes the captures of a planned walk in order."""
 
     notes: tuple[str, ...] = ()
 
@@ -58,21 +57,23 @@ class SimulatedCamera:
 
     @property
     def serials(self) -> tuple[str, str]:
+        """The simulated serial numbers."""
         return SERIALS
 
     @property
     def calibration(self) -> Calibration | None:
+        """The block's calibration."""
         return self._calibration
 
     @property
     def last(self) -> SimulatedCapture:
-        """The picture that was taken last, with its truth."""
+        """The most recent capture, with its ground truth."""
         if self._last is None:
             raise CameraUnplugged("The simulated camera has taken no picture yet.")
         return self._last
 
     def capture(self, deadline_s: float) -> RawPair:
-        """The next picture of the walk."""
+        """Return the walk's next capture."""
         if self._rendering is None:
             raise CameraUnplugged("The simulated walk has no more pictures.")
         try:
@@ -85,16 +86,17 @@ class SimulatedCamera:
         return self._last.raw
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Nothing: nobody aims it."""
+        """Return None, because this camera is not aimed."""
         return None
 
     def attend(self) -> None:
-        """Nothing can be pulled."""
+        """Do nothing, because this camera cannot be unplugged."""
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
-        """It has none of its own."""
+        """Do nothing, because this camera has no shutter button."""
 
     def close(self) -> None:
+        """Stop rendering."""
         self._rendering = None
         self._renderer.shutdown(wait=True, cancel_futures=True)
 
@@ -112,14 +114,14 @@ class SimulatedCamera:
 
 
 def plan_block(seed: int, clusters: int) -> BlockPlan:
-    """A simulated block; says which extra is missing where the simulator cannot be loaded."""
+    """Plan a simulated block, raising MissingExtraError if the simulator is not installed."""
     with _needing_the_extra():
         from fieldcam.simulator import BlockPlan
     return BlockPlan.plan(seed=seed, clusters=clusters)
 
 
 def plan_season() -> BlockPlan:
-    """The block of the made-up season."""
+    """Plan the demo season's block."""
     with _needing_the_extra():
         from fieldcam.simulator.season import season_block
     return season_block()
@@ -145,7 +147,7 @@ def _render(block: BlockPlan, visit: SimulatedVisit) -> SimulatedCapture:
 
 @dataclass(frozen=True, slots=True)
 class SimulatedRow:
-    """What can be known of a simulated block without its rendering library."""
+    """The facts about a simulated block that can be used without the rendering library."""
 
     tag_ids: tuple[int, ...]
     calibration: Calibration
@@ -153,34 +155,38 @@ class SimulatedRow:
 
 
 class OrchardProcess(PictureProcess[SimulatedRow]):
-    """Plans a block and renders its pictures beside the app, one after the other."""
+    """A subprocess that plans a block and renders its captures one at a time."""
 
     def __init__(self, plan: Callable[[], BlockPlan]) -> None:
-        """`plan` is called in the process."""
+        """Start the subprocess, which calls `plan`."""
         super().__init__(_prepare, plan)
         self.row = self.about
 
 
 @dataclass(frozen=True, slots=True)
 class OrchardDay:
-    """What an aimed camera takes on one day of a simulated block."""
+    """The capture source for one day of a simulated block."""
 
     orchard: OrchardProcess
     day: int
 
     @property
     def serials(self) -> tuple[str, str]:
+        """The simulated serial numbers."""
         return SERIALS
 
     @property
     def calibration(self) -> Calibration | None:
+        """The block's calibration."""
         return self.orchard.row.calibration
 
     @property
     def tag_ids(self) -> tuple[int, ...]:
+        """The block's tags in walking order."""
         return self.orchard.row.tag_ids
 
     def make(self, wanted: Wanted) -> RawPair:
+        """Render the requested capture."""
         index = self.tag_ids.index(wanted.tag_id)
         fault = "none" if wanted.spoiled is None else wanted.spoiled.value
         return self.orchard.picture(SimulatedVisit(index, self.day, wanted.view, fault))
@@ -189,13 +195,13 @@ class OrchardDay:
 def _prepare(
     plan: Callable[[], BlockPlan],
 ) -> tuple[SimulatedRow, Callable[[SimulatedVisit], RawPair]]:
-    """In the orchard's process."""
+    """Plan the block inside the subprocess."""
     block = plan()
     return row_of_block(block), lambda visit: _render(block, visit).raw
 
 
 def row_of_block(block: BlockPlan) -> SimulatedRow:
-    """What of it can be known without rendering."""
+    """Return the facts about a block that need no rendering."""
     from fieldcam.simulator import calibration_of
     from fieldcam.simulator.capture import FIRST_DAY
 

@@ -1,1 +1,1 @@
-"""GPS receivers: behind gpsd, or on a serial line."""
+"""Stereo cameras with flash (USB3 Vision, simulated and replayed), and GPS."""

@@ -12,15 +12,15 @@ from fieldcam.positioning.gpsd import HOST, PORT, gpsd_fixes
 from fieldcam.positioning.nmea import SPEEDS, nmea_fixes
 
 VARIABLE = "FIELDCAM_GPS"
-"""`gpsd`, `gpsd://HOST:PORT`, a serial line such as `/dev/ttyUSB0`, or `none`."""
+"""`gpsd`, `gpsd://HOST:PORT`, a serial port such as `/dev/ttyUSB0`, or `none`."""
 DEVICES = Path("/dev")
 GPSD_SOCKET = Path("/run/gpsd.sock")
 _SAY_SO = ("gps", "gnss", "u-blox")
-"""What the names of receivers hold that are plugged into USB."""
+"""Substrings that identify a USB serial device as a GPS receiver."""
 
 
 def find_receiver(environ: Mapping[str, str]) -> Source | None:
-    """The one that is named, else one that is plugged in and says what it is."""
+    """Return the configured receiver, or else a connected one that identifies as GPS."""
     named = environ.get(VARIABLE, "").strip()
     if not named:
         return None if _plugged_in() is None else partial(_plugged_in_fixes, deque(SPEEDS))
@@ -39,11 +39,11 @@ def find_receiver(environ: Mapping[str, str]) -> Source | None:
 
 
 def _plugged_in_fixes(speeds: deque[int]) -> Iterator[Fix | None]:
-    """Of the one that is there by now, which may be another one than before."""
+    """Read from whichever receiver is connected now, which may have changed."""
     plugged = _plugged_in()
     if plugged is None:
         raise ReceiverTrouble("The GPS receiver was pulled out.", "Plug it in again.")
-    # Where gpsd runs it reads the line, and what it takes nobody else gets.
+    # If gpsd is running, it consumes the port's data, so ask gpsd instead.
     return gpsd_fixes(HOST, PORT) if GPSD_SOCKET.exists() else nmea_fixes(plugged, speeds)
 
 

@@ -7,29 +7,29 @@ from dataclasses import dataclass
 from fieldcam.values import GeoPoint
 
 QUIET_S = 5.0
-"""A receiver that says nothing for so long has stopped: most speak every second."""
+"""A receiver that is silent for this long has stopped. Most report every second."""
 RANGE_ERROR_M = 5.0
-"""Usual error of a civil receiver's ranges; times the dilution (HDOP) that of a position."""
+"""The typical range error of a civilian receiver. Times the HDOP, it gives the position error."""
 WORST_M = 50.0
-"""Whoever is further off cannot tell one end of a block from the other."""
+"""A larger error cannot distinguish one end of a block from the other."""
 STALE_AFTER = 30
-"""Positions after which a sentence that has stopped arriving is no longer relied on."""
+"""The number of positions after which an NMEA message that stopped arriving is ignored."""
 
 
 @dataclass(frozen=True, slots=True)
 class Fix(GeoPoint):
-    """One position, as a receiver gives it."""
+    """A position reported by a receiver."""
 
     accuracy_m: float
     """Estimated horizontal error; infinite if the receiver gives no basis for one."""
     clock: str
-    """The receiver's own time: where it stands still, the fix is an old one. Empty: unknown."""
+    """The receiver's own time, which reveals a repeated old fix. Empty if unknown."""
 
 
 Source = Callable[[], Iterator[Fix | None]]
-"""Opens a receiver and gives what it says, None where it has no fix.
+"""A function that opens a receiver and yields its fixes, or None while it has no fix.
 
-Raises ReceiverTrouble, OSError or ValueError where it cannot go on.
+It raises GpsError, OSError or ValueError if it cannot continue.
 """
 
 
@@ -75,11 +75,11 @@ class FixBuilder:
 
 
 def number(value: object) -> float | None:
-    """What it says, where it is a finite number."""
+    """Return a value as a float if it is a finite number, or else None."""
     return float(value) if isinstance(value, int | float) and math.isfinite(value) else None
 
 
 def joined_m(east: object, north: object) -> float | None:
-    """The error of a position where that of each direction is known."""
+    """Combine east and north errors into a horizontal error, or return None."""
     east_m, north_m = number(east), number(north)
     return None if east_m is None or north_m is None else math.hypot(east_m, north_m)

@@ -19,12 +19,12 @@ if TYPE_CHECKING:
     from serial import Serial
 
 SPEEDS = (9_600, 4_800, 38_400, 115_200)
-"""In baud; the usual one first. On USB most receivers take any."""
+"""Baud rates, most common first. Over USB, most receivers accept any rate."""
 MAX_SENTENCE_BYTES = 256
 """The standard allows 82, but high-precision receivers send longer sentences."""
 _SENTENCE = re.compile(rb"\$[A-Z][A-Z0-9]+,[^$*\x00-\x1f\x7f-\xff]*\*[0-9A-Fa-f]{2}")
 MAX_OTHER_SENTENCES = 60
-"""Between two that tell position and accuracy; four satellite systems send up to 40."""
+"""The limit between two position messages. Four satellite systems send up to 40."""
 _WHY_CLOSED = {
     errno.ENOENT: ("is not there", "Is the GPS receiver plugged in?"),
     errno.EACCES: ("may not be read by you", "Add yourself to the group dialout, and log in anew."),
@@ -32,9 +32,10 @@ _WHY_CLOSED = {
 }
 _NO_LINE = ("is no serial line", "Name that of the receiver.")
 _MEASURED = (1, 2, 3, 4, 5)
-"""Qualities of a fix; others are none, reckoned, typed in or simulated."""
+"""The GGA qualities of a real fix. Others mean no fix, dead reckoning, manual input or simulation.
+"""
 _MEASURED_MODES = frozenset("ADFPR")
-"""The same for the mode indicators of RMC and GNS."""
+"""The equivalent mode indicators of RMC and GNS."""
 
 
 def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
@@ -95,7 +96,7 @@ def read_sentences(chunks: Iterable[bytes]) -> Iterator[NMEAMessage]:
 
 
 class NmeaDecoder:
-    """Turns one receiver's sentences into fixes, from GGA or, failing that, RMC or GNS."""
+    """A decoder of NMEA messages into fixes, using GGA or else RMC or GNS."""
 
     def __init__(self, builder: FixBuilder) -> None:
         self._builder = builder
@@ -150,5 +151,5 @@ def _is_measured(sentence: NMEAMessage) -> bool:
 
 
 def _fields(sentence: NMEAMessage, *names: str) -> list[object]:
-    """None for those that a short sentence lacks."""
+    """Return the named fields, with None for those that a short message lacks."""
     return [getattr(sentence, name, None) for name in names]

@@ -1,6 +1,12 @@
-"""Listens to a GPS receiver beside the walk; whoever takes a picture only looks at what is known.
+"""GPS positions from gpsd or an NMEA 0183 serial receiver, read on a background thread.
 
-A receiver may lie, jump, fall silent or be pulled out: the position is unknown then, never wrong.
+A capture only looks up the latest position. If the receiver reports nonsense, jumps, goes silent or
+is unplugged, the position is unknown rather than wrong. Without a receiver, nothing is loaded.
+
+gpsd is asked to relay the receiver's NMEA sentences (see gpsd_json(5)), which are decoded as on a
+serial port. Its JSON reports alone would give a different accuracy, because they omit the HDOP
+unless the receiver also lists its satellites. For a binary receiver, gpsd generates the sentences
+itself.
 """
 
 from collections.abc import Callable
@@ -14,20 +20,20 @@ from fieldcam.positioning.fixes import WORST_M, Fix, Source
 from fieldcam.values import GeoPoint, GpsStatus, Position
 
 MAX_AGE_S = 5.0
-"""Whoever walks is elsewhere after that."""
+"""An older fix is out of date for a walking operator."""
 REPEATED_S = 2.0
-"""A clock that says the same for longer stands still."""
+"""A receiver whose clock repeats for longer than this is stuck."""
 REOPEN_EVERY_S = 2.0
 FASTEST_M_PER_S = 30.0
-"""Of a crew that drives to the next block."""
+"""The speed of a crew driving to the next block."""
 WALKING_M_PER_S = 2.0
-"""After a jump: else a wrong place would soon be one that a crew can have driven to."""
+"""The limit after a jump. Otherwise a wrong position would soon seem reachable by car."""
 SCATTER_M = 50.0
-"""Fixes below leaves lie so far apart without anybody moving."""
+"""Under a canopy, fixes scatter this far without any movement."""
 STEADY_S = 120.0
-"""A place that is kept to for so long is believed, however far it is from where one was before."""
+"""A position that is steady for this long is accepted, however far it is from the previous one."""
 NOWHERE = GeoPoint(0.0, 0.0)
-"""In the sea; what receivers say that do not know."""
+"""Null Island, which some receivers report when they have no fix."""
 NOWHERE_M = 10_000.0
 NO_FIX = "The GPS receiver has no fix: it needs to see the sky."
 INACCURATE = (
@@ -47,30 +53,30 @@ class _Heard:
     at_s: float
 
     def may_follow(self, before: "_Heard", m_per_s: float = FASTEST_M_PER_S) -> bool:
-        """Whether somebody can have got here since."""
+        """Return whether this fix is reachable from the previous one at a given speed."""
         way_m = before.fix.distance_m(self.fix)
         return way_m <= SCATTER_M + m_per_s * (self.at_s - before.at_s)
 
 
 class Receiver:
-    """Has a thread of its own from the moment it is made until `close`."""
+    """A GPS listener whose thread runs from construction until `close`."""
 
     def __init__(self, source: Source, changed: Callable[[], None] = lambda: None) -> None:
-        """`changed` is called in that thread when there is another trouble, or a position again."""
+        """Start listening. `changed` is called on that thread when the error or fix state changes."""
         self._source, self._changed = source, changed
         self._last: _Heard | None = None
         self._believed: _Heard | None = None
         self._kept_since_s = 0.0
-        """When the last jump was."""
+        """The time of the last jump."""
         self._doubt = ""
         self._was_inaccurate = False
         self._told = ("", False)
-        """The trouble, and whether there was a position, when `changed` was last called."""
+        """The error, and whether there was a position, when `changed` was last called."""
         self._closed = Event()
         Thread(target=self._run, name="gps", daemon=True).start()
 
     def status(self) -> GpsStatus:
-        """At this moment; takes no time, in any thread."""
+        """Return the current status without blocking, from any thread."""
         known = self._believed
         if known is not None and (age_s := _now_s() - known.at_s) <= MAX_AGE_S:
             fix = known.fix
@@ -80,7 +86,7 @@ class Receiver:
         return GpsStatus(None, self._doubt)
 
     def close(self) -> None:
-        """Ends the thread as soon as the receiver says something."""
+        """Stop the thread after the receiver's next message."""
         self._closed.set()
 
     def _run(self) -> None:
@@ -90,7 +96,7 @@ class Receiver:
             self._closed.wait(REOPEN_EVERY_S)
 
     def _listen(self) -> str:
-        """Until it cannot go on; why."""
+        """Read fixes until the source fails, and return the error message."""
         try:
             for fix in self._source():
                 if self._closed.is_set():
@@ -117,7 +123,10 @@ class Receiver:
             self._changed()
 
     def _doubt_about(self, fix: Fix | None) -> str:
-        """Why it is not believed; the first one waits for another that agrees with it."""
+        """Validate a fix and return the reason to reject it, or an empty string.
+
+        The first fix is not accepted until a second one agrees with it.
+        """
         if fix is None:
             return NO_FIX
         if fix.distance_m(NOWHERE) < NOWHERE_M:
@@ -128,7 +137,7 @@ class Receiver:
             return INACCURATE if repeated else self._doubt
         before = self._last
         if before is not None and fix.clock and fix.clock == before.fix.clock:
-            # One moment may be told several times, once for each sentence on it.
+            # One fix can be reported several times, once per NMEA message.
             return STANDS_STILL if _now_s() - before.at_s > REPEATED_S else self._doubt
         self._last = heard = _Heard(fix, _now_s())
         if before is not None and not heard.may_follow(before):
@@ -145,5 +154,5 @@ class Receiver:
 
 
 def _now_s() -> float:
-    """Of a clock that goes on while the laptop sleeps."""
+    """Return the time of a clock that keeps running while the laptop is suspended."""
     return clock_gettime(CLOCK_BOOTTIME)

@@ -1,15 +1,9 @@
-"""GenApi: a camera's features by name, from the feature file (GenICam XML) that it brings.
+"""GenApi: access to a camera's features by name, using its GenICam XML feature file.
 
-Neutral to the transport: `NodeMap` needs only something that reads and writes
-registers. Written from the public schema and from what cameras' files hold; where
-they leave a choice, the standard's reference implementation decides, but for the
-precedence of operators (see `formula`). Layers that know only those below:
-
-    node_map, listing           features by name; all of them, for reports
-    numbers, choices, texts     the kinds of nodes
-    sources, stretch, computed  what is behind a value: the file or a node, a register, formulas
-    feature                     what all nodes have in common
-    feature_file                the nodes as they are written (unpacking, xml_text, xml_tree)
+The package is independent of the transport: `NodeMap` only needs an object that reads and writes
+registers. It was written from the public schema and from real cameras' files. Where those are
+ambiguous it follows the standard's reference implementation, except for operator precedence (see
+`formula`).
 """
 
 from fieldcam.camera.genapi.access import Access

@@ -6,36 +6,39 @@ from enum import StrEnum
 
 
 class Access(StrEnum):
-    """What can be done with a feature, in the standard's letters."""
+    """A feature's access mode, with the standard's abbreviations."""
 
     NOT_IMPLEMENTED = "NI"
-    """This camera does not have it."""
+    """This camera does not have the feature."""
     NOT_AVAILABLE = "NA"
-    """The camera has it, but not as it is set up now."""
+    """The feature is not available with the current settings."""
     WRITE_ONLY = "WO"
     READ_ONLY = "RO"
     READ_WRITE = "RW"
 
     @property
     def readable(self) -> bool:
+        """Whether reading is allowed."""
         return self in (Access.READ_ONLY, Access.READ_WRITE)
 
     @property
     def writable(self) -> bool:
+        """Whether writing is allowed."""
         return self in (Access.WRITE_ONLY, Access.READ_WRITE)
 
     @property
     def available(self) -> bool:
+        """Whether reading or writing is allowed."""
         return self.readable or self.writable
 
     def within(self, other: Access) -> Access:
-        """What both allow."""
+        """Return the access that both modes allow."""
         if Access.NOT_IMPLEMENTED in (self, other):
             return Access.NOT_IMPLEMENTED
         return _ACCESS[self.readable and other.readable, self.writable and other.writable]
 
     def locked(self) -> Access:
-        """Without writing."""
+        """Return this mode without write access."""
         return self.within(Access.READ_ONLY)
 
 
@@ -48,7 +51,7 @@ _ACCESS = {
 
 
 class Visibility(StrEnum):
-    """Whom a feature is meant for."""
+    """The user level that a feature is intended for."""
 
     BEGINNER = "Beginner"
     EXPERT = "Expert"

@@ -1,9 +1,7 @@
-"""Operators and functions of the GenApi formula language.
+"""The operators and functions of the GenApi formula language.
 
-Two whole numbers are worked on in 64-bit two's complement, as the standard's
-integer nodes are; as soon as one operand is a float, the result is one. What is
-not defined raises ArithmeticError, of which ZeroDivisionError and OverflowError
-are kinds.
+Integer operands use 64-bit two's complement, like the standard's integer nodes. If either operand
+is a float, so is the result. Undefined operations raise ArithmeticError or a subclass.
 """
 
 import math
@@ -22,21 +20,21 @@ _WORD_BITS = 64
 
 
 def wrap(value: int) -> int:
-    """The 64-bit signed integer with the same low bits."""
+    """Wrap an integer to the signed 64-bit range."""
     return (value - LOWEST_INT) % _MODULUS + LOWEST_INT
 
 
 def to_int(value: Number) -> int:
-    """Towards zero, as an assignment in C does."""
+    """Truncate toward zero, as C does."""
     if isinstance(value, int):
         return value
-    if not LOWEST_INT <= value <= HIGHEST_INT:  # a NaN is outside too
+    if not LOWEST_INT <= value <= HIGHEST_INT:  # NaN also fails this test.
         raise OverflowError(f"{value} is no 64-bit integer")
     return wrap(int(value))
 
 
 def nearest_int(value: Number) -> int:
-    """Rounded, halves away from zero."""
+    """Round to an integer, with halves away from zero."""
     return to_int(value if isinstance(value, int) else math.copysign(_half_up(abs(value)), value))
 
 
@@ -78,7 +76,7 @@ def _divide(left: Number, right: Number) -> Number:
 
 
 def _remainder(left: Number, right: Number) -> Number:
-    """With the sign of `left`, as in C."""
+    """Return the remainder with the sign of `left`, as in C."""
     if right == 0:
         raise ZeroDivisionError("remainder of a division by zero")
     if isinstance(left, int) and isinstance(right, int):
@@ -98,7 +96,7 @@ def _power(base: Number, exponent: Number) -> Number:
 
 
 def _defined(function: Callable[..., float]) -> Callable[..., float]:
-    """Python's ValueError for a point outside a function's domain, as ArithmeticError."""
+    """Wrap a function so that a domain error raises ArithmeticError."""
 
     def call(*arguments: Number) -> float:
         try:
@@ -115,7 +113,7 @@ def _sign(value: Number) -> Number:
 
 
 def _round(value: float, digits: Number = 0) -> float:
-    """Halves away from zero."""
+    """Round to some digits, with halves away from zero."""
     scale = math.pow(10.0, max(-300, min(300, to_int(digits))))
     return math.copysign(_half_up(abs(value) * scale) / scale, value)
 
@@ -137,12 +135,12 @@ BINARY: Mapping[str, Callable[[Number, Number], Number]] = MappingProxyType(
         "&": _bitwise(operator.and_),
         "|": _bitwise(operator.or_),
         "^": _bitwise(operator.xor),
-        # Processors take the shift's low six bits.
+        # Like a CPU, use only the low six bits of the shift count.
         "<<": _bitwise(lambda value, count: value << count % _WORD_BITS),
         ">>": _bitwise(lambda value, count: value >> count % _WORD_BITS),
     }
 )
-"""Operators that always need both operands."""
+"""The operators that do not short-circuit."""
 
 UNARY: Mapping[str, Callable[[Number], Number]] = MappingProxyType(
     {
@@ -175,13 +173,13 @@ FUNCTIONS: Mapping[str, tuple[Callable[..., Number], int, int]] = MappingProxyTy
         "CEIL": (lambda value: float(math.ceil(to_finite(value))), 1, 1),
     }
 )
-"""Each function with the least and the most arguments that it takes."""
+"""Each function with its minimum and maximum number of arguments."""
 
 CONSTANTS: Mapping[str, float] = MappingProxyType({"E": math.e, "PI": math.pi})
 
 
 def to_finite(value: Number) -> Number:
-    """The value itself, unless it is infinite or no number."""
+    """Return a value, raising OverflowError if it is infinite or NaN."""
     if not math.isfinite(value):
         raise OverflowError("the result is not finite")
     return value

@@ -1,4 +1,4 @@
-"""Boolean, Enumeration and Command nodes."""
+"""Boolean, Enumeration, Command, String, Register and Category nodes."""
 
 import time
 from functools import cached_property
@@ -13,21 +13,24 @@ from fieldcam.errors import FeatureRefused
 
 DEFAULT_POLLING_S = 0.01
 SPELT_OUT = {"true": 1, "false": 0}
-"""How some files give a Boolean its constant value."""
+"""The Boolean literals that some files use as constants."""
 
 
 class BooleanFeature(HandedOn, Valued[bool], Numeric):
-    """On or off: two numbers, which are 1 and 0 unless the file says otherwise."""
+    """An on/off feature, stored as 1 and 0 unless the file specifies other values."""
 
     kind = "boolean"
 
     def number(self) -> int:
+        """Return 1 for on and 0 for off."""
         return int(self.value)
 
     def assign(self, value: Number) -> None:
+        """Set the feature on if the value is nonzero."""
         self.value = bool(value)
 
     def bounds(self) -> tuple[int, int]:
+        """Return 0 and 1."""
         return 0, 1
 
     def _check(self, value: bool) -> None:
@@ -57,22 +60,22 @@ class EnumEntry(Feature):
 
     @property
     def symbol(self) -> str:
-        """What `EnumerationFeature.value` is when this one is chosen."""
+        """The value of the enumeration when this entry is selected."""
         return self._element.words("Symbolic", self._element.name)
 
     @property
     def self_clearing(self) -> bool:
-        """Whether the camera leaves this choice again by itself."""
+        """Whether the camera resets this entry automatically."""
         return self._element.words("IsSelfClearing") == "Yes"
 
     @cached_property
     def code(self) -> int:
-        """The number that the camera knows it by."""
+        """The entry's integer value in the camera."""
         return whole_number(self._needed("Value"))
 
     @cached_property
     def numeric(self) -> Number:
-        """What it stands for in a formula."""
+        """The entry's value in formulas."""
         child = self._element.first("NumericValue")
         return self.code if child is None else number(child)
 
@@ -81,36 +84,38 @@ class EnumEntry(Feature):
 
 
 class EnumerationFeature(HandedOn, Valued[str], Numeric):
-    """A choice among named entries; its value is the symbol of the one that is chosen."""
+    """A choice among named entries, whose value is the selected entry's symbol."""
 
     kind = "enumeration"
 
     @cached_property
     def entries(self) -> tuple[EnumEntry, ...]:
-        """All that the feature file declares, whether available or not."""
+        """All declared entries, whether available or not."""
         return tuple(
-            # Under this name the standard counts an entry among the nodes.
+            # This is the standard's node name for an entry.
             EnumEntry(child, self._scope, f"EnumEntry_{self._element.name}_{child.name}")
             for child in self._element.all("EnumEntry")
         )
 
     @property
     def symbols(self) -> tuple[str, ...]:
-        """What can be chosen now."""
+        """The symbols that can currently be selected."""
         return tuple(entry.symbol for entry in self.entries if entry.available)
 
     def number(self) -> Number:
+        """Return the selected entry's numeric value."""
         self._require_readable()
         return self._answer("number", lambda: self._chosen().numeric)
 
     def assign(self, value: Number) -> None:
-        """By the entry's number."""
+        """Select the entry with this integer value."""
         symbol = next((entry.symbol for entry in self.entries if entry.code == value), None)
         if symbol is None:
             raise self._refuse(value, listed([entry.code for entry in self.entries]))
         self.value = symbol
 
     def bounds(self) -> tuple[int, int]:
+        """Return the smallest and largest entry values."""
         codes = [entry.code for entry in self.entries] or [0]
         return min(codes), max(codes)
 
@@ -142,19 +147,19 @@ class EnumerationFeature(HandedOn, Valued[str], Numeric):
 
 
 class CommandFeature(HandedOn):
-    """Something that the camera does when told to: a number that is written to start it."""
+    """An action that the camera starts when a value is written."""
 
     kind = "command"
 
     def execute(self) -> None:
-        """Tell the camera; returns before it is done."""
+        """Start the command without waiting for it to finish."""
         self._require_writable()
         with self._visit(SETTING):
             self._hand_on(self._code())
 
     @property
     def done(self) -> bool:
-        """Whether the camera has finished; asks it anew each time."""
+        """Whether the command has finished, which queries the camera each time."""
         with self._visit("done"):
             if not all(carrier.readable for carrier in self._carriers()):
                 return True
@@ -163,15 +168,12 @@ class CommandFeature(HandedOn):
 
     @property
     def polling_s(self) -> float:
-        """How long to wait between two looks at `done`."""
+        """The interval at which to poll `done`."""
         child = self._element.first("PollingTime")
         return DEFAULT_POLLING_S if child is None else max(0.001, whole_number(child) / 1000)
 
     def run(self, deadline_s: float) -> None:
-        """Execute, and wait until it is done.
-
-        Raises FeatureRefused when it is not within `deadline_s`.
-        """
+        """Execute the command and wait, raising FeatureAccessError after `deadline_s`."""
         ends_at = time.monotonic() + deadline_s
         self.execute()
         while not self.done:

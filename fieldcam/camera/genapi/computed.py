@@ -1,4 +1,4 @@
-"""Nodes whose number formulas make of other nodes."""
+"""Integer and float nodes that are backed by registers, other nodes or formulas."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
@@ -19,15 +19,15 @@ PROPERTIES: Mapping[str, Callable[[Numeric], Number | None]] = {
     "Max": lambda node: node.bounds()[1],
     "Inc": lambda node: node.step(),
 }
-"""What may follow a variable's name, behind a dot."""
+"""The properties that can follow a variable name and a dot."""
 ENTRY_PREFIXES = ("Entry.", "Enum.")
 
 
 class OfFormulas(Ranged[Kind]):
-    """A node with formulas, and with the names that they may use."""
+    """A node with formulas and the names that they can use."""
 
     def _result(self, tag: str, **given: Number) -> Number:
-        """Of the formula under `tag`, which may use these names too."""
+        """Evaluate the formula under `tag`, with extra variables from `given`."""
         return self._evaluated(
             self._needed(tag).text,
             lambda name: given[name] if name in given else self._lookup(name),
@@ -38,18 +38,18 @@ class OfFormulas(Ranged[Kind]):
 
     @cached_property
     def _variables(self) -> dict[str, str]:
-        """Nodes, by what the formulas call them."""
+        """The node names by formula variable."""
         return {child.name: child.text for child in self._element.all("pVariable")}
 
     @cached_property
     def _spelt_out(self) -> dict[str, Element]:
-        """What names stand for that are no variables; a constant goes before an expression."""
+        """The named expressions and constants. A constant overrides an expression."""
         tags = ("Expression", "Constant")
         return {child.name: child for tag in tags for child in self._element.all(tag)}
 
     @cached_property
     def _parsed(self) -> dict[str, Formula]:
-        """By their text."""
+        """The parsed formulas by their text."""
         return {}
 
     def _evaluated(self, text: str, lookup: Lookup) -> Number:
@@ -59,7 +59,7 @@ class OfFormulas(Ranged[Kind]):
         return self._parsed[text].evaluate(lookup)
 
     def _lookup(self, name: str) -> Number | None:
-        """The value of a name in a formula; None for one that is unknown here."""
+        """Return the value of a name in a formula, or None if it is unknown."""
         child = self._spelt_out.get(name)
         if child is None:
             return self._variable(name)
@@ -69,7 +69,7 @@ class OfFormulas(Ranged[Kind]):
         return self._answer(f"expression {name}", lambda: self._evaluated(text, self._lookup))
 
     def _variable(self, name: str) -> Number | None:
-        """The property may be part of the variable's own name, or be added in the formula."""
+        """Resolve a variable, whose property can be in its declared name or in the formula."""
         variable, _, asked = name.partition(".")
         named = self._variables.get(name, self._variables.get(variable))
         if named is None:
@@ -82,7 +82,7 @@ class OfFormulas(Ranged[Kind]):
 
 
 class Computed(OfFormulas[Kind]):
-    """What a formula makes of other nodes."""
+    """A read-only node whose value is computed by a formula."""
 
     def _own_access(self) -> Access:
         return Access.READ_ONLY
@@ -95,9 +95,9 @@ class Computed(OfFormulas[Kind]):
 
 
 class Converted(OfFormulas[Kind]):
-    """Another node's number, seen through a formula.
+    """A node that converts another node's value.
 
-    FormulaFrom makes the shown number of the carrier's, FormulaTo the carrier's of it.
+    FormulaFrom converts the delegate's value to the shown one, and FormulaTo converts it back.
     """
 
     @property
@@ -114,10 +114,10 @@ class Converted(OfFormulas[Kind]):
         self._carrier.assign(self._result("FormulaTo", FROM=value))
 
     def _bound(self, end: int) -> Number:
-        """What the carrier's bounds become; the widest where they become nothing.
+        """Convert the delegate's bounds, falling back to the widest range.
 
-        Whether the formula rises or falls is seen from its ends, since files
-        contradict themselves about it; only Varying says that the ends tell nothing.
+        The slope is inferred from the converted ends because files declare it inconsistently. Only
+        Varying makes the ends unusable.
         """
         ends = [] if self._element.words("Slope") == "Varying" else list(self._ends())
         return sorted(ends)[end] if len(ends) == 2 else super()._bound(end)
@@ -126,7 +126,7 @@ class Converted(OfFormulas[Kind]):
         for bound in self._carrier.bounds():
             try:
                 yield self._shown(bound)
-            except FeatureRefused:  # a division by zero at the very end, most often
+            except FeatureRefused:  # Usually a division by zero at the very end of the range.
                 continue
 
     def _shown(self, carried: Number) -> Number:
@@ -134,7 +134,7 @@ class Converted(OfFormulas[Kind]):
 
 
 def _entry(node: Numeric, asked: str) -> Number | None:
-    """The number of an enumeration's entry, as in `Entry.On`."""
+    """Return the number of an enumeration entry, as in `Entry.On`."""
     symbol = next((asked[len(p) :] for p in ENTRY_PREFIXES if asked.startswith(p)), None)
     if symbol is None or not isinstance(node, EnumerationFeature):
         return None

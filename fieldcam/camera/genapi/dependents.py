@@ -1,4 +1,8 @@
-"""Which nodes are out of date once another one has been written."""
+"""A camera's features by name, their dependencies, and listings for reports.
+
+In a listing, None means unknown. A problem with one feature is reported in its entry, so that the
+others are still listed.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
@@ -7,31 +11,31 @@ from functools import cached_property
 from fieldcam.camera.genapi.elements import Element
 
 STRUCTURE = frozenset({"pFeature", "pPort", "pAlias", "pCastAlias", "pError", "pTerminal"})
-"""References through which no value passes."""
+"""References that carry no value."""
 AFFECTS_CARRIERS = frozenset({"pInvalidator", "pSelected"})
-"""Through these, what is below a node goes out of date too: the register that it reads."""
+"""These references also invalidate the nodes below the target, such as its register."""
 CARRIES = frozenset({"pValue", "pValueIndexed", "pValueDefault"})
 
 
 class Dependents:
-    """Follows a feature file's references upwards, from what is read to what is made of it."""
+    """The dependency graph that determines which nodes a write invalidates."""
 
     def __init__(self, nodes: Mapping[str, Element]) -> None:
         self._nodes = nodes
         self._found: dict[str, frozenset[str]] = {}
 
     def of(self, name: str) -> frozenset[str]:
-        """All nodes that a change of this one reaches."""
+        """Return all nodes affected by a change to a node."""
         if name not in self._found:
             self._found[name] = self._reach(name)
         return self._found[name]
 
     def carriers(self, name: str) -> frozenset[str]:
-        """The node itself and all that its value is handed on from."""
+        """Return a node and all the nodes to which it delegates its value."""
         return frozenset(self._downwards(name, set()))
 
     def _downwards(self, name: str, passed: set[str]) -> set[str]:
-        """The carriers that were not passed before; they are added to what was."""
+        """Return the delegates that are not yet in `visited`, and add them to it."""
         found, rest = {name}, [name]
         while rest:
             here = rest.pop()
@@ -56,7 +60,7 @@ class Dependents:
 
     @cached_property
     def _effects(self) -> defaultdict[str, set[tuple[str, bool]]]:
-        """By what was changed: what is made of it, and whether all that carries that is meant."""
+        """For each node, its dependents and whether their delegates are affected too."""
         effects: defaultdict[str, set[tuple[str, bool]]] = defaultdict(set)
         for name, element in self._nodes.items():
             for reference in _references(element):
@@ -68,7 +72,7 @@ class Dependents:
 
 
 def _references(element: Element) -> Iterator[Element]:
-    """Of a node, and of what is written inside it."""
+    """Yield the references of a node and of its nested elements."""
     for child in element.children:
         if child.tag[:1] == "p" and child.tag not in STRUCTURE:
             yield child

@@ -14,47 +14,45 @@ HIGHEST_ADDRESS = 2**64 - 1
 
 @dataclass(slots=True, eq=False)
 class Element:
-    """One XML element; namespaces are dropped, attributes are few."""
+    """An XML element without namespaces."""
 
     tag: str
     attributes: dict[str, str]
     children: list[Element] = field(default_factory=list)
     text: str = ""
-    """Its own text, without the space around it."""
+    """The element's own text, stripped."""
 
     @property
     def name(self) -> str:
-        """The node's name; empty for an element that is no node."""
+        """The node's name, or empty if the element is not a node."""
         return self.attributes.get("Name", "")
 
     def first(self, *tags: str) -> Element | None:
-        """The first child with one of these tags."""
+        """Return the first child with one of these tags."""
         return next((child for child in self.children if child.tag in tags), None)
 
     def all(self, *tags: str) -> Iterator[Element]:
-        """The children with one of these tags, in the file's order."""
+        """Iterate over the children with one of these tags, in file order."""
         return (child for child in self.children if child.tag in tags)
 
     def words(self, tag: str, otherwise: str = "") -> str:
-        """The text of the first child with this tag."""
+        """Return the text of the first child with this tag."""
         child = self.first(tag)
         return otherwise if child is None else child.text
 
 
 def whole_number(element: Element) -> int:
-    """The element's text as a 64-bit signed integer; what is beyond is held at the limit."""
+    """Parse an element's text as an integer, clamped to the signed 64-bit range."""
     return max(LOWEST_INT, min(HIGHEST_INT, _integer(element)))
 
 
 def address(element: Element) -> int:
-    """The element's text as an address of 64 bits."""
+    """Parse an element's text as a 64-bit address."""
     return _integer(element) & HIGHEST_ADDRESS
 
 
 def number(element: Element) -> Number:
-    """The element's text as it is written: a whole number, or a finite float; infinity is the
-    largest float.
-    """
+    """Parse an element's text as an integer or float, clamping infinity to the largest float."""
     try:
         return whole_number(element)
     except FeatureFileInvalid:
@@ -71,7 +69,7 @@ def _integer(element: Element) -> int:
         value = _float(element)
     if not value.is_integer():
         raise _no_number(element)
-    return int(value)  # some files write whole numbers as 1e+06 or 4.0
+    return int(value)  # Some files write integers as 1e+06 or 4.0.
 
 
 def _float(element: Element) -> float:

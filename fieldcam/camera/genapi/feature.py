@@ -1,4 +1,4 @@
-"""What all nodes of a feature file have in common: words, access, and the map they are in."""
+"""The base classes of feature nodes, with their access modes and visibility."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ MAX_LISTED = 20
 
 
 class Scope(Protocol):
-    """The node map, as its nodes see it."""
+    """The node map's interface for its nodes."""
 
     cache: RegisterCache
     visits: Visits
@@ -33,25 +33,25 @@ class Scope(Protocol):
     def declares(self, name: str) -> bool: ...
 
     def node(self, name: str, wanted_by: str) -> Feature:
-        """Raises FeatureFileInvalid where the file lacks what one of its nodes refers to."""
+        """Return a node, raising FeatureFileError if `wanted_by` refers to a missing one."""
         ...
 
     def numeric(self, name: str, wanted_by: str) -> Numeric: ...
 
     def anonymous(self, element: Element, owner: str) -> Numeric:
-        """A node that is written inside another one."""
+        """Return a node that is declared inline in another."""
         ...
 
     def registers(self, port: str) -> Registers | None:
-        """None where nothing is behind this port now."""
+        """Return a port's registers, or None if the port is not connected."""
         ...
 
     def changed(self, name: str) -> None:
-        """Forget what depends on this node, which was written."""
+        """Invalidate everything that depends on a node that was written."""
         ...
 
     def refresh(self, name: str) -> None:
-        """Forget what this node's value was made of."""
+        """Invalidate the cached data behind a node's value."""
         ...
 
 
@@ -59,7 +59,7 @@ class Feature:
     """One node of a feature file."""
 
     kind: ClassVar[str]
-    """As lists and messages call it."""
+    """The node type as shown in lists and messages."""
 
     def __init__(self, element: Element, scope: Scope, name: str) -> None:
         self.name = name
@@ -68,33 +68,37 @@ class Feature:
 
     @property
     def display_name(self) -> str:
+        """The name for display."""
         return self._element.words("DisplayName", self.name)
 
     @property
     def tooltip(self) -> str:
+        """The short help text."""
         return self._element.words("ToolTip")
 
     @property
     def description(self) -> str:
+        """The long help text, or else the tooltip."""
         return self._element.words("Description") or self.tooltip
 
     @property
     def visibility(self) -> Visibility:
+        """The user level that the feature is intended for."""
         return one_of(Visibility, self._element.words("Visibility"), Visibility.BEGINNER)
 
     @property
     def selected(self) -> tuple[str, ...]:
-        """Names of the features that this one selects an instance of."""
+        """The names of the features that this one is a selector for."""
         return tuple(child.text for child in self._element.all("pSelected"))
 
     @property
     def declared_access(self) -> Access:
-        """What the feature file allows, whatever the camera's state; asks the camera nothing."""
+        """The access that the feature file allows, determined without querying the camera."""
         return self._answer("declared access", self._work_out_declared_access)
 
     @property
     def access(self) -> Access:
-        """What can be done now."""
+        """The current access mode."""
         return self._scope.visits.access(self.name, self._work_out_access)
 
     @property
@@ -104,18 +108,21 @@ class Feature:
 
     @property
     def available(self) -> bool:
+        """Whether the feature can currently be read or written."""
         return self.access.available
 
     @property
     def readable(self) -> bool:
+        """Whether the feature can currently be read."""
         return self.access.readable
 
     @property
     def writable(self) -> bool:
+        """Whether the feature can currently be written."""
         return self.access.writable
 
     def refresh(self) -> None:
-        """Have the camera asked again when the value is next read."""
+        """Make the next read query the camera again."""
         self._scope.refresh(self.name)
 
     def _work_out_declared_access(self) -> Access:
@@ -149,23 +156,23 @@ class Feature:
         return self._scope.visits.answer(self.name, question, work_out)
 
     def _own_access(self) -> Access:
-        """What this kind of node allows by itself."""
+        """Return the access that this node type allows on its own."""
         return Access.READ_WRITE
 
     def _access_now(self) -> Access:
-        """The same, where it depends on the camera's state."""
+        """Return the node's own access in the camera's current state."""
         return self._own_access()
 
     def _carriers(self) -> Sequence[Feature]:
-        """Nodes that this one hands reading and writing on to."""
+        """Return the nodes to which this one delegates reads and writes."""
         return ()
 
     def _declared_carriers(self) -> Sequence[Feature]:
-        """Those that are known without asking the camera."""
+        """Return the delegates that are known without querying the camera."""
         return self._carriers()
 
     def _feeders(self) -> Sequence[Feature]:
-        """Nodes that must be readable to find or work out this one's value."""
+        """Return the nodes that must be readable to locate or compute this node's value."""
         return ()
 
     def _imposed_access(self) -> Access:
@@ -180,16 +187,16 @@ class Feature:
         return child is not None and self._is_true(child.text)
 
     def _is_true(self, name: str) -> bool:
-        """A condition that cannot be read does not hold."""
+        """Return whether a condition node is readable and nonzero."""
         node = self._numeric(name)
         return node.readable and node.number() != 0
 
     def _numeric(self, name: str) -> Numeric:
-        """The node that this one's file names for a number."""
+        """Return a numeric node that this one refers to."""
         return self._scope.numeric(name, self.name)
 
     def _number_under(self, tag: str) -> Number | None:
-        """The number under `tag`, or of the node that p`tag` names; None without either."""
+        """Return the number in `tag` or in the node that p`tag` names, or None if neither exists."""
         node = self._element.first(f"p{tag}")
         if node is not None:
             return self._numeric(node.text).number()
@@ -197,14 +204,14 @@ class Feature:
         return None if child is None else number(child)
 
     def _needed(self, *tags: str) -> Element:
-        """The first child with one of these tags, without which the node says nothing."""
+        """Return the first child with one of these tags, which is required."""
         child = self._element.first(*tags)
         if child is None:
             raise FeatureFileInvalid(f"The camera's feature file gives {self.name} no {tags[-1]}.")
         return child
 
     def _whole(self, value: Number) -> int:
-        """Rounded to 64 bits."""
+        """Round a value to a 64-bit integer."""
         try:
             return nearest_int(value)
         except ArithmeticError as error:
@@ -233,7 +240,7 @@ _FED = {
     Access.READ_ONLY: Access.READ_WRITE,
     Access.READ_WRITE: Access.READ_WRITE,
 }
-"""What a node may at most allow, by the access of one that feeds it."""
+"""The most access that a node can have, given the access of one of its inputs."""
 _NOT_THERE = {
     Access.NOT_IMPLEMENTED: "this camera does not have it",
     Access.NOT_AVAILABLE: "it is not available with the camera's present settings",
@@ -243,22 +250,24 @@ _WHY_NOT_WRITTEN = _NOT_THERE | {Access.READ_ONLY: "it can only be read, or is l
 
 
 class Valued(Feature, ABC, Generic[Value]):
-    """A feature with a value, which is asked for and set in one way whatever it is."""
+    """A feature with a value that can be read and written."""
 
     @property
     def value(self) -> Value:
+        """The current value."""
         self._require_readable()
         return self._answer("value", self._read)
 
     @value.setter
     def value(self, value: Value) -> None:
+        """Validate and write the value."""
         self._require_writable()
         with self._visit(SETTING):
             self._check(value)
             self._write(value)
 
     def _check(self, value: Value) -> None:
-        """Raises FeatureRefused for what it does not take."""
+        """Raise FeatureAccessError if a value is not allowed."""
 
     @abstractmethod
     def _read(self) -> Value: ...
@@ -268,7 +277,7 @@ class Valued(Feature, ABC, Generic[Value]):
 
 
 class Numeric(Feature, ABC):
-    """A feature that a formula, or another feature, can take a number from."""
+    """A feature that can supply a number to a formula or another feature."""
 
     @abstractmethod
     def number(self) -> Number: ...
@@ -280,11 +289,12 @@ class Numeric(Feature, ABC):
     def bounds(self) -> tuple[Number, Number]: ...
 
     def step(self) -> Number | None:
+        """Return the increment, or None if there is none."""
         return None
 
 
 def one_of(kind: type[Choice], text: str, otherwise: Choice) -> Choice:
-    """What `text` names; `otherwise` where it names nothing, as files made by hand may."""
+    """Parse an enum value, using `default` for the invalid ones found in hand-made files."""
     try:
         return kind(text)
     except ValueError:
@@ -292,7 +302,7 @@ def one_of(kind: type[Choice], text: str, otherwise: Choice) -> Choice:
 
 
 def listed(values: Sequence[object]) -> str:
-    """Allowed values, as a message names them."""
+    """Format allowed values for a message."""
     if not values:
         return "nothing now"
     more = f" and {len(values) - MAX_LISTED} more" if len(values) > MAX_LISTED else ""

@@ -1,8 +1,8 @@
-"""Reads a camera's feature file: GenICam XML, plain or zipped, told by its content.
+"""Parsing of a camera's plain or zipped GenICam XML feature file.
 
-The file comes from a device that nobody vouches for, so everything about it is
-bounded: its size, packed and unpacked, its elements and their nesting. Entities are
-not expanded. Otherwise it is read as far as it can be: nobody can change a camera.
+The file comes from an untrusted device, so its packed and unpacked size, element count and nesting
+are limited, and entities are not expanded. Otherwise parsing is lenient, because users cannot fix a
+camera's file.
 """
 
 from collections.abc import Iterator, Mapping
@@ -16,26 +16,23 @@ from fieldcam.errors import FeatureFileInvalid
 from fieldcam.foreign.bounds import FEATURES, MAX_FEATURE_ELEMENTS, MIB
 
 _NOT_ENTRIES = ("StructEntry", "Extension", "ToolTip", "Description", "DisplayName")
-"""Children of a StructReg that its entries do not take over."""
+"""The children of a StructReg that its entries do not inherit."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class FeatureFile:
-    """What one feature file declares."""
+    """The contents of a feature file."""
 
     vendor: str
     model: str
     schema_version: str
-    """Of GenApi, such as 1.1."""
+    """The GenApi schema version, such as 1.1."""
     nodes: Mapping[str, Element]
-    """By name; entries of structures are given as MaskedIntReg, groups are dissolved."""
+    """The nodes by name. Structure entries become MaskedIntReg nodes, and groups are flattened."""
 
 
 def load_feature_file(data: bytes) -> FeatureFile:
-    """Parse a feature file, plain or zipped.
-
-    Raises FeatureFileInvalid.
-    """
+    """Parse a plain or zipped feature file, or raise FeatureFileError."""
     root = parsed(xml_text(plain_xml(data)))
     if root.tag != "RegisterDescription":
         raise FeatureFileInvalid(
@@ -46,7 +43,7 @@ def load_feature_file(data: bytes) -> FeatureFile:
 
 
 def plain_xml(data: bytes) -> bytes:
-    """Unzipped where it is zipped; raises FeatureFileInvalid."""
+    """Return the XML, unzipping it if necessary, or raise FeatureFileError."""
     padded = data.lstrip(b"\0")
     plain = unzipped_xml(padded) if padded.startswith(STARTS) else data
     if len(plain) > FEATURES.most_bytes:
@@ -58,7 +55,7 @@ def plain_xml(data: bytes) -> bytes:
 
 def _describe(root: Element) -> FeatureFile:
     attributes = root.attributes
-    # What is declared twice counts as it stands last, as in other readers.
+    # The last declaration of a name wins, as in other implementations.
     nodes = {element.name: element for element in _declared(root)}
     return FeatureFile(
         vendor=attributes.get("VendorName", ""),
@@ -81,7 +78,7 @@ def _declared(parent: Element) -> Iterator[Element]:
 
 
 def _entries(structure: Element) -> Iterator[Element]:
-    """A structure's entries as registers of their own, with what they share filled in."""
+    """Expand a structure into one register per entry, each with the shared children."""
     shared = [child for child in structure.children if child.tag not in _NOT_ENTRIES]
     entries = list(structure.all("StructEntry"))
     if len(entries) * len(shared) > MAX_FEATURE_ELEMENTS:

@@ -1,10 +1,9 @@
-"""Formulas of SwissKnife and Converter nodes: a tokenizer and a precedence parser.
+"""A tokenizer and precedence parser for the formulas of SwissKnife and Converter nodes.
 
-Operators bind as in C, with `**` above `*`, all from the left. The standard's
-reference implementation has fewer levels (`A = 1 || B = 1` is `((A = 1) || B) = 1`
-there), but of 25,000 formulas in 113 cameras' files the 8 that differ all mean
-what C says. What a branch that is not taken contains is not evaluated, so that
-`(N = 0) ? 0 : (1 / N)` holds for every N.
+Operators have C's precedence, with `**` above `*`, and are all left-associative. The standard's
+reference implementation has fewer levels and parses `A = 1 || B = 1` as `((A = 1) || B) = 1`. Of
+25,000 formulas in 113 cameras' files, the 8 that differ all intend C's precedence. Branches are
+evaluated lazily, so `(N = 0) ? 0 : (1 / N)` works for every N.
 """
 
 import re
@@ -41,10 +40,10 @@ LEVELS: tuple[frozenset[str], ...] = (
     frozenset({"*", "/", "%"}),
     frozenset({"**"}),
 )
-"""Binary operators, the loosest first."""
+"""The binary operators, from lowest to highest precedence."""
 
 LOGIC = {"||": any, "&&": all}
-"""What ends as soon as one term settles it."""
+"""The short-circuit operators."""
 
 BINDING = {sign: level for level, signs in enumerate(LEVELS) for sign in signs}
 
@@ -56,11 +55,11 @@ _TOKEN = re.compile(
 )
 
 Lookup = Callable[[str], Number | None]
-"""Gives a variable's value; None where the formula's node knows no such name."""
+"""A function that returns a variable's value, or None for an unknown name."""
 
 
 Term = Callable[[Lookup], Number]
-"""Works out a part of a formula."""
+"""A function that evaluates part of a formula."""
 
 
 def _variable(name: str) -> Term:
@@ -80,7 +79,7 @@ def _called(function: Callable[..., Number], arguments: Sequence[Term]) -> Term:
 
 
 def _chained(first: Term, rest: Sequence[tuple[str, Term]]) -> Term:
-    """Operators of one level from left to right; a chain, so that long sums nest nothing."""
+    """Chain operators of one level from left to right, so that long sums do not recurse."""
     if rest[0][0] in LOGIC:
         settle, terms = LOGIC[rest[0][0]], (first, *(term for _, term in rest))
         return lambda lookup: int(settle(term(lookup) for term in terms))
@@ -95,7 +94,7 @@ def _chained(first: Term, rest: Sequence[tuple[str, Term]]) -> Term:
 
 
 def _chosen(cases: Sequence[tuple[Term, Term]], otherwise: Term) -> Term:
-    """`condition ? value : condition ? value : … otherwise`."""
+    """Build a chain of `condition ? value :` cases with a final default."""
 
     def evaluate(lookup: Lookup) -> Number:
         value = next((value for condition, value in cases if condition(lookup)), otherwise)
@@ -106,7 +105,7 @@ def _chosen(cases: Sequence[tuple[Term, Term]], otherwise: Term) -> Term:
 
 @dataclass(frozen=True, slots=True)
 class Domain:
-    """What a formula counts in."""
+    """The number type in which a formula is evaluated."""
 
     literal: Callable[[Number], Number]
     variable: Callable[[Number], Number]
@@ -120,9 +119,9 @@ WHOLE = Domain(
     result=to_int,
     limits=(LOWEST_INT, HIGHEST_INT),
 )
-"""Of integer nodes: 64-bit integers; fractions of the result are cut off."""
+"""The domain of integer nodes: 64-bit integers, with the result truncated."""
 REAL = Domain(float, float, float, limits=(-MAX_FLOAT, MAX_FLOAT))
-"""Of float nodes: every number is a float."""
+"""The domain of float nodes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,10 +133,11 @@ class Formula:
     domain: Domain
 
     def evaluate(self, lookup: Lookup) -> Number:
-        """An int in WHOLE, a finite float in REAL.
+        """Evaluate to an int in `INTEGER_DOMAIN` or a finite float in `FLOAT_DOMAIN`.
 
-        Raises FeatureRefused where the variables' values allow no result, and
-        FeatureFileInvalid for a name that nothing defines.
+        Raises:
+            FeatureAccessError: If the result is undefined for the variables' values.
+            FeatureFileError: If the formula uses an undefined name.
         """
 
         def variable(name: str) -> Number | None:
@@ -153,10 +153,7 @@ class Formula:
 
 
 def parse_formula(text: str, domain: Domain) -> Formula:
-    """Parse one formula.
-
-    Raises FeatureFileInvalid.
-    """
+    """Parse a formula, or raise FeatureFileError."""
     if len(text) > MAX_FORMULA_CHARS:
         raise FeatureFileInvalid(f"A formula has {len(text)} characters.")
     parser = _Parser(text, domain)
@@ -172,7 +169,7 @@ def _shortened(text: str) -> str:
 
 
 class _Parser:
-    """Precedence climbing over the tokens of one formula."""
+    """A precedence-climbing parser for one formula."""
 
     def __init__(self, text: str, domain: Domain) -> None:
         self._text = text
@@ -203,7 +200,7 @@ class _Parser:
         self._kind, self._token = next(self._tokens, ("", ""))
 
     def _take(self, sign: str) -> bool:
-        """Whether the next token is this sign, which is then consumed."""
+        """Consume the next token if it is this operator, and return whether it was."""
         if self._kind != "sign" or self._token != sign:
             return False
         self._advance()
@@ -224,7 +221,7 @@ class _Parser:
             cases.append((term, value))
 
     def _binary(self, loosest: int) -> Term:
-        """An operand, and all operators behind it that bind at least as tight as this level."""
+        """Parse an operand and all following operators of at least this precedence."""
         term = self._unary()
         while self._kind == "sign" and BINDING.get(self._token, -1) >= loosest:
             term = self._chain(term, BINDING[self._token])

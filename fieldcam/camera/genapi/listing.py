@@ -23,18 +23,20 @@ Entry = dict[str, Any]
 Found = TypeVar("Found")
 
 MAX_REGISTER_BYTES = 256
-"""What a longer register holds is a file, or a table, and no setting."""
+"""A longer register holds a file or table rather than a setting."""
 
 
 def declared_entries(features: NodeMap) -> Iterator[Entry]:
-    """What the feature file alone says; for features on NoCamera."""
+    """List the features from the feature file alone, for use with `NoCamera`."""
     return _entries(features.root, _declared)
 
 
 def present_entries(features: NodeMap) -> Iterator[Entry]:
-    """What the camera says now of what its file declares.
+    """List the features with the camera's current values.
 
-    Raises CameraUnplugged or CameraSilent where the camera goes in the middle.
+    Raises:
+        CameraUnpluggedError: If the camera is disconnected while listing.
+        CameraUnresponsiveError: If it stops responding.
     """
     return _entries(features.root, _present)
 
@@ -51,7 +53,7 @@ def _entries(root: CategoryFeature, state: Callable[[Feature], Entry]) -> Iterat
 
 
 def _absent(depth: int, category: CategoryFeature) -> Iterator[Entry]:
-    """A file that was cut off, or a maker's mistake: somebody would look for the feature."""
+    """List a category's undeclared features, which indicate a truncated or faulty file."""
     for name in category.absent:
         yield {
             "name": name,
@@ -121,7 +123,7 @@ def _choice(entry: EnumEntry) -> Entry:
 
 
 def _finite(value: float | None) -> float | None:
-    """A camera's register may hold any bits, and so what is no number."""
+    """Replace NaN and infinity, which a register's bits can encode, with None."""
     return value if not isinstance(value, float) or math.isfinite(value) else None
 
 
@@ -130,7 +132,7 @@ def _hexadecimal(feature: RegisterFeature) -> str | None:
 
 
 def _known(ask: Callable[[], Found]) -> Found | None:
-    """None where the answer is in registers that are not there, or not to be read now."""
+    """Return a query's result, or None if its registers are unavailable or unreadable."""
     try:
         return ask()
     except (NotConnected, FeatureRefused):

@@ -35,13 +35,13 @@ NODE_TYPES: Mapping[str, Callable[[Element, Scope, str], Feature]] = {
     "StringReg": texts.StringReg,
     "SwissKnife": numbers.SwissKnife,
 }
-"""By the tag in the feature file; Port, ConfRom and the like are no features."""
+"""The node classes by XML tag. Port, ConfRom and similar tags are not features."""
 
 
 class NodeMap:
-    """The features that a feature file declares, on one camera.
+    """The features that a feature file declares, bound to one camera's registers.
 
-    Nodes are made when they are first asked for. One thread uses it at a time.
+    Nodes are created on first access. This class is not thread-safe.
     """
 
     def __init__(self, document: FeatureFile, registers: Registers) -> None:
@@ -58,15 +58,15 @@ class NodeMap:
         return element is not None and element.tag in NODE_TYPES
 
     def declares(self, name: str) -> bool:
-        """Whether the file has this node, be it a feature or not."""
+        """Return whether the file declares a node, even one that is not a feature."""
         return name in self.document.nodes
 
     def __iter__(self) -> Iterator[str]:
-        """Names of all features, in the file's order."""
+        """Iterate over the feature names in file order."""
         return (name for name in self.document.nodes if name in self)
 
     def __getitem__(self, name: str) -> Feature:
-        """Raises FeatureMissing."""
+        """Return a feature, or raise MissingFeatureError."""
         if name not in self:
             raise FeatureMissing(f"The camera has no feature {name}.")
         if name not in self._nodes:
@@ -76,34 +76,41 @@ class NodeMap:
 
     @property
     def root(self) -> texts.CategoryFeature:
-        """The category that everything meant to be seen is below."""
+        """The top-level category of all visible features."""
         if ROOT not in self:
             raise FeatureFileInvalid(f"The camera's feature file has no category {ROOT}.")
         return self._of_kind(ROOT, texts.CategoryFeature)
 
     def integer(self, name: str) -> IntegerFeature:
-        """This feature; raises FeatureMissing where there is none, or one of another kind."""
+        """Return an integer feature, raising MissingFeatureError if there is none of that type."""
         return self._of_kind(name, IntegerFeature)
 
     def floating(self, name: str) -> FloatFeature:
+        """Return a float feature."""
         return self._of_kind(name, FloatFeature)
 
     def boolean(self, name: str) -> choices.BooleanFeature:
+        """Return a Boolean feature."""
         return self._of_kind(name, choices.BooleanFeature)
 
     def enumeration(self, name: str) -> choices.EnumerationFeature:
+        """Return an enumeration feature."""
         return self._of_kind(name, choices.EnumerationFeature)
 
     def command(self, name: str) -> choices.CommandFeature:
+        """Return a command feature."""
         return self._of_kind(name, choices.CommandFeature)
 
     def string(self, name: str) -> texts.StringFeature:
+        """Return a string feature."""
         return self._of_kind(name, texts.StringFeature)
 
     def register(self, name: str) -> texts.RegisterFeature:
+        """Return a raw register feature."""
         return self._of_kind(name, texts.RegisterFeature)
 
     def node(self, name: str, wanted_by: str) -> Feature:
+        """Return a node that `wanted_by` refers to, or raise FeatureFileError."""
         if name not in self:
             raise FeatureFileInvalid(
                 f"In the camera's feature file {wanted_by} needs {name}, which is not there."
@@ -111,6 +118,7 @@ class NodeMap:
         return self[name]
 
     def numeric(self, name: str, wanted_by: str) -> Numeric:
+        """Return a numeric node that `wanted_by` refers to, or raise FeatureFileError."""
         node = self.node(name, wanted_by)
         if not isinstance(node, Numeric):
             raise FeatureFileInvalid(
@@ -120,25 +128,29 @@ class NodeMap:
         return node
 
     def anonymous(self, element: Element, owner: str) -> Numeric:
+        """Return a formula node that is declared inline in `owner`."""
         if id(element) not in self._inner:
-            # A name of its own: those written inside may repeat, or be the same as a node's.
+            # Generate a unique name, because inline names can repeat or match a node's.
             name = f"{owner}'s formula {len(self._inner) + 1}"
             self._inner[id(element)] = numbers.IntSwissKnife(element, self, name)
         return self._inner[id(element)]
 
     def registers(self, port: str) -> Registers | None:
+        """Return a port's registers, or None for a chunk or event port."""
         return None if port in self._foreign_ports else self._registers
 
     def changed(self, name: str) -> None:
+        """Invalidate everything that depends on a node that was written."""
         self.visits.forget()
         self.cache.forget_nodes(self._dependents.of(name))
 
     def refresh(self, name: str) -> None:
+        """Invalidate the cached data behind a node's value."""
         self.visits.forget()
         self.cache.forget_nodes(self._dependents.carriers(name))
 
     def forget(self) -> None:
-        """Read everything anew: the camera changed on its own, as by a stored set."""
+        """Invalidate all caches after the camera changed its state, as when loading a user set."""
         self.visits.forget()
         self.cache.clear()
 
@@ -151,7 +163,7 @@ class NodeMap:
 
     @cached_property
     def _foreign_ports(self) -> frozenset[str]:
-        """Ports that are not the camera's own registers: chunks and events."""
+        """The chunk and event ports, which are not the camera's own registers."""
         return frozenset(
             name
             for name, element in self.document.nodes.items()

@@ -1,4 +1,4 @@
-"""The number features: integers and floats with range, increment and unit."""
+"""Base classes for numeric nodes, delegating nodes and register-backed nodes."""
 
 import math
 from abc import abstractmethod
@@ -13,37 +13,43 @@ Kind = TypeVar("Kind", int, float)
 
 
 class Ranged(Valued[Kind], Numeric):
-    """A number between two others."""
+    """A numeric feature with a minimum and a maximum."""
 
     domain: ClassVar[Domain]
 
     @property
     def min(self) -> Kind:
+        """The smallest allowed value."""
         return self._answer("min", lambda: self._typed(self._bound(0)))
 
     @property
     def max(self) -> Kind:
+        """The largest allowed value."""
         return self._answer("max", lambda: self._typed(self._bound(1)))
 
     @property
     def unit(self) -> str:
+        """The unit, or an empty string."""
         return self._element.words("Unit")
 
     def number(self) -> Kind:
+        """Return the current value."""
         return self.value
 
     def assign(self, value: Number) -> None:
+        """Convert a number to this feature's type and write it."""
         self.value = self._typed(value)
 
     def bounds(self) -> tuple[Kind, Kind]:
+        """Return the minimum and maximum."""
         return self.min, self.max
 
     @abstractmethod
     def _typed(self, value: Number) -> Kind:
-        """What another node, or the file, gives this one."""
+        """Convert a number from another node or the file to this feature's type."""
 
     def _bound(self, end: int) -> Number:
-        """The lowest value for 0, the highest for 1."""
+        """Return the minimum if `end` is 0, or the maximum if it is 1."""
         return self.domain.limits[end]
 
     def _increment(self) -> Number | None:
@@ -54,23 +60,24 @@ class Ranged(Valued[Kind], Numeric):
 
 
 class IntegerFeature(Ranged[int]):
-    """A whole number of 64 bits."""
+    """A 64-bit integer feature."""
 
     kind = "integer"
     domain = WHOLE
 
     @property
     def increment(self) -> int:
-        """Allowed values are `min` and whole numbers of these above it."""
+        """The step between allowed values, counted from `min`."""
         return self._answer("increment", lambda: max(1, self._typed(self._increment() or 1)))
 
     @property
     def valid_values(self) -> tuple[int, ...]:
-        """The only values allowed; empty where range and increment say all."""
+        """The only allowed values, or empty if the range and increment define them."""
         texts = (text.strip() for text in self._element.words("ValidValueSet").split(";"))
         return tuple(whole_number(Element("ValidValueSet", {}, text=t)) for t in texts if t)
 
     def step(self) -> int:
+        """Return the increment."""
         return self.increment
 
     def _typed(self, value: Number) -> int:
@@ -89,18 +96,19 @@ class IntegerFeature(Ranged[int]):
 
 
 class FloatFeature(Ranged[float]):
-    """A finite number."""
+    """A finite float feature."""
 
     kind = "float"
     domain = REAL
 
     @property
     def increment(self) -> float | None:
-        """What the camera rounds to, where it says so; in-between values are not refused."""
+        """The camera's rounding step, if it has one. Other values are still accepted."""
         found = self._answer("increment", self._increment)
         return None if found is None else float(found)
 
     def step(self) -> float | None:
+        """Return the increment, or None if there is none."""
         return self.increment
 
     def _typed(self, value: Number) -> float:

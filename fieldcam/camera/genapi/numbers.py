@@ -13,36 +13,36 @@ from fieldcam.errors import FeatureFileInvalid
 
 MAX_INTEGER_BYTES = 8
 LAYOUTS = {4: "f", 8: "d"}
-"""IEEE 754, by the register's bytes."""
+"""The IEEE 754 struct format for each register length."""
 MAX_SINGLE = float(2**128 - 2**104)
 
 
 class Integer(HandedOnNumber[int], IntegerFeature):
-    """A number that the file holds, or that another node carries."""
+    """An integer that is a constant or is delegated to another node."""
 
 
 class Float(HandedOnNumber[float], FloatFeature):
-    """As Integer."""
+    """A float that is a constant or is delegated to another node."""
 
 
 class IntSwissKnife(Computed[int], IntegerFeature):
-    """What a formula makes of other nodes."""
+    """An integer computed by a formula."""
 
 
 class SwissKnife(Computed[float], FloatFeature):
-    """As IntSwissKnife."""
+    """A float computed by a formula."""
 
 
 class IntConverter(Converted[int], IntegerFeature):
-    """Another node's number, seen through a formula."""
+    """An integer converted from another node's value."""
 
 
 class Converter(Converted[float], FloatFeature):
-    """As IntConverter."""
+    """A float converted from another node's value."""
 
 
 class IntReg(InRegister, IntegerFeature):
-    """A whole register."""
+    """An integer that fills a whole register."""
 
     def _read(self) -> int:
         return wrap(int.from_bytes(self._data(), self._order, signed=self._signed))
@@ -67,7 +67,7 @@ class IntReg(InRegister, IntegerFeature):
         return self._load()
 
     def _bits(self) -> int:
-        """Of the whole register."""
+        """Return the register's width in bits."""
         length = self.length
         if length > MAX_INTEGER_BYTES:
             raise FeatureFileInvalid(
@@ -77,7 +77,7 @@ class IntReg(InRegister, IntegerFeature):
 
 
 class MaskedIntReg(IntReg):
-    """Some bits of a register; in a big-endian one, bit 0 is the highest."""
+    """A bit field of a register. In a big-endian register, bit 0 is the most significant."""
 
     def _read(self) -> int:
         shift, bits = self._field()
@@ -88,7 +88,7 @@ class MaskedIntReg(IntReg):
     def _write(self, value: int) -> None:
         shift, bits = self._field()
         mask = 2**bits - 1 << shift
-        # Nobody can tell the other bits of a register that is only written.
+        # The other bits of a write-only register are unknown.
         kept = self._data() if self._own_access().readable else b""
         word = int.from_bytes(kept, self._order) & ~mask | value << shift & mask
         self._store(word.to_bytes(self.length, self._order))
@@ -97,7 +97,7 @@ class MaskedIntReg(IntReg):
         return _bounds_of_bits(self._field()[1], self._signed)[end]
 
     def _field(self) -> tuple[int, int]:
-        """Place of the lowest bit above the register's lowest, and the number of bits."""
+        """Return the field's shift from the least significant bit, and its width."""
         first, last = sorted(whole_number(self._needed("Bit", tag)) for tag in ("LSB", "MSB"))
         register_bits = self._bits()
         if not 0 <= first <= last < register_bits:

@@ -1,4 +1,4 @@
-"""Where a node map reads and writes, and what it remembers of it."""
+"""The register interface of a node map, and its cache."""
 
 from __future__ import annotations
 
@@ -13,49 +13,51 @@ from fieldcam.errors import CameraUnplugged
 
 
 class Registers(Protocol):
-    """A device's address space, as its control channel gives it.
+    """A device's address space, as exposed by its control channel.
 
-    Both methods raise a DeviceError when the device does not answer or refuses.
+    Both methods raise DeviceError if the device does not respond or refuses.
     """
 
     def read(self, address: int, length: int) -> bytes:
-        """Exactly `length` bytes."""
+        """Read exactly `length` bytes."""
         ...
 
     def write(self, address: int, data: bytes) -> None: ...
 
 
 class NotConnected(CameraUnplugged):
-    """Only a camera could tell, and there is none behind the feature file."""
+    """A register was accessed, but there is only a feature file and no camera."""
 
     def __init__(self) -> None:
         super().__init__("Only the camera can tell, and none is connected.", "Plug it in.")
 
 
 class NoCamera:
-    """Stands in for the registers where only the feature file is at hand."""
+    """A stand-in for the registers when only the feature file is available."""
 
     def read(self, address: int, length: int) -> bytes:
+        """Raise NotConnectedError."""
         raise NotConnected
 
     def write(self, address: int, data: bytes) -> None:
+        """Raise NotConnectedError."""
         raise NotConnected
 
 
 class Caching(StrEnum):
-    """What may be remembered of a register."""
+    """A register's caching mode."""
 
     NO_CACHE = "NoCache"
-    """Nothing: every read asks the camera."""
+    """Every read queries the camera."""
     WRITE_THROUGH = "WriteThrough"
-    """What was read, and what was written."""
+    """Both reads and writes are cached."""
     WRITE_AROUND = "WriteAround"
-    """What was read; a write is followed by a fresh read."""
+    """Only reads are cached, so a write forces a new read."""
 
 
 @dataclass(frozen=True, slots=True)
 class RegisterRange:
-    """A stretch of one port's address space, cached in one way."""
+    """A range of a port's address space and its caching mode."""
 
     port: str
     address: int
@@ -63,6 +65,7 @@ class RegisterRange:
     caching: Caching
 
     def overlaps(self, other: RegisterRange) -> bool:
+        """Return whether two ranges share any bytes."""
         return (
             self.port == other.port
             and self.address < other.address + other.length
@@ -77,10 +80,10 @@ class _Remembered:
 
 
 class RegisterCache:
-    """What was read, by place, and which nodes read it.
+    """A cache of register contents that tracks which nodes read each range.
 
-    Nodes that share a place share its entry: a camera often keeps dozens of flags
-    in one register.
+    Nodes with the same range share an entry, because a camera often keeps dozens of flags in one
+    register.
     """
 
     def __init__(self) -> None:
@@ -88,7 +91,7 @@ class RegisterCache:
         self._read_by: defaultdict[str, set[RegisterRange]] = defaultdict(set)
 
     def find(self, node: str, place: RegisterRange, polling_s: float | None) -> bytes | None:
-        """What is remembered of `place`, unless older than the node's polling time."""
+        """Return a range's cached data, unless it is older than the node's polling time."""
         entry = self._entries.get(place)
         if entry is None:
             return None
@@ -98,22 +101,23 @@ class RegisterCache:
         return entry.data
 
     def remember(self, node: str, place: RegisterRange, data: bytes) -> None:
+        """Cache a range's data if its caching mode allows it."""
         if place.caching is not Caching.NO_CACHE:
             self._entries[place] = _Remembered(data, time.monotonic())
             self._read_by[node].add(place)
 
     def forget_place(self, place: RegisterRange) -> None:
-        """Drop whatever overlaps it, whichever node read it."""
+        """Invalidate all entries that overlap a range."""
         for other in [other for other in self._entries if other.overlaps(place)]:
             del self._entries[other]
 
     def forget_nodes(self, nodes: Iterable[str]) -> None:
-        """Drop what these nodes read."""
+        """Invalidate the entries that these nodes have read."""
         for node in nodes:
             for place in self._read_by.pop(node, ()):
                 self._entries.pop(place, None)
 
     def clear(self) -> None:
-        """Drop everything."""
+        """Invalidate all entries."""
         self._entries.clear()
         self._read_by.clear()

@@ -10,7 +10,7 @@ from fieldcam.camera.genapi.number_features import Kind, Ranged
 
 
 class HandedOn(Feature):
-    """A number that the file holds, or that another node carries."""
+    """A node whose value is a constant or is delegated to another node, possibly by index."""
 
     def _held(self) -> Number:
         child = self._holder()
@@ -32,13 +32,13 @@ class HandedOn(Feature):
         return () if id(child) in self._constants else (self._numeric(child.text),)
 
     def _declared_carriers(self) -> Sequence[Numeric]:
-        """None where an index decides."""
+        """Return no delegates if an index selects among them."""
         child = None if self._element.first("pIndex") else self._element.first("pValue")
         return () if child is None else (self._numeric(child.text),)
 
     @cached_property
     def _constants(self) -> dict[int, Number]:
-        """Those of the file, by their elements; to set one changes it for this node map only."""
+        """The file's constants by element ID. Writing one changes it only in this node map."""
         held = self._element.all("Value", "ValueIndexed", "ValueDefault")
         return {id(child): self._constant(child) for child in held}
 
@@ -46,7 +46,7 @@ class HandedOn(Feature):
         return number(child)
 
     def _holder(self) -> Element:
-        """The child that holds the number now, or names the node that does."""
+        """Return the child that currently holds the value or names the delegate."""
         index = self._element.first("pIndex")
         if index is None:
             return self._needed("pValue", "Value")
@@ -58,7 +58,7 @@ class HandedOn(Feature):
 
 
 class HandedOnNumber(HandedOn, Ranged[Kind]):
-    """The same as a feature; what the file does not say of its range, the carrier does."""
+    """A delegating numeric feature that inherits any missing limits from its delegate."""
 
     def _read(self) -> Kind:
         return self._typed(self._held())

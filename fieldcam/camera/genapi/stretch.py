@@ -12,16 +12,16 @@ MAX_REGISTER_BYTES = 2**20
 
 
 class InRegister(Feature):
-    """A register of its own, whose bytes are read and written through what is remembered."""
+    """A node backed by a register, which is read and written through the cache."""
 
     @property
     def address(self) -> int:
-        """The sum of all that the file gives for it."""
+        """The sum of all address terms in the file."""
         return self._answer("address", self._work_out_address)
 
     @property
     def length(self) -> int:
-        """Bytes."""
+        """The length in bytes."""
         found = self._answer("length", lambda: self._number_under("Length"))
         length = 0 if found is None else self._whole(found)
         if not 0 < length <= MAX_REGISTER_BYTES:
@@ -58,17 +58,17 @@ class InRegister(Feature):
         return one_of(Access, self._element.words("AccessMode"), Access.READ_ONLY)
 
     def _access_now(self) -> Access:
-        """What the file allows, as long as anything is behind the port."""
+        """Return the declared access, or NOT_AVAILABLE if the port is not connected."""
         behind = self._scope.registers(self._port)
         return Access.NOT_AVAILABLE if behind is None else self._own_access()
 
     def _feeders(self) -> Sequence[Numeric]:
-        """The nodes that say where the register is."""
+        """Return the nodes that determine the register's address and length."""
         places = self._element.all("pAddress", "pIndex", "pLength", "IntSwissKnife")
         return [self._said_by(child) for child in places]
 
     def _said_by(self, child: Element) -> Numeric:
-        """The node that a child names, or that is written inside this one."""
+        """Return the node that a child refers to or declares inline."""
         if child.tag == "IntSwissKnife":
             return self._scope.anonymous(child, self.name)
         return self._numeric(child.text)
@@ -95,7 +95,7 @@ class InRegister(Feature):
         return sum(self._part(child) for child in self._element.children) & HIGHEST_ADDRESS
 
     def _part(self, child: Element) -> int:
-        """What one child adds to the address."""
+        """Return one child's contribution to the address."""
         if child.tag == "Address":
             return address(child)
         if child.tag not in ("pAddress", "pIndex", "IntSwissKnife"):
@@ -104,7 +104,7 @@ class InRegister(Feature):
         return found * self._pitch(child) if child.tag == "pIndex" else found
 
     def _pitch(self, index: Element) -> int:
-        """Bytes from one index to the next; the register's own length where none is given."""
+        """Return the stride between indices, which defaults to the register's length."""
         offset = index.attributes.get("Offset")
         if offset is not None:
             return whole_number(Element("Offset", {}, text=offset))

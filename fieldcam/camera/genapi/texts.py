@@ -10,13 +10,13 @@ from fieldcam.errors import FeatureFileInvalid
 
 
 class StringFeature(Valued[str]):
-    """Text."""
+    """A text feature."""
 
     kind = "string"
 
 
 class String(StringFeature):
-    """A text that the file holds, or that another node carries."""
+    """A string that is a constant or is delegated to another node."""
 
     def _carriers(self) -> Sequence[Feature]:
         return (self._carrier,) if self._carrier else ()
@@ -50,7 +50,7 @@ class String(StringFeature):
 
 
 class StringReg(InRegister, StringFeature):
-    """Text in a register, ended by a zero byte where it does not fill it."""
+    """A string in a register, NUL-terminated unless it fills the register."""
 
     def _read(self) -> str:
         data = self._load().partition(b"\0")[0]
@@ -67,7 +67,7 @@ class StringReg(InRegister, StringFeature):
 
 
 class RegisterFeature(InRegister, Valued[bytes]):
-    """Raw bytes in the camera without a meaning of their own, such as a table."""
+    """A register of raw bytes, such as a lookup table."""
 
     kind = "register"
 
@@ -83,24 +83,25 @@ class RegisterFeature(InRegister, Valued[bytes]):
 
 
 class CategoryFeature(Feature):
-    """A group of features, some of which may be groups; ports and the like are no features."""
+    """A group of features, which may include other groups."""
 
     kind = "category"
 
     @property
     def features(self) -> tuple[Feature, ...]:
+        """The member features, excluding ports and other nodes that are not features."""
         names = self._names
         return tuple(self._scope.node(name, self.name) for name in names if name in self._scope)
 
     @property
     def absent(self) -> tuple[str, ...]:
-        """What it names and the file does not declare."""
+        """The member names that the file does not declare."""
         return tuple(name for name in self._names if not self._scope.declares(name))
 
     def walk(self) -> Iterator[tuple[int, Feature]]:
-        """Everything below it with its depth, from 0 on, in the file's order.
+        """Yield all descendants in file order, with their depth starting at 0.
 
-        A category that is met again is not opened again.
+        A category that appears again is not expanded again.
         """
         opened = {self.name}
         rest = [(0, feature) for feature in reversed(self.features)]

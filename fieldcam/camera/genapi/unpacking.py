@@ -32,11 +32,11 @@ class _Member:
     flags: int
     method: int
     checksum: int
-    """0 where it stands behind the data."""
+    """0 if it is stored after the data."""
     data: memoryview
-    """From its first byte on, to the archive's end."""
+    """The bytes from the member's data to the end of the archive."""
     packed_bytes: int
-    """0 where it stands behind the data."""
+    """0 if it is stored after the data."""
 
     @property
     def is_xml(self) -> bool:
@@ -48,9 +48,11 @@ class _Member:
 
 
 def unzipped_xml(data: bytes) -> bytes:
-    """The feature file in an archive, among others; raises FeatureFileInvalid.
+    """Extract the feature file from a zip archive, or raise FeatureFileError.
 
-    Where none is called XML the first file: some cameras give it no name.
+    Cameras' archives have odd extra fields, padding and truncated directories that zip libraries
+    reject, so each member is read from its local header. If no member is named .xml, the first one
+    is used, because some cameras leave it unnamed.
     """
     members = [member for member in _members(data) if not member.is_folder]
     if not members:
@@ -76,7 +78,7 @@ def _members(data: bytes) -> Iterator[_Member]:
             checksum = packed = 0
         content = memoryview(data)[begin + name + extra :]
         yield _Member(text, flags, method, checksum, content, packed)
-        # Two signatures may follow; the next file's is the nearer one, where there is one.
+        # Skip to the next local header, if there is one.
         position = data.find(FILE_START, begin + name + extra + packed)
         if position < 0:
             return
@@ -103,7 +105,7 @@ def _unpacked(member: _Member) -> bytes:
 
 
 def _stored(member: _Member) -> bytes:
-    """Where its length stands behind it, it ends where the list of contents begins."""
+    """Return an uncompressed member, which ends at the directory if its size is unknown."""
     data = member.data.tobytes()
     if member.packed_bytes:
         if member.packed_bytes > len(data):

@@ -11,17 +11,17 @@ from fieldcam.foreign.bounds import MAX_VISITS
 Found = TypeVar("Found")
 
 SETTING = "setting"
-"""The question whose answer is a write."""
+"""The query name used for a write."""
 CHARACTERS_A_VISIT = 40
-"""Of a formula: evaluating so many takes as long as a visit."""
+"""Evaluating this many characters of a formula costs as much as one node visit."""
 
 
 class Visits:
-    """Which questions are being worked on, each asked of one node, and what was found out.
+    """A guard against cycles and runaway evaluation, which also memoizes queries.
 
-    A camera's nodes hang together so closely that one of them is otherwise asked thousands
-    of times for the same answer; in a file made for it, more often than anybody can wait.
-    Answers hold for one outermost question.
+    A camera's nodes are so interconnected that one node would otherwise get the same query
+    thousands of times, and a malicious file could take forever. Results are valid for one outermost
+    query.
     """
 
     def __init__(self) -> None:
@@ -30,7 +30,7 @@ class Visits:
         self._known: dict[tuple[str, str], object] = {}
 
     def answer(self, node: str, question: str, work_out: Callable[[], Found]) -> Found:
-        """Worked out once for each outermost question; raises as `visit` does."""
+        """Compute a result once per outermost query, raising the same errors as `visit`."""
         key = (node, question)
         if not self._under_way or key not in self._known:
             with self.visit(node, question):
@@ -39,26 +39,25 @@ class Visits:
         return cast(Found, self._known[key])
 
     def access(self, node: str, work_out: Callable[[], Access]) -> Access:
-        """A node's access.
+        """Compute a node's access mode, treating a cyclic query as unrestricted.
 
-        Where the question comes round to a node that it is already asked of, that node
-        stands in no way: in real files a selector's entries depend on registers whose
-        address depends on the selector.
+        In real files, a selector's entries depend on registers whose addresses depend on the
+        selector.
         """
         if (node, "access") in self._under_way:
             return Access.READ_WRITE
         return self.answer(node, "access", work_out)
 
     def forget(self) -> None:
-        """Something was written: nothing that was worked out before holds."""
+        """Discard all memoized results after a write."""
         self._known.clear()
 
     @contextmanager
     def visit(self, node: str, question: str) -> Iterator[None]:
-        """Raises FeatureFileInvalid where answering needs the answer, or takes without end.
+        """Track a query, raising FeatureFileError on a cycle or when the budget runs out.
 
-        What the camera refuses is told of the feature that was asked for: of its register
-        nobody knows more than an address.
+        A refusal by the camera is reported for the outermost feature, because the register has no
+        meaningful name.
         """
         key = (node, question)
         if key in self._under_way:
@@ -83,7 +82,7 @@ class Visits:
             self._under_way.discard(key)
 
     def charge(self, node: str, characters: int) -> None:
-        """For a formula that is evaluated; raises as `visit` does."""
+        """Charge a formula evaluation to the budget, raising the same errors as `visit`."""
         self._spend(node, 1 + characters // CHARACTERS_A_VISIT)
 
     def _spend(self, node: str, visits: int) -> None:

@@ -11,16 +11,19 @@ WIDE = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 _DECLARATION = re.compile(r"<\?xml\s[^<>]{0,400}\?>")
 _ENCODING = re.compile(rb"<\?xml\s[^<>]{0,200}?encoding\s{0,9}=\s{0,9}[\"']([-A-Za-z0-9_.]{1,40})")
 _TEXT_CODES = ("utf-8", "ascii", "latin", "iso8859", "cp", "gb", "big5", "shift", "euc", "koi8")
-"""How codes begin, by Python's names, that have ASCII's letters in ASCII's places."""
+"""The prefixes of Python's names for ASCII-compatible encodings."""
 _LINE_BEFORE = 4000
-"""Characters: common tools print the camera's name before the XML, and it is saved with it."""
+"""The characters allowed before the XML, where common tools print the camera's name."""
 _CONTROLS = re.compile("[\\x00-\\x08\\x0b\\x0c\\x0e-\\x1f\\ufffe\\uffff]")
-"""Characters that no XML may hold."""
+"""Characters that XML does not allow."""
 _STRAY_AMPERSAND = re.compile(r"&(?!(?:amp|lt|gt|quot|apos|#\d{1,7}|#x[0-9A-Fa-f]{1,6});)")
 
 
 def xml_text(data: bytes) -> str:
-    """From the document's first element, comment or type on; padding is left behind it."""
+    """Decode a feature file leniently, dropping padding and any text before the XML.
+
+    Invalid bytes can only affect descriptions, because feature names are ASCII.
+    """
     text = _CONTROLS.sub(" ", _decoded(data))
     declaration = _DECLARATION.search(text, 0, _LINE_BEFORE)
     if declaration is not None:
@@ -30,7 +33,7 @@ def xml_text(data: bytes) -> str:
 
 
 def with_ampersands_escaped(text: str) -> str:
-    """Where an `&` stands for itself, or for a letter that XML does not know."""
+    """Escape stray ampersands and unknown entities."""
     return text if "<![CDATA[" in text else _STRAY_AMPERSAND.sub("&amp;", text)
 
 
@@ -46,7 +49,7 @@ def _decoded(data: bytes) -> str:
     except LookupError:
         known = "utf-8"
     if not known.startswith(_TEXT_CODES):
-        known = "utf-8"  # as UTF-16 in a file whose letters have one byte
+        known = "utf-8"  # For example, UTF-16 declared in a single-byte file.
     try:
         return data.decode("utf-8-sig" if known == "utf-8" else known)
     except UnicodeDecodeError:
@@ -54,7 +57,7 @@ def _decoded(data: bytes) -> str:
 
 
 def _latin_1(error: UnicodeError) -> tuple[str, int]:
-    """What one byte that is no UTF-8 most likely was meant to be."""
+    """Decode bytes that are invalid UTF-8 as Latin-1."""
     assert isinstance(error, UnicodeDecodeError)
     bad = error.object[error.start : error.end]
     return bad.decode("latin-1"), error.end

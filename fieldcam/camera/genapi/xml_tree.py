@@ -9,11 +9,11 @@ from fieldcam.errors import FeatureFileInvalid
 from fieldcam.foreign.bounds import DEEPEST_ELEMENTS, MAX_FEATURE_ELEMENTS, MAX_FORMULA_TEXT
 
 FORMULAS = ("Formula", "Expression")
-"""How the names of elements begin that hold one."""
+"""The tag prefixes of elements that contain a formula."""
 
 
 def parsed(text: str) -> Element:
-    """The root; what stands behind its end is none of it. Raises FeatureFileInvalid."""
+    """Return the root element, ignoring trailing data, or raise FeatureFileError."""
     try:
         return _Tree().parse(text)
     except expat.ExpatError as strict:
@@ -22,14 +22,14 @@ def parsed(text: str) -> Element:
             try:
                 return _Tree().parse(escaped)
             except expat.ExpatError:
-                pass  # the first complaint is about the file as it is
+                pass  # Report the error for the original text.
         raise FeatureFileInvalid(
             f"The feature file is no proper XML ({strict}).", ASK_THE_MAKER
         ) from strict
 
 
 class _Tree:
-    """Elements from the parser's events; prefixes of names are dropped, declared or not."""
+    """A builder of elements from parser events, which drops namespace prefixes."""
 
     def __init__(self) -> None:
         self._root: Element | None = None
@@ -37,7 +37,7 @@ class _Tree:
         self._elements = self._formula_text = 0
         self._parser = expat.ParserCreate("utf-8")
         self._parser.buffer_text = True
-        # A document type may be named; one that declares opens the door to entity expansion.
+        # A DOCTYPE is allowed, but declarations would enable entity expansion.
         self._parser.EntityDeclHandler = self._refuse_declaration
         self._parser.AttlistDeclHandler = self._refuse_declaration
         self._parser.StartElementHandler = self._start
@@ -50,7 +50,7 @@ class _Tree:
         except expat.ExpatError:
             if self._root is None or self._open:
                 raise
-        assert self._root is not None  # the parser accepts no document without one
+        assert self._root is not None  # The parser rejects a document without a root.
         return self._root
 
     def _refuse_declaration(self, *_declared: object) -> None:

@@ -1,10 +1,7 @@
-"""A stereo head of USB3 Vision cameras behind the port, in layers that know only those below.
+"""A stereo rig of USB3 Vision cameras behind the camera interface.
 
-    device      the head as the app uses it
-    opening     which cameras are the eyes, opened and set up
-    watching    the head's own shutter, and rest when nobody uses it
-    eyes        one camera: set up, triggered, read
-    adjusting   features by their SFNC names, and what a camera lacks
-
-`settings` (camera.toml), `plan`, `pairing` and `pictures` are pure.
+From top to bottom, the layers are `device` (the rig as the app uses it), `opening` (choosing and
+configuring the cameras), `monitors` (shutter button and idle timer), `cameras` (one camera) and
+`features` (settings by SFNC name). `settings` reads camera.toml, and `pairing` matches left and
+right frames.
 """

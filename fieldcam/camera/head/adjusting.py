@@ -1,4 +1,7 @@
-"""Sets features by their SFNC names, reads them back, and says what a camera lacks."""
+"""Configuration of a rig's cameras through their SFNC features.
+
+Each feature is set and read back, and any that a camera lacks is reported.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -16,50 +19,54 @@ from fieldcam.errors import CameraRefused, FeatureFileInvalid, FeatureMissing, F
 Value = int | float | bool | str
 Numbers = BooleanFeature | FloatFeature | IntegerFeature
 CLOSE_ENOUGH = 0.01
-"""Cameras round to steps of their clock; nobody sees a difference of this share."""
+"""The relative tolerance of a value that is read back, because cameras round to their clock."""
 
 
 class Need(Enum):
-    """What becomes of a capture where a feature cannot be set."""
+    """How important it is that a feature can be set."""
 
     MUST = auto()
-    """There can be none."""
+    """No capture is possible without it."""
     SHOULD = auto()
-    """It is taken, and the operator told."""
+    """Captures continue with a warning."""
     IF_THERE = auto()
-    """Nobody misses the feature in a camera that has none."""
+    """It is skipped silently if the camera lacks it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Adjustment:
-    """One feature as it should be."""
+    """The desired value of one feature."""
 
     name: str
     value: Value
     at: tuple[str, str] | None = None
-    """The selector to set before, where the camera has it, and its entry."""
+    """The selector and entry to set first, if the camera has that selector."""
     need: Need = Need.SHOULD
     at_others: tuple[str, ...] = ()
-    """Entries that serve as well where the camera does not offer the first: the standard
-    leaves to it which it has."""
+    """Alternative selector entries, because the standard lets cameras choose which to offer."""
 
     @property
     def label(self) -> str:
+        """The feature name with its selector entry, if any."""
         return self.name if self.at is None else f"{self.name}[{self.at[1]}]"
 
 
 @dataclass(slots=True)
 class Adjusted:
-    """What became of adjustments."""
+    """The outcome of applying adjustments."""
 
     values: dict[str, Value] = field(default_factory=dict)
-    """As the camera gave them back, by label."""
+    """The values read back from the camera, by label."""
     lacks: list[str] = field(default_factory=list)
-    """A sentence for each thing that is not as it should be."""
+    """A warning for each adjustment that failed."""
 
 
 def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> Adjusted:
-    """Raises FeatureMissing, FeatureRefused or CameraRefused where a MUST cannot be set."""
+    """Apply adjustments in order and read them back.
+
+    A required adjustment that fails raises MissingFeatureError, FeatureAccessError or
+    CameraRefusedError.
+    """
     done = Adjusted()
     for each in wanted:
         if each.need is Need.IF_THERE and not has(features, each.name):
@@ -79,12 +86,12 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> Adjusted:
 
 
 def has(features: NodeMap, name: str) -> bool:
-    """Whether the camera has this feature, and it can be used now."""
+    """Return whether the camera has a feature and it is currently available."""
     return name in features and features[name].available
 
 
 def _at_its_line(wanted: Adjustment, sentence: str) -> str:
-    """A camera has several of what is selected, and a sentence may name only the feature."""
+    """Prefix a message with the selector entry, unless the message already names it."""
     if wanted.at is None or wanted.at[1] in sentence:
         return sentence
     return f"{wanted.at[1]}: {sentence}"
@@ -116,7 +123,7 @@ def _write(features: NodeMap, name: str, value: Value) -> None:
 
 
 def value_of(features: NodeMap, name: str) -> Value:
-    """What a plain feature holds; raises FeatureMissing or FeatureRefused."""
+    """Read a simple feature, raising MissingFeatureError or FeatureAccessError."""
     feature = features[name]
     if isinstance(feature, EnumerationFeature | Numbers):
         return feature.value
@@ -131,5 +138,5 @@ def _alike(found: Value, wanted: Value) -> bool:
 
 
 def _switched(value: Value) -> Value:
-    """What one camera names On and Off is true and false in another."""
+    """Convert On and Off to Booleans, because cameras use either."""
     return {"On": True, "Off": False}.get(value, value) if isinstance(value, str) else value

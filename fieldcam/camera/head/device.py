@@ -1,4 +1,4 @@
-"""A stereo head of USB3 Vision cameras, as the app uses it."""
+"""A stereo rig of USB3 Vision cameras: captures, previews and the camera log."""
 
 import logging
 import threading
@@ -33,16 +33,17 @@ from fieldcam.errors import (
 from fieldcam.values import Calibration, RawPair
 
 POWER_LOST_S = 0.25
-"""A camera that is found gone within this time of its flash, and the exposure, was most
-likely starved by it, or by charging it again. The other eye takes SLICE_S of it to give
-up, and a machine whose analysis is under way some more."""
+"""A camera that disconnects within this time after its flash and exposure probably lost power.
+
+The margin allows `SLICE_S` for the other camera to give up, plus delays on a busy machine.
+"""
 MAX_EYES = 2
 
 log = logging.getLogger(__name__)
 
 
 class Lighting(Enum):
-    """What the next exposure is lit by."""
+    """The light source of the next exposure."""
 
     FLASH = auto()
     DAY = auto()
@@ -50,19 +51,19 @@ class Lighting(Enum):
 
 @dataclass(slots=True)
 class _Aiming:
-    """What previews found out about the light."""
+    """The exposure state learned from previews."""
 
     exposure_us: float
     per_us: float | None = None
-    """Mean grey value that the light of the day gives in a microsecond."""
+    """The mean gray level that daylight gives per microsecond of exposure."""
     possible: bool = True
 
 
 class UsbStereoHead:
-    """A `FlashStereoDevice`. It opens its cameras itself after a rest."""
+    """A `FlashStereoDevice` that releases its cameras when idle and reopens them on demand."""
 
     def __init__(self, open_cameras: Callable[[], OpenHead]) -> None:
-        """Opens them; raises as `open_head` does."""
+        """Open the cameras, raising the same errors as `open_rig`."""
         self._open_cameras = open_cameras
         self._lock = threading.RLock()
         self._head: OpenHead | None = open_cameras()
@@ -80,13 +81,13 @@ class UsbStereoHead:
 
     @property
     def calibration(self) -> Calibration | None:
-        """USB3 Vision cameras know nothing of each other; the data folder has the file."""
+        """None, because USB3 Vision cameras store no stereo calibration."""
         return None
 
     def capture(self, deadline_s: float) -> RawPair:
-        """One flash and the pair of it; see `FlashStereoDevice`.
+        """Fire the flash and return the pair, as described in `FlashStereoDevice`.
 
-        Raises also FrameIncomplete, FlashMissing and CameraPowerLost.
+        This can also raise IncompleteFrameError, FlashError and CameraPowerError.
         """
         ends_s = time.monotonic() + deadline_s
         with self._lock:
@@ -100,7 +101,7 @@ class UsbStereoHead:
             return raw_pair(pair, taken_at, self.serials, self._triggers)
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """None too where the flash cannot be kept from firing, or a line is the trigger."""
+        """Return a preview, or None if the flash cannot be disabled or a line is the trigger."""
         self._raise_thread_error()
         ends_s = time.monotonic() + deadline_s
         with self._lock:
@@ -121,14 +122,14 @@ class UsbStereoHead:
             return None
 
     def attend(self) -> None:
-        """A head at rest that was given back is not asked."""
+        """Check that the cameras respond, unless they were released while idle."""
         self._raise_thread_error()
         with self._lock:
             for eye in () if self._head is None else self._head.eyes:
                 eye.answer()
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
-        """Does nothing where the settings name no line for the button."""
+        """Register a callback for the shutter button, if the settings name its line."""
         if not self._settings.shutter_line:
             return
         self._stop_watching()
@@ -139,6 +140,7 @@ class UsbStereoHead:
             )
 
     def close(self) -> None:
+        """Stop the background threads and release the cameras."""
         self._rest.close()
         self._stop_watching()
         with self._lock:
@@ -155,7 +157,7 @@ class UsbStereoHead:
         self.close()
 
     def _raise_thread_error(self) -> None:
-        """Pass on a failure of the button or rest thread, so that the camera is reopened."""
+        """Raise a failure of the button or idle thread, so that the camera is reopened."""
         if self._thread_errors:
             raise self._thread_errors.pop()
 
@@ -170,7 +172,7 @@ class UsbStereoHead:
         return self._head
 
     def _lie_down(self) -> None:
-        """Cameras that stand still stay cool; without a button to watch they are given back."""
+        """Stop the cameras to keep them cool, and release them unless a button is watched."""
         with self._lock:
             if self._head is None:
                 return
@@ -185,7 +187,7 @@ class UsbStereoHead:
                 self._head = None
 
     def _stop_watching(self) -> None:
-        """Without the lock, which its thread may wait for."""
+        """Stop the button thread without holding the lock, which that thread may need."""
         watch, self._watch = self._watch, None
         if watch is not None:
             watch.close()
@@ -202,7 +204,7 @@ class UsbStereoHead:
         self._light = light
 
     def _await_flash(self, ends_s: float) -> None:
-        """A flash that is not charged yet would give a dark picture."""
+        """Wait for the flash to recharge, to avoid a dark image."""
         ready_s = self._flashed_s + self._settings.flash_pause_s
         time.sleep(max(0.0, min(ready_s, ends_s) - time.monotonic()))
 
@@ -228,7 +230,7 @@ class UsbStereoHead:
                 self._flashed_s = head.leader.fired_s
 
     def _check_flash(self, pair: EyePair) -> None:
-        """The right eye is asked too: a hand may cover the left one."""
+        """Check both images for the flash, because a hand may cover one lens."""
         per_us = self._aiming.per_us
         ambient = None if per_us is None else per_us * self._settings.exposure_us
         means = [brightness(half.image) for half in (pair.left, pair.right)]

@@ -15,15 +15,15 @@ Received = list[Half]
 
 
 def exposed(head: OpenHead, pool: Executor, ends_s: float) -> EyePair:
-    """Trigger, or wait for the line's edge, and give the pair of it.
+    """Trigger, or wait for the trigger line, and return the resulting pair.
 
-    `ends_s` is on the monotonic clock. Raises FrameIncomplete, CaptureTimeout,
-    CameraUnplugged, or what else a stream ends with. Nobody reads a stream any more
-    when this returns.
+    `ends_s` is on the monotonic clock. No thread is still reading a stream when this returns. It
+    raises IncompleteFrameError, CaptureTimeoutError, CameraUnpluggedError or any other stream
+    error.
     """
     by_line = head.settings.trigger != SOFTWARE
     if not by_line:
-        # What a line triggered before it was asked for is the picture that is wanted.
+        # With a line trigger, a frame that has already arrived is the wanted one.
         list(pool.map(EyeCamera.clear, head.eyes))
     given_up = Event()
     fired_ns = None if by_line else time.monotonic_ns()
@@ -52,7 +52,7 @@ def exposed(head: OpenHead, pool: Executor, ends_s: float) -> EyePair:
 
 
 def _received(waiting: Sequence[Future[Received]]) -> list[Received]:
-    """What all gave; raises the most telling of what went wrong."""
+    """Return each camera's frames, or raise the most informative error."""
     errors = [error for future in waiting if (error := future.exception()) is not None]
     if not errors:
         return [future.result() for future in waiting]
@@ -69,7 +69,7 @@ def _received(waiting: Sequence[Future[Received]]) -> list[Received]:
 
 
 def _rank(error: BaseException) -> int:
-    """A camera that is gone explains all else; one that gave up explains nothing."""
+    """Rank errors. A disconnection explains all others, and a timeout explains none."""
     if isinstance(error, CameraUnplugged):
         return 0
     return 2 if isinstance(error, CaptureTimeout) else 1

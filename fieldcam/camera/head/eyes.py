@@ -1,6 +1,6 @@
-"""One camera of a head: set up, started, triggered and read.
+"""Setup, triggering and frame reception for one camera of a rig.
 
-Its registers may be used by one thread while another one reads its stream.
+One thread may use its registers while another reads its stream.
 """
 
 import time
@@ -29,56 +29,55 @@ from fieldcam.errors import (
 )
 
 LATCH_EVERY_S = 10.0
-"""Two crystals drift apart by a millisecond or two in this time."""
+"""Two crystals drift apart by one or two milliseconds in this time."""
 CLOCK_SAMPLES = 16
 FIRST_SAMPLES = 4
-"""On a busy machine one alone may be off by many milliseconds."""
+"""On a busy machine, a single sample can be off by many milliseconds."""
 STALE_NS = 5_000_000
-"""A picture that was exposed this long before its trigger is another one's; beside what
-the clocks themselves are unsure of."""
+"""A frame exposed this long before its trigger, beyond the clock uncertainty, is stale."""
 LOAD_S = 2.0
-"""For a stored set of settings."""
+"""The timeout for loading a user set."""
 SLICE_S = 0.05
-"""How soon a camera gives up once the other one has failed."""
+"""How quickly one camera gives up after the other has failed."""
 START, STOP, FIRE = "AcquisitionStart", "AcquisitionStop", "TriggerSoftware"
 STREAMING = Adjustment("TLParamsLocked", 1, need=Need.IF_THERE)
 STOPPED = Adjustment("TLParamsLocked", 0, need=Need.IF_THERE)
 
 
 class EyeCamera:
-    """Owns an open camera; one thread at a time uses it, but for `receive`."""
+    """The owner of an open camera. Only `receive` may run concurrently with other methods."""
 
     def __init__(self, camera: OpenCamera, cache: Path, feature_file: Path | None = None) -> None:
-        """Whatever a program left running that crashed is stopped.
+        """Take over a camera, stopping any acquisition left by a crashed program.
 
-        `feature_file` serves a camera whose own description cannot be read.
+        `feature_file` is the fallback if the camera's own description is unreadable.
         """
         self._camera = camera
         self.serial = camera.serial
         self.speed = camera.speed
         described = camera.description(cache, feature_file)
         self.note = described.note
-        """A sentence where its features are not by its newest own description."""
+        """A warning if the camera's newest description could not be used."""
         self.features = NodeMap(described.document, camera.registers)
         self._stream = camera.stream()
         self._samples: deque[ClockSample] = deque(maxlen=CLOCK_SAMPLES)
         self._latched_s = float("-inf")
         self._in_step = False
-        """The last trigger was answered in full, so that nothing is on its way."""
+        """Whether all frames of the last trigger arrived, so that none is in flight."""
         self.fired_s = float("-inf")
-        """When it had been triggered last, on the monotonic clock."""
+        """The monotonic time of the last trigger."""
         self.stop()
 
     @property
     def usb(self) -> OpenCamera:
-        """For what lies beside the pictures, such as events."""
+        """The underlying USB camera, for events and other non-image data."""
         return self._camera
 
     def set_up(self, wanted: Sequence[Adjustment]) -> Adjusted:
-        """While it is stopped; see `adjust`.
+        """Apply adjustments to the stopped camera (see `adjust`).
 
-        Begins with what the camera has when it is switched on, so that nothing stays of
-        an earlier camera.toml or of another program.
+        The power-on defaults are loaded first, so that nothing remains from an earlier camera.toml
+        or another program.
         """
         with suppress(CameraRefused, FeatureMissing, FeatureRefused, CaptureTimeout):
             self._load_start()
@@ -92,23 +91,23 @@ class EyeCamera:
         self.features.forget()
 
     def start(self) -> None:
-        """Let frames come, once the host is ready for them."""
+        """Arm the host's stream and start acquisition."""
         adjust(self.features, [STREAMING])
         self._stream.arm()
         self.features.command(START).execute()
 
     def stop(self) -> None:
-        """Some cameras refuse to be stopped while they stand still."""
+        """Stop acquisition, ignoring cameras that refuse because they are already stopped."""
         with suppress(FeatureMissing, FeatureRefused, CameraRefused):
             self.features.command(STOP).execute()
         self._stream.disarm()
         adjust(self.features, [STOPPED])
 
     def clear(self) -> None:
-        """Throw away late pictures, and look at the camera's clock now and then.
+        """Discard late frames, and sample the camera's clock periodically.
 
-        That nothing more comes takes 10 ms to know; where the last trigger was answered
-        and the clock would tell an old picture, they are saved.
+        Flushing takes 10 ms. It is skipped if the last trigger was fully answered and the clock can
+        identify stale frames.
         """
         if not self._in_step or not self._samples:
             self._stream.flush()
@@ -120,18 +119,18 @@ class EyeCamera:
 
     @property
     def clock(self) -> DeviceClock | None:
-        """None where the camera's cannot be latched."""
+        """The clock model, or None if the camera's clock cannot be latched."""
         return fit_clock(self._samples) if self._samples else None
 
     def answer(self) -> None:
-        """Raises CameraUnplugged where it is gone."""
+        """Raise CameraUnpluggedError if the camera is disconnected."""
         read_u32(self._camera.registers, 0)
 
     def fire(self) -> None:
-        """Trigger it, once: where the answer is lost, the pictures tell whether it fired.
+        """Trigger once. If the acknowledgment is lost, the frames show whether it fired.
 
-        A head that is starved by its flash goes before it has answered, so whether it is
-        there is asked just before.
+        A rig that loses power from its flash disconnects before it acknowledges, so the connection
+        is checked just beforehand.
         """
         self.answer()
         self.fired_s = time.monotonic()
@@ -141,10 +140,10 @@ class EyeCamera:
     def receive(
         self, blocks: int, fired_ns: int | None, ends_s: float, given_up: Event
     ) -> list[Half]:
-        """The blocks of the exposure that was triggered at this time (host's monotonic).
+        """Receive the frames of the exposure triggered at the host's monotonic `fired_ns`.
 
-        Raises as ImageStream.receive does; CaptureTimeout at `ends_s` (monotonic), and
-        once `given_up` is set.
+        This raises the same errors as `ImageStream.receive`, and CaptureTimeoutError at the
+        monotonic `ends_s` or once `canceled` is set.
         """
         halves: list[Half] = []
         self._in_step = False
@@ -160,7 +159,7 @@ class EyeCamera:
         return halves
 
     def condition(self) -> str:
-        """Temperature and link errors, as far as it tells; empty where it does not."""
+        """Describe the temperature, link errors and frame counts, where available."""
         found = []
         with suppress(CameraSilent, CameraUnplugged):
             for name in ("DeviceTemperature", "LinkErrorCount", "LinkRecoveryCount"):
@@ -170,7 +169,7 @@ class EyeCamera:
         return ", ".join(found)
 
     def _told(self, name: str) -> list[str]:
-        """Nothing where it will not tell; raises CameraSilent or CameraUnplugged."""
+        """Format a feature if it exists, raising only if the camera is unreachable."""
         try:
             if has(self.features, name):
                 return [f"{name} {value_of(self.features, name)}"]
@@ -181,7 +180,7 @@ class EyeCamera:
         return []
 
     def close(self) -> None:
-        """Stop it where it still answers, and give it back; closing twice is fine."""
+        """Stop the camera if it still responds, and release it. Closing twice is harmless."""
         with suppress(DeviceError):
             self.stop()
         self._camera.close()
@@ -198,7 +197,7 @@ class EyeCamera:
         return half.host_time_ns < fired_ns - STALE_NS - 2 * unsure_ns
 
     def _latch(self) -> ClockSample | None:
-        """By the register that all cameras should have, else by the feature."""
+        """Latch the clock with the standard register, or else with the feature."""
         with suppress(CameraRefused):
             return latch_clock(self._camera.registers)
         if not has(self.features, "TimestampLatch"):

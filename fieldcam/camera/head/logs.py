@@ -11,15 +11,15 @@ MAX_BYTES = 1 << 20
 
 
 class _QuietHandler(RotatingFileHandler):
-    """The screens are drawn where a full disk would otherwise be complained about."""
+    """A handler that does not print errors, such as a full disk, over the UI."""
 
     def handleError(self, record: logging.LogRecord) -> None:
-        """A line less in the log is no trouble."""
+        """Ignore the error, since a lost log line is harmless."""
 
 
 @contextmanager
 def camera_log(folder: Path) -> Iterator[None]:
-    """Temperatures, link errors and troubles go to `camera.log` in this folder meanwhile."""
+    """Log temperatures, link errors and failures to a rotating `camera.log` in a folder."""
     folder.mkdir(parents=True, exist_ok=True)
     handler = _QuietHandler(folder / "camera.log", maxBytes=MAX_BYTES, backupCount=1, delay=True)
     handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))

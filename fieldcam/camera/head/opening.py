@@ -1,4 +1,4 @@
-"""Which attached cameras are the eyes; opens them and sets them up."""
+"""Selection, opening and configuration of a rig's left and right cameras."""
 
 import logging
 from collections.abc import Callable, Sequence
@@ -32,7 +32,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Usb:
-    """The USB ports of this machine."""
+    """Access to this machine's USB cameras."""
 
     cameras: Callable[[], Sequence[AttachedCamera]] = attached_cameras
     open: Callable[[AttachedCamera], OpenCamera] = open_attached
@@ -40,34 +40,36 @@ class Usb:
 
 @dataclass(frozen=True, slots=True)
 class OpenHead:
-    """The cameras of one head, set up and standing still."""
+    """A rig's cameras, configured and stopped."""
 
     settings: HeadSettings
     eyes: tuple[EyeCamera, ...]
-    """Left before right; one where it carries both."""
+    """The left and right cameras, or a single one that delivers both images."""
     leader: EyeCamera
-    """The camera that is triggered, and has the flash."""
+    """The camera that is triggered and fires the flash."""
     pairing: Pairing
     notes: tuple[str, ...]
-    """A sentence for each thing that is not as it should be."""
+    """Warnings from opening and configuring the cameras."""
 
     @property
     def serials(self) -> tuple[str, str]:
+        """The serial numbers of the left and right cameras."""
         return self.eyes[0].serial, self.eyes[-1].serial
 
     def start(self) -> None:
-        """Followers first, so that none misses the leader's first pulse."""
+        """Start the follower first, so that it does not miss the leader's first pulse."""
         self.pairing.restart()
         for eye in sorted(self.eyes, key=lambda eye: eye is self.leader):
             eye.start()
 
     def close(self) -> None:
+        """Release all cameras."""
         for eye in self.eyes:
             eye.close()
 
 
 def open_head(settings: HeadSettings, cache: Path, usb: Usb) -> OpenHead:
-    """Raises CameraUnplugged where an eye is missing, and whatever keeps it from being used."""
+    """Open and configure a rig, raising CameraUnpluggedError if a camera is missing."""
     chosen, notes = choose(settings, usb.cameras())
     with ExitStack() as stack:
         eyes = []
@@ -91,7 +93,7 @@ def open_head(settings: HeadSettings, cache: Path, usb: Usb) -> OpenHead:
 def choose(
     settings: HeadSettings, attached: Sequence[AttachedCamera]
 ) -> tuple[list[AttachedCamera], list[str]]:
-    """The head's cameras, left before right, and what is to be told about the choice."""
+    """Return the rig's cameras, left first, and any warnings about the choice."""
     if not attached:
         raise CameraUnplugged("No camera is plugged in.", "Check its cable at both ends.")
     for camera in attached:
@@ -112,7 +114,7 @@ def choose(
 def _chosen_by_name(
     settings: HeadSettings, left: str, attached: Sequence[AttachedCamera]
 ) -> tuple[list[AttachedCamera], list[str]]:
-    """Where only `left` is named and one other camera is there, that is the right one."""
+    """Select the named cameras. If only `left` is named, a single other one is the right."""
     eyes, notes = [_named(attached, Eye.LEFT, left)], []
     others = [camera for camera in attached if camera.names.serial != left]
     if settings.right is not None:
@@ -136,7 +138,7 @@ def _named(attached: Sequence[AttachedCamera], eye: Eye, serial: str) -> Attache
 
 
 def _carrying(settings: HeadSettings, eyes: Sequence[EyeCamera]) -> Carrying:
-    """Of cameras that are set up: another program may have cut their pictures."""
+    """Determine the layout after setup, because another program may have left a crop set."""
     if len(eyes) > 1:
         return Carrying.TWO_DEVICES
     looks_like = told_by_image(*_image(eyes[0]))
@@ -157,20 +159,20 @@ def _carrying(settings: HeadSettings, eyes: Sequence[EyeCamera]) -> Carrying:
 
 
 def _doubts(carrying: Carrying, eyes: Sequence[EyeCamera]) -> list[str]:
-    """About the layout; each once, since both eyes of a head are mostly alike."""
+    """Return the layout warnings without duplicates."""
     found = (layout_doubt(carrying, *_image(eye)) for eye in eyes)
     return list(dict.fromkeys(doubt for doubt in found if doubt is not None))
 
 
 def _image(eye: EyeCamera) -> tuple[tuple[int, int], int]:
-    """Width and height in pixels, and how many image sources there are."""
+    """Return the image's width and height and the number of image sources."""
     features = eye.features
     size_px = features.integer("Width").value, features.integer("Height").value
     return size_px, features.integer("SourceCount").value if has(features, "SourceCount") else 1
 
 
 def _leader(settings: HeadSettings, eyes: Sequence[EyeCamera]) -> EyeCamera:
-    """Not by the eye, so that the flash stays where it is when left and right are swapped."""
+    """Choose the leader by serial number, so that swapping sides does not move the flash."""
     if settings.leader is None:
         return min(eyes, key=lambda eye: eye.serial)
     for eye in eyes:
@@ -189,7 +191,7 @@ def _part(eye: EyeCamera, leader: EyeCamera, cameras: int) -> HeadPart:
 
 
 def _slow(eye: EyeCamera) -> list[str]:
-    """A triggered picture comes over USB 2 as well, only later."""
+    """Warn about USB 2, which works but is slower."""
     if eye.speed is LinkSpeed.UNKNOWN or eye.speed.is_usb3:
         return []
     sentence = f"{eye.serial} is in a USB 2 port or on a USB 2 cable: each picture takes longer."

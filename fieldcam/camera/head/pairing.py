@@ -1,7 +1,7 @@
-"""Makes one pair of what a head's cameras sent after one trigger, for each way to carry it. Pure.
+"""Pairing of the frames from one trigger, for each stereo layout.
 
-Never by the order of arrival: two cameras are paired by their corrected clocks, or by their
-block ids where a clock is missing, and one camera by its block ids.
+Frames are never paired by arrival order. Two cameras are paired by their corrected clocks, or by
+block ID if a clock is missing. A single camera is paired by block ID.
 """
 
 from abc import ABC, abstractmethod
@@ -19,68 +19,68 @@ from fieldcam.errors import CameraUnsupported, PairMismatch
 from fieldcam.values import ImageU8, PixelFormat, RawPair
 
 TOLERANCE_NS = 10_000_000
-"""Well above what latching a clock over a busy bus is off, well below two exposures."""
+"""Well above the clock latching error on a busy bus, and well below the time between exposures."""
 WORDS = {
     Carrying.TWO_DEVICES: "one eye's",
     Carrying.SIDE_BY_SIDE: "both eyes' side by side",
     Carrying.STACKED: "both eyes' one above the other",
     Carrying.ALTERNATING: "the left and the right eye's in turn",
 }
-"""Whose pictures a camera sends."""
+"""A description of each layout's images."""
 
 
 class Eye(StrEnum):
+    """A side of a stereo rig."""
+
     LEFT = "left"
     RIGHT = "right"
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Half:
-    """What one eye saw of one exposure."""
+    """One side's image of one exposure."""
 
     image: ImageU8
     pixel_format: PixelFormat
     block_id: int
     device_time_ns: int
     host_time_ns: int | None
-    """The same on the host's monotonic clock; None where the camera's cannot be latched."""
+    """The timestamp on the host's monotonic clock, or None if the clock cannot be latched."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EyePair:
-    """Both eyes' images of the same exposure."""
+    """The left and right images of the same exposure."""
 
     left: Half
     right: Half
 
 
 class Pairing(ABC):
-    """One for each way."""
+    """A pairing strategy for one layout."""
 
     blocks = 1
-    """How many each camera sends of one exposure."""
+    """The number of blocks that each camera sends per exposure."""
 
     @abstractmethod
     def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
-        """The pair of what each camera sent, left before right; None where it is not of one
-        exposure.
-        """
+        """Pair each camera's frames, left first, or return None if their exposures differ."""
 
     def restart(self) -> None:  # noqa: B027 (most keep nothing that could be wrong)
-        """Something was lost, or the streams were armed anew."""
+        """Reset after a lost frame or after the streams were rearmed."""
 
 
 class Twins(Pairing):
-    """Two cameras that one trigger fires.
+    """Pairing for two cameras on one trigger.
 
-    Clocks decide where both are known: a camera that missed a trigger does not count it, so
-    its block ids then lag behind by one for good.
+    Clocks are preferred, because a camera that misses a trigger lags by one block ID from then on.
     """
 
     _ahead: int | None = None
-    """By how many ids the left camera is, since the restart."""
+    """The left camera's block ID lead since the last restart."""
 
     def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
+        """Pair two frames by their clocks, or else by their block IDs."""
         (left,), (right,) = received
         if left.host_time_ns is not None and right.host_time_ns is not None:
             is_one = abs(left.host_time_ns - right.host_time_ns) <= TOLERANCE_NS
@@ -91,21 +91,22 @@ class Twins(Pairing):
         return EyePair(left, right) if is_one else None
 
     def restart(self) -> None:
+        """Forget the block ID offset."""
         self._ahead = None
 
 
 class Joined(Pairing):
-    """One camera whose image holds both eyes."""
+    """Pairing for one camera whose image contains both sides."""
 
     def __init__(self, axis: int) -> None:
-        """0: the left eye's is above, 1: it is on the left."""
+        """Split along `axis`: 0 if the left image is on top, or 1 if it is on the left."""
         self._axis = axis
 
     def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
-        """As views; raises CameraUnsupported where the image has no middle."""
+        """Split the image into two views, raising UnsupportedCameraError if it cannot be halved."""
         ((both,),) = received
         length = both.image.shape[self._axis]
-        # Half of a Bayer mosaic must begin with the same colour as the whole.
+        # Each half of a Bayer mosaic must start with the same color.
         step = 2 if both.pixel_format in (PixelFormat.RGB8, PixelFormat.MONO8) else 4
         if length % step:
             raise CameraUnsupported(f"A picture of two eyes cannot be {length} pixels long.")
@@ -114,17 +115,18 @@ class Joined(Pairing):
 
 
 class Alternating(Pairing):
-    """One camera that sends the left eye's block, then the right one's."""
+    """Pairing for one camera that sends a left block and then a right one."""
 
     blocks = 2
 
     def __init__(self) -> None:
         self._left_parity: int | None = None
-        """Some cameras count their blocks from 0, some from 1."""
+        """Some cameras number their blocks from 0 and some from 1."""
         self._last: Sequence[Half] = ()
-        """Its other eye may still come."""
+        """The last frame, whose partner may still arrive."""
 
     def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
+        """Pair consecutive blocks."""
         halves = [*self._last, *received[0]]
         self._last = halves[-1:]
         if self._left_parity is None:
@@ -144,8 +146,9 @@ PAIRINGS: Mapping[Carrying, Callable[[], Pairing]] = {
 
 
 def told_by_image(size_px: tuple[int, int], sources: int) -> Carrying:
-    """What an image (width, height) of a camera with so many image sources looks like;
-    TWO_DEVICES: it is one eye's.
+    """Guess the layout from an image's (width, height) and the number of image sources.
+
+    TWO_DEVICES means that the image shows a single side.
     """
     width_px, height_px = size_px
     if sources > 1:
@@ -156,9 +159,9 @@ def told_by_image(size_px: tuple[int, int], sources: int) -> Carrying:
 
 
 def layout_doubt(carrying: Carrying, size_px: tuple[int, int], sources: int) -> str | None:
-    """A sentence where an image does not look like what it is taken for.
+    """Return a warning if an image does not look like the configured layout.
 
-    A doubt only: eyes may stand upright, and pictures be cut to any size.
+    This is not an error, because cameras can be rotated and images cropped to any size.
     """
     looks_like = told_by_image(size_px, sources)
     if looks_like is carrying:
@@ -173,7 +176,7 @@ def layout_doubt(carrying: Carrying, size_px: tuple[int, int], sources: int) -> 
 def raw_pair(
     pair: EyePair, taken_at: datetime, serials: tuple[str, str], trigger_ordinal: int
 ) -> RawPair:
-    """The pair as the store and the analysis take it; no pixel is copied."""
+    """Convert paired frames to a `RawPair` without copying pixels."""
     left, right = pair.left, pair.right
     if (left.image.shape, left.pixel_format) != (right.image.shape, right.pixel_format):
         raise PairMismatch(

@@ -6,38 +6,38 @@ from fieldcam.images.pixels import BAYER_CELLS
 from fieldcam.values import ImageU8, PixelFormat
 
 PREVIEW_WIDTH_PX = 720
-"""At most; a tag at 60 cm then still has about 40 px to a side."""
+"""The maximum preview width. A tag at 60 cm is then still about 40 px wide."""
 BLACK = 12.0
-"""Mean grey value below which a picture may be one that the flash did not light."""
+"""The mean gray level below which an image may not have been lit by the flash."""
 LIT = 1.5
-"""So many times brighter than the light of the day alone is what the flash lit."""
+"""An image this many times brighter than daylight alone was lit by the flash."""
 GREY = 90.0
-"""Mean grey value that the preview is steered to."""
+"""The target mean gray level of previews."""
 MAX_PREVIEW_US, MIN_PREVIEW_US = 50_000.0, 20.0
 _MAX_STEP = 8.0
 _STRIDE = 8
 
 
 def brightness(image: ImageU8) -> float:
-    """Mean grey value, 0 to 255, of a raw image (H, W) or (H, W, 3)."""
-    # Both rows and columns of a mosaic's cell are in the sample.
+    """Return the mean gray level, 0 to 255, of a raw (H, W) or (H, W, 3) image."""
+    # Sample whole Bayer cells.
     height, width = (length - length % _STRIDE for length in image.shape[:2])
     cells = image[:height, :width].reshape(height // 2, 2, width // 2, -1)
     return float(cells[:: _STRIDE // 2, :, :: _STRIDE // 2].mean())
 
 
 def flash_fired(mean: float, ambient: float | None) -> bool:
-    """Whether a picture of this brightness was lit.
+    """Return whether an image with this mean brightness was lit by the flash.
 
-    `ambient`: how bright the light of the day alone would have made it, where that is
-    known. Only a picture that is as good as black is called unlit: to refuse one that
-    could have been read costs more than to hand on one that the verdict finds too dark.
+    `ambient` is the brightness expected from daylight alone, if known. Only a nearly black image
+    counts as unlit, because rejecting a usable capture costs more than passing on a dark one for
+    the verdict to reject.
     """
     return mean >= BLACK or (ambient is not None and mean > LIT * ambient + 1)
 
 
 def next_exposure_us(exposure_us: float, mean: float) -> float:
-    """What brings the preview to GREY; the same where it is near it."""
+    """Return the exposure that brings the preview to the target level, unless it is close."""
     change = min(max(GREY / max(mean, 1.0), 1 / _MAX_STEP), _MAX_STEP)
     if 0.7 < change < 1.4:
         return exposure_us
@@ -45,8 +45,8 @@ def next_exposure_us(exposure_us: float, mean: float) -> float:
 
 
 def shrunk(image: ImageU8, pixel_format: PixelFormat) -> tuple[ImageU8, int]:
-    """A small picture, (h, w) grey or (h, w, 3) RGB, and how many pixels make one of its own."""
-    # A mosaic keeps its colours only where whole cells are skipped.
+    """Return an (h, w) grayscale or (h, w, 3) RGB preview and its downsampling factor."""
+    # Skip whole Bayer cells to preserve the colors.
     step = 2 * max(1, -(-image.shape[1] // (2 * PREVIEW_WIDTH_PX)))
     places = BAYER_CELLS.get(pixel_format)
     if places is None:

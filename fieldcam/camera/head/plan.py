@@ -13,16 +13,16 @@ EXPOSURE_ACTIVE = "ExposureActive"
 
 
 class HeadPart(Enum):
-    """What one camera does in its head."""
+    """A camera's role in its rig."""
 
     ALONE = auto()
     LEADER = auto()
-    """Is triggered, fires the flash, and triggers the follower."""
+    """Receives the trigger, fires the flash and triggers the follower."""
     FOLLOWER = auto()
 
 
 def setting_up(settings: HeadSettings, part: HeadPart) -> list[Adjustment]:
-    """All that stays the same while the camera is open, in the order to be set."""
+    """Return the adjustments that stay fixed while the camera is open, in order."""
     return [
         Adjustment("AcquisitionMode", "Continuous", need=Need.IF_THERE),
         *_picture(settings),
@@ -34,16 +34,19 @@ def setting_up(settings: HeadSettings, part: HeadPart) -> list[Adjustment]:
 
 
 def for_flash(settings: HeadSettings) -> list[Adjustment]:
-    """Of the camera that has the flash: every picture is lit."""
+    """Return the adjustments that make the leader fire the flash on every exposure."""
     return [Adjustment("ExposureTime", settings.exposure_us), *_strobe(settings)]
 
 
 def for_aiming(features: NodeMap, line: str, exposure_us: float) -> list[Adjustment]:
-    """Of the camera that has the flash on this line: no picture is lit.
+    """Return the adjustments that disable the flash on `line` for previews.
 
-    The standard leaves it to a camera whether a line's source can be `Off`: else it is an
-    output of the user's that stays low, else the line drives nothing. Raises FeatureMissing
-    or FeatureRefused where the flash cannot be kept from firing.
+    The standard does not require a line source `Off`. The fallbacks are a user output held low, and
+    then making the line an input.
+
+    Raises:
+        FeatureAccessError: If the flash cannot be disabled.
+        MissingFeatureError: If the camera lacks a needed feature.
     """
     if not line:
         raise FeatureRefused("The head fires its flash by itself.")
@@ -75,7 +78,7 @@ def _picture(settings: HeadSettings) -> list[Adjustment]:
 
 
 def _exposure(settings: HeadSettings) -> list[Adjustment]:
-    """Whatever is automatic makes a stereo pair's halves differ, and sizes with them."""
+    """Disable all automatic controls, which would make the two images and sizes differ."""
     all_gains, ratio = ("GainSelector", "All"), "BalanceRatio"
     others = ("AnalogAll", "Tap1", "DigitalAll")
     found = [
@@ -120,7 +123,7 @@ def _lines(settings: HeadSettings, part: HeadPart) -> list[Adjustment]:
 
 
 def _signals(settings: HeadSettings) -> list[Adjustment]:
-    """Lines that are only read: to name one that is not there would stay without effect."""
+    """Configure the input lines, so that a nonexistent one causes a warning."""
     named = (settings.shutter_line, settings.charged_line)
     return [_mode(line, "Input", Need.SHOULD) for line in named if line]
 

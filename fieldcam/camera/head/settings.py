@@ -1,4 +1,4 @@
-"""What the operator says about the head, in `camera.toml`; pure but for reading the file."""
+"""The stereo rig's settings in `camera.toml`."""
 
 import os
 import tomllib
@@ -18,68 +18,71 @@ SOFTWARE = "Software"
 
 
 class Carrying(StrEnum):
-    """How the two eyes' images reach this machine."""
+    """How the left and right images are delivered."""
 
     TWO_DEVICES = "two-devices"
     SIDE_BY_SIDE = "side-by-side"
     STACKED = "stacked"
     ALTERNATING = "alternating"
-    """Two blocks of one device for each exposure, the left eye's first."""
+    """Two blocks per exposure from one device, left first."""
 
 
 @dataclass(frozen=True, slots=True)
 class HeadSettings:
-    """The defaults suit a head that nobody described yet."""
+    """The rig's settings, with defaults that suit an unconfigured rig."""
 
     left: str | None = None
-    """Serial number of the left camera, or of the only one; None: found by `opening`."""
+    """The serial number of the left or only camera. None selects one automatically."""
     right: str | None = None
     layout: Carrying | None = None
-    """None: told by how many cameras there are, and by their image."""
+    """None infers the layout from the number of cameras and their image size."""
     leader: str | None = None
-    """Serial number of that of two cameras which has the flash and triggers the other one;
-    None: the first by serial number, whichever eye it is."""
+    """The serial number of the camera that fires the flash and triggers the other.
+
+    None selects the lowest serial number, whichever side it is.
+    """
     exposure_us: float = 300.0
     gain_db: float = 0.0
     white_balance_red: float | None = None
-    """Relative to green; None: left as it is."""
+    """The ratio to green. None leaves it unchanged."""
     white_balance_blue: float | None = None
     pixel_format: str | None = None
     trigger: str = SOFTWARE
-    """Or the line whose edge takes a picture."""
+    """`Software`, or the line whose edge triggers a capture."""
     strobe_line: str = "Line1"
-    """Empty: the head fires its flash by itself."""
+    """Empty if the rig fires its flash on its own."""
     strobe_source: str = "ExposureActive"
-    """Or a timer, such as Timer0Active."""
+    """`ExposureActive`, or a timer such as `Timer0Active`."""
     flash_us: float | None = None
-    """How long that timer lights the flash."""
+    """The flash duration if a timer drives it."""
     sync_line: str = "Line2"
     """The leader's output that triggers the follower."""
     follower_line: str = "Line2"
     """The follower's input."""
     shutter_line: str = ""
-    """The head's own button; empty: it has none."""
+    """The input of the shutter button, or empty if there is none."""
     charged_line: str = ""
-    """High while the flash is charged; empty: `flash_pause_s` decides."""
+    """The input that is high while the flash is charged. If empty, `flash_pause_s` applies."""
     flash_pause_s: float = 0.3
     preview_us: float = 10_000.0
-    """The exposure that the preview begins with; it follows the light from there."""
+    """The initial preview exposure, which then adapts to the light."""
     throughput_bytes_per_s: int | None = None
-    """Bounds what each camera sends, where the cable or the port cannot take more."""
+    """A bandwidth limit per camera, for a cable or port that cannot carry more."""
     rest_after_s: float = 300.0
     feature_file: Path | None = None
-    """GenICam XML, plain or zipped, of cameras whose own cannot be read."""
+    """A plain or zipped GenICam XML file for cameras whose own is unreadable."""
 
     @property
     def has_one_camera(self) -> bool:
-        """The layout says that one camera carries both eyes."""
+        """Whether the layout has a single camera that delivers both images."""
         return self.layout not in (None, Carrying.TWO_DEVICES)
 
 
 def load_settings(data: Path | None) -> HeadSettings:
-    """Those of the data folder's file, else of the user's, else the defaults.
+    """Load the data folder's settings, or else the user's, or else the defaults.
 
-    Raises CameraSettingsInvalid.
+    Raises:
+        CameraSettingsError: If the file is invalid.
     """
     for path in settings_paths(data):
         if os.path.lexists(path):
@@ -88,14 +91,14 @@ def load_settings(data: Path | None) -> HeadSettings:
 
 
 def settings_paths(data: Path | None) -> tuple[Path, ...]:
-    """Where the file is looked for, the first one that is there counts."""
+    """Return the candidate settings files in order of precedence."""
     user = user_folder(UserFolder.CONFIG)
     folders = (data, None if user is None else user / "fieldcam")
     return tuple(folder / FILE_NAME for folder in folders if folder is not None)
 
 
 def parse_settings(content: bytes, name: str) -> HeadSettings:
-    """`name` is what the sentences of CameraSettingsInvalid call the file."""
+    """Parse a settings file, using `name` in any CameraSettingsError."""
     try:
         given = tomllib.loads(content.decode())
     except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -109,14 +112,14 @@ def parse_settings(content: bytes, name: str) -> HeadSettings:
         if found is None:
             raise _refused(name, f"gives {key} as {value!r}, where {reader.wanted} is needed")
         values[key] = found
-    if "feature_file" in values:  # beside camera.toml, where it is a name only
+    if "feature_file" in values:  # A relative path is relative to camera.toml.
         values["feature_file"] = Path(name).parent / values["feature_file"]
     return _consistent(HeadSettings(**values), name)
 
 
 @dataclass(frozen=True, slots=True)
 class _Key:
-    """How one key is read; `read` gives None for what cannot be its value."""
+    """A parser for one key. `read` returns None for an invalid value."""
 
     wanted: str
     read: Callable[[object], Any]
@@ -192,7 +195,7 @@ def _consistent(settings: HeadSettings, name: str) -> HeadSettings:
 
 
 def _both_ways(settings: HeadSettings) -> str | None:
-    """The key of an input that the strobe's line is named for too: it can only be one."""
+    """Return the key of an input that uses the same line as the strobe output, if any."""
     inputs = ("trigger", "shutter_line", "charged_line")
     same = (key for key in inputs if getattr(settings, key) == settings.strobe_line)
     return next(same, None) if settings.strobe_line else None

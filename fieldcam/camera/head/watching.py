@@ -1,4 +1,4 @@
-"""What goes on beside the pictures: the head's own shutter, and rest when nobody uses it."""
+"""Background threads for the rig's shutter button and idle timeout."""
 
 import logging
 import threading
@@ -12,20 +12,20 @@ from fieldcam.errors import CameraRefused, DeviceError
 
 EVENT_WAIT_S = 0.1
 POLL_EVERY_S = 0.03
-"""A button is down for a tenth of a second."""
+"""A button press lasts about 0.1 s."""
 BOUNCE_S = 0.3
-"""A press within this time of the last one is the same press."""
+"""The debounce time. A second press within it is ignored."""
 RETRY_S = 1.0
 NOTIFICATION = "EventNotification"
 
 log = logging.getLogger(__name__)
 
 Pressed = Callable[[], bool]
-"""Waits a little while; whether the button went down."""
+"""A function that waits briefly and returns whether the button was pressed."""
 
 
 class ShutterWatch:
-    """Calls `pressed` whenever the button goes down, until it is closed."""
+    """A thread that calls `pressed` on each button press until it is closed."""
 
     def __init__(
         self,
@@ -49,6 +49,7 @@ class ShutterWatch:
         self._thread.start()
 
     def close(self) -> None:
+        """Stop the thread and wait for it."""
         self._closing.set()
         self._thread.join()
 
@@ -61,7 +62,7 @@ class ShutterWatch:
                     self._pressed()
                 failing = False
             except DeviceError as error:
-                # A lost camera is reported elsewhere; one bad transfer must not disable the button.
+                # Captures report a lost camera. One bad transfer must not disable the button.
                 if not failing:
                     log.warning("cannot read the shutter button: %s", error.message)
                 failing = True
@@ -72,12 +73,12 @@ class ShutterWatch:
 
 
 def by_event(camera: EyeCamera, line: str) -> Pressed | None:
-    """None where the camera tells no event of this line."""
+    """Detect presses by camera events, or return None if the line has no event."""
     features, name = camera.features, f"{line}RisingEdge"
     if not _has_event(features, name):
         return None
     others = [e for e in features.enumeration("EventSelector").symbols if e != name]
-    # What a crashed program left on would pass for a press.
+    # Events left enabled by a crashed program would look like presses.
     wanted = [Adjustment(NOTIFICATION, False, ("EventSelector", other)) for other in others]
     wanted.append(Adjustment(NOTIFICATION, True, ("EventSelector", name)))
     try:
@@ -93,7 +94,7 @@ def by_event(camera: EyeCamera, line: str) -> Pressed | None:
 def by_level(
     features: NodeMap, line: str, registers: threading.RLock, closing: threading.Event
 ) -> Pressed:
-    """Looks at the line again and again."""
+    """Detect presses by polling the line's level."""
     was_high = True
 
     def went_down() -> bool:
@@ -108,7 +109,7 @@ def by_level(
 
 
 def line_is_high(features: NodeMap, line: str) -> bool:
-    """Raises FeatureMissing where the camera shows no levels."""
+    """Read a line's level, raising MissingFeatureError if the camera does not report it."""
     features.enumeration("LineSelector").value = line
     status = features.boolean("LineStatus")
     status.refresh()
@@ -122,21 +123,23 @@ def _has_event(features: NodeMap, name: str) -> bool:
 
 
 class Rest:
-    """Calls `rest` once when `stir` was not called for a while."""
+    """A timer that calls `on_idle` once after `reset` has not been called for a while."""
 
     def __init__(
         self, after_s: float, rest: Callable[[], None], failed: Callable[[Exception], None]
     ) -> None:
-        """Start the timer; `failed` receives any exception that `rest` raises."""
+        """Start the timer; `failed` receives any exception that `on_idle` raises."""
         self._after_s, self._rest, self._failed = after_s, rest, failed
         self._stirred, self._closing = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="rest", daemon=True)
         self._thread.start()
 
     def stir(self) -> None:
+        """Restart the countdown."""
         self._stirred.set()
 
     def close(self) -> None:
+        """Stop the thread and wait for it."""
         self._closing.set()
         self._stirred.set()
         self._thread.join()

@@ -1,10 +1,7 @@
-"""Cameras that speak USB3 Vision, in layers of which each knows only those below.
+"""A USB3 Vision driver.
 
-    devices    what is attached; a camera opened as a whole
-    stream     frames             (transfer_plan, assembly, blocks, frames), events
-    bootstrap  fixed registers    (manifest, description)
-    channel    registers          (gencp)
-    transport  bulk transfers     (pyusb_transport, descriptors, holders, usb_faults)
-
-`pixels` and `clocks` are pure: they turn frames into images, and device time into host time.
+From top to bottom, the layers are `devices` (attached and open cameras), `streams` (images and
+events), `frames` (block assembly), `bootstrap` (fixed registers), `control` (GenCP) and `transport`
+(bulk transfers, implemented by `pyusb_transport`). `pixels` decodes frames, and `probe` collects
+diagnostics.
 """

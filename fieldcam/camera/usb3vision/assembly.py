@@ -1,8 +1,14 @@
-"""Leader, data, trailer: puts received transfers together to frames. Pure.
+"""Stream blocks: leaders, trailers, transfer plans and their assembly into frames.
 
-The reader asks for a window, has one transfer put there, and says how many bytes came.
-A transfer out of order spoils the frame under way; whatever is no leader is then
-dropped until the next one. Only a frame that its trailer vouches for is handed on.
+The little-endian layouts are those on which the aravis, NI and Wireshark sources agree.
+
+A block is split as in NI's kernel driver: equal transfers, and then one for the rest. aravis
+instead shrinks the transfer to fit a small image, which can be unaligned and which some cameras
+reject with status A003.
+
+The reader asks the assembler for a window, receives one transfer into it and reports the byte
+count. An out-of-order transfer ruins the current frame, and everything is then dropped until the
+next leader. A frame is delivered only if its trailer confirms it.
 """
 
 from dataclasses import dataclass
@@ -26,60 +32,58 @@ _TAIL_BYTES = 64
 
 @dataclass(frozen=True, slots=True)
 class SpoiledFrame:
-    """A block that did not arrive whole."""
+    """A block that arrived incomplete."""
 
     leader: Leader
     reason: str
-    """Goes on after `The picture`, as in `has no trailer`."""
+    """The text that follows `The image`, as in `has no trailer`."""
 
 
 @dataclass(slots=True)
 class StreamCounts:
-    """What became of everything since the stream was armed."""
+    """Frame statistics since the stream was armed."""
 
     frames: int = 0
     spoiled: int = 0
     lost: int = 0
-    """Blocks that never came, by the gaps between block ids."""
+    """The blocks that never arrived, inferred from gaps in the block IDs."""
 
 
 @dataclass(slots=True)
 class _Block:
-    """The block under way."""
+    """The block being received."""
 
     leader: Leader
     memory: Bytes
     received: int = 0
     transfers: int = 0
     ended: bool = False
-    """All its data came, or a transfer that was not full: the trailer is next."""
+    """Whether all data or a short transfer has arrived, so that the trailer is next."""
     has_empty_end: bool = False
 
 
 class FrameAssembler:
-    """The state of one armed stream."""
+    """The state machine of one armed stream."""
 
     def __init__(self, plan: TransferPlan, pool: FramePool) -> None:
         self._windows = plan.windows
         self._pool = pool
-        # Larger windows could not tell a leader of whole packets from the data behind it.
+        # A larger window could merge a leader of whole packets with the data after it.
         self._header_bytes = round_up(max(plan.leader, plan.trailer), MAX_PACKET_BYTES)
         self._scratch: Bytes = np.empty(max(self._header_bytes, *plan.windows), np.uint8)
         self._block: _Block | None = None
         self._lost = False
-        """Whatever comes is thrown away, up to a transfer that is not full: with it a block
-        ends, or a part of one.
-        """
+        """Whether data is being discarded until a short transfer ends the block or a part of it."""
         self._last_id: int | None = None
         self.counts = StreamCounts()
 
     @property
     def in_block(self) -> bool:
-        """A leader came, and its trailer not yet."""
+        """Whether a leader has arrived without its trailer yet."""
         return self._block is not None
 
     def window(self) -> Bytes:
-        """Where the next transfer is to go; never empty."""
+        """Return the nonempty buffer for the next transfer."""
         if self._lost:
             return self._scratch
         if self._block is None or self._block.ended:
@@ -88,7 +92,7 @@ class FrameAssembler:
         return self._block.memory[start : start + self._windows[self._block.transfers]]
 
     def received(self, count: int) -> UsbFrame | SpoiledFrame | None:
-        """Take in `count` bytes in the window; gives a frame or its end, if this was it."""
+        """Process `count` bytes in the window, and return the frame if they end one."""
         if self._block is None:
             self._lead(count)
             return None
@@ -97,7 +101,7 @@ class FrameAssembler:
         return self._fill(self._block, count)
 
     def abandon(self, reason: str) -> SpoiledFrame | None:
-        """The transfer failed; gives the frame that this costs, if one was under way."""
+        """Handle a failed transfer, and return the frame that it ruined, if any."""
         block, self._block, self._lost = self._block, None, False
         if block is None:
             return None
@@ -112,11 +116,11 @@ class FrameAssembler:
             self._begin(leader)
 
     def _is_header(self, count: int) -> bool:
-        """Whether so many bytes can be a leader or a trailer and nothing else."""
+        """Return whether a transfer is small enough to be just a leader or trailer."""
         return count <= self._header_bytes
 
     def _begin(self, leader: Leader) -> None:
-        # Block ids begin anew with each acquisition.
+        # Block IDs restart with each acquisition.
         if self._last_id is not None and leader.block_id > self._last_id:
             self.counts.lost += leader.block_id - self._last_id - 1
         self._last_id = leader.block_id
@@ -133,7 +137,7 @@ class FrameAssembler:
         return None if full else self._look_into(block, start)
 
     def _look_into(self, block: _Block, start: int) -> UsbFrame | SpoiledFrame | None:
-        """A transfer that came short may be the rest of the data, or what follows them."""
+        """Inspect a short transfer, which may hold the last data, a trailer or a new leader."""
         transfer = block.memory[start : block.received]
         if self._is_header(len(transfer)):
             leader = parse_leader(transfer.tobytes())
@@ -154,7 +158,7 @@ class FrameAssembler:
         if (leader := parse_leader(transfer)) is not None:
             return self._cut_off(leader)
         if not transfer and not block.has_empty_end:
-            # A camera may end data that fill their last packet by an empty one.
+            # A camera may send a zero-length packet after data that fills its last packet.
             block.has_empty_end = True
             return None
         return self.abandon("has no trailer")
@@ -173,7 +177,7 @@ class FrameAssembler:
 
 
 def _fault(block: _Block, trailer: Trailer) -> str | None:
-    """Why a block is not whole, in the words of SpoiledFrame."""
+    """Return the reason why a block is incomplete, or None if it is complete."""
     image = block.leader.image
     if trailer.status != GencpStatus.OK:
         return f"was given up by the camera: {describe(trailer.status)}"

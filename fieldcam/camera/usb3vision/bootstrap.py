@@ -1,8 +1,8 @@
-"""The registers that every USB3 Vision camera has, read through the channel. Pure values.
+"""The bootstrap registers of a USB3 Vision camera, its manifest and its clock.
 
-ABRM: what the camera is. SBRM: what its USB3 Vision part can do. SIRM: what its stream
-needs. EIRM: its event channel. Addresses beyond the ABRM are pointers, which differ
-between makers. Offsets as in the aravis and NI sources; `register_blocks` has them all.
+The ABRM identifies the camera, the SBRM describes its USB3 Vision capabilities, the SIRM configures
+its stream and the EIRM its event channel. All but the ABRM are found through vendor-specific
+pointers. Offsets follow the aravis and NI sources.
 """
 
 import struct
@@ -21,14 +21,14 @@ _TIMESTAMP_LATCH = 0x1F8
 _HAS_SIRM = 1 << 0
 _HAS_EIRM = 1 << 1
 _MIN_RESPONSE_S = 1.0
-"""Some cameras answer later than they say."""
+"""Some cameras respond later than they claim to."""
 _MAX_PACKET_BYTES = 1 << 16
 _MAX_ALIGNMENT_LOG2 = 16
 
 
 @dataclass(frozen=True, slots=True)
 class Bootstrap:
-    """What a driver has to know of a camera; addresses are 0 where a part is absent."""
+    """The bootstrap values that a driver needs. An address is 0 if that block is absent."""
 
     serial: str
     limits: ChannelLimits
@@ -39,7 +39,7 @@ class Bootstrap:
 
 @dataclass(frozen=True, slots=True)
 class Sirm:
-    """What the stream needs with the features as they are now set."""
+    """The stream's requirements with the current feature settings."""
 
     alignment_bytes: int
     payload_bytes: int
@@ -49,17 +49,20 @@ class Sirm:
 
 @dataclass(frozen=True, slots=True)
 class ClockSample:
-    """The camera's clock and the host's monotonic one at the same moment."""
+    """Simultaneous values of the camera's clock and the host's monotonic clock."""
 
     device_ns: int
     host_ns: int
     uncertainty_ns: int
-    """Half the time that the question took."""
+    """Half the round-trip time."""
 
 
 def read_bootstrap(registers: Registers) -> Bootstrap:
-    """Raises CameraRefused where a register is missing that no camera may leave out, and
-    CameraUnsupported where one holds nonsense.
+    """Read the bootstrap registers.
+
+    Raises:
+        CameraRefusedError: If a mandatory register is missing.
+        UnsupportedCameraError: If a register has an implausible value.
     """
     sbrm = read_u64(registers, 0x1D8)
     capability = read_u64(registers, sbrm + 0x04)
@@ -82,7 +85,7 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
 
 
 def read_sirm(registers: Registers, address: int) -> Sirm:
-    """Read anew whenever a feature that changes the image's size was set."""
+    """Read the SIRM, which must be repeated after any change to the image size."""
     alignment_log2 = read_u32(registers, address) >> 24
     if alignment_log2 > _MAX_ALIGNMENT_LOG2:
         raise CameraUnsupported(f"The camera aligns its transfers to 2^{alignment_log2} bytes.")
@@ -95,7 +98,7 @@ def read_sirm(registers: Registers, address: int) -> Sirm:
 
 
 def latch_clock(registers: Registers) -> ClockSample:
-    """Both clocks at one moment; raises CameraRefused where the camera cannot latch its own."""
+    """Sample both clocks, raising CameraRefusedError if the camera cannot latch its own."""
     return latched(
         lambda: write_u32(registers, _TIMESTAMP_LATCH, 1),
         lambda: read_u64(registers, _TIMESTAMP),
@@ -103,7 +106,7 @@ def latch_clock(registers: Registers) -> ClockSample:
 
 
 def latched(latch: Callable[[], None], read_ns: Callable[[], int]) -> ClockSample:
-    """By whatever latches the camera's clock, and reads what was latched."""
+    """Sample both clocks using the given functions to latch and read the camera's."""
     before_ns = time.monotonic_ns()
     latch()
     after_ns = time.monotonic_ns()
@@ -111,22 +114,22 @@ def latched(latch: Callable[[], None], read_ns: Callable[[], int]) -> ClockSampl
 
 
 def read_u32(registers: Registers, address: int) -> int:
-    """Little-endian, as all registers of the bootstrap."""
+    """Read a little-endian 32-bit register."""
     return int.from_bytes(registers.read(address, 4), "little")
 
 
 def read_u64(registers: Registers, address: int) -> int:
-    """As `read_u32`."""
+    """Read a little-endian 64-bit register."""
     return int.from_bytes(registers.read(address, 8), "little")
 
 
 def write_u32(registers: Registers, address: int, value: int) -> None:
-    """As `read_u32`."""
+    """Write a little-endian 32-bit register."""
     registers.write(address, struct.pack("<I", value))
 
 
 def _text(registers: Registers, address: int) -> str:
-    """Empty where the camera leaves this register out."""
+    """Read a string register, or return "" if the camera omits it."""
     try:
         content = registers.read(address, _TEXT_BYTES)
     except CameraRefused:

@@ -1,8 +1,9 @@
-"""The control channel: the camera's memory, read and written over GenCP.
+"""The control channel, which reads and writes the camera's memory over GenCP.
 
-One command is under way at a time. An acknowledgement that is lost, late or damaged
-costs one more attempt under a new request id; whatever answers an older id is dropped.
-A write that makes the camera act, such as a trigger, is sent once only.
+Only one command is in flight at a time. A lost, late or corrupted acknowledgment causes a retry
+with a new request ID, and replies to older IDs are dropped. A write with side effects, such as a
+trigger, is sent only once. The little-endian packet layout is that on which the aravis, NI and
+Wireshark sources agree.
 """
 
 import random
@@ -39,10 +40,11 @@ from fieldcam.errors import CameraRefused, CameraSilent
 from fieldcam.words import number_of
 
 ATTEMPTS = 5
-"""As many as aravis makes; one only of a camera that answered none of them, until it does."""
+"""The same number as in aravis. A camera that missed them all gets one attempt until it responds.
+"""
 BUSY_PAUSE_S = 0.02
 MAX_PENDING_S = 30.0
-"""A camera that asks for more time again and again, beyond this, has hung."""
+"""A camera that keeps asking for more time beyond this has hung."""
 
 _HIGHEST_REQUEST_ID = 0xFFFF
 _HIGH_SPEED_PACKET_BYTES = 512
@@ -53,28 +55,28 @@ _TRY_AGAIN = (GencpStatus.BUSY, GencpStatus.MESSAGE_TIMEOUT)
 
 @dataclass(frozen=True, slots=True)
 class ChannelLimits:
-    """What one camera can take."""
+    """A camera's packet size and response time limits."""
 
     command_bytes: int = WRITE_OVERHEAD_BYTES + 64
-    """Longest command packet."""
+    """The maximum command packet size."""
     ack_bytes: int = HEADER_BYTES + 64
-    """Longest acknowledgement packet."""
+    """The maximum acknowledgment packet size."""
     response_s: float = 1.0
-    """How long an answer may take."""
+    """The response timeout."""
 
 
 class _BadAlignment(CameraRefused):
-    """The camera reads whole, aligned words only."""
+    """The camera supports only aligned 32-bit reads."""
 
 
 class ControlChannel:
-    """Registers of one camera; any thread may use them."""
+    """Thread-safe access to one camera's registers."""
 
     def __init__(self, out: BulkOut, into: BulkIn) -> None:
         self._out = out
         self._in = into
         self._lock = threading.Lock()
-        # A program that crashed may have left answers behind, under low ids.
+        # Start at a random ID, because a crashed program may have left replies with low IDs.
         self._request_id = random.randint(1, _HIGHEST_REQUEST_ID)
         self.limits = ChannelLimits()
         self._write_attempts = ATTEMPTS
@@ -82,20 +84,23 @@ class ControlChannel:
 
     @property
     def limits(self) -> ChannelLimits:
-        """Small safe ones, until those are set that the camera's registers name."""
+        """The limits in use, which are conservative until the camera's own are set."""
         return self._limits
 
     @limits.setter
     def limits(self, limits: ChannelLimits) -> None:
+        """Set the limits and resize the receive buffer."""
         self._limits = limits
         capacity = round_up(max(limits.ack_bytes, PENDING_ACK_BYTES), MAX_PACKET_BYTES)
         self._buffer = np.empty(capacity, np.uint8)
 
     def read(self, address: int, length: int) -> bytes:
-        """Bytes of the camera's memory, in as many commands as it takes.
+        """Read the camera's memory, using as many commands as needed.
 
-        Raises CameraRefused where the camera gives nothing there, CameraSilent where
-        it does not answer, CameraUnplugged where it is gone.
+        Raises:
+            CameraRefusedError: If the camera rejects the read.
+            CameraUnresponsiveError: If it does not respond.
+            CameraUnpluggedError: If it is disconnected.
         """
         _check_range(address, length)
         try:
@@ -108,7 +113,7 @@ class ControlChannel:
         return self._read_in_chunks(start, end - start)[address - start :][:length]
 
     def write(self, address: int, data: bytes) -> None:
-        """Write into the camera's memory; raises as `read` does."""
+        """Write to the camera's memory, raising the same errors as `read`."""
         _check_range(address, len(data))
         step = _whole_words(self._limits.command_bytes - WRITE_OVERHEAD_BYTES)
         for offset in range(0, len(data), step):
@@ -120,8 +125,9 @@ class ControlChannel:
 
     @contextmanager
     def acting(self) -> Iterator[None]:
-        """Every write inside is sent once: the camera must not do it again because its
-        answer was lost. CameraSilent then does not say whether it acted.
+        """Send each write in the block only once, so that a lost reply cannot repeat an action.
+
+        After CameraUnresponsiveError, it is unknown whether the camera acted.
         """
         self._write_attempts = 1
         try:
@@ -144,10 +150,10 @@ class ControlChannel:
         return ack.payload
 
     def _transact(self, command: Callable[[int], bytes], ack_bytes: int, attempts: int) -> Ack:
-        """The camera's last word on one command, which is packed for each attempt anew.
+        """Send a command, repacking it for each attempt, and return the final reply.
 
-        `attempts` bounds those that nothing answered; what a busy camera refused it did
-        not do, so that is asked again in any case.
+        `attempts` limits only unanswered attempts. A busy camera did not execute the command, so
+        that case is always retried.
         """
         faults: list[TransferFault] = []
         with self._lock:
@@ -187,9 +193,9 @@ class ControlChannel:
         raise TransferTimeout("The camera did not answer a command in time.")
 
     def _receive(self, ack_bytes: int, timeout_s: float) -> Ack | None:
-        """The next acknowledgement; None for bytes that are none."""
-        # A read ends at a short packet or when it is full, so one that may be all full
-        # packets must ask for its exact length; any other leaves room for a stale one.
+        """Receive the next acknowledgment, or return None for other data."""
+        # A read ends at a short packet or a full buffer. A reply of only full packets therefore
+        # needs an exact buffer. Any other gets room for a stale reply.
         exact = ack_bytes % _HIGH_SPEED_PACKET_BYTES == 0
         window = self._buffer[:ack_bytes] if exact else self._buffer
         count = self._in.read(window, timeout_s)
@@ -201,19 +207,19 @@ class ControlChannel:
             self._in.clear_halt()
 
     def _next_id(self) -> int:
-        """Never 0."""
+        """Return the next request ID, which is never 0."""
         self._request_id = self._request_id % _HIGHEST_REQUEST_ID + 1
         return self._request_id
 
 
 def _check_range(address: int, length: int) -> None:
-    """A camera's own description may compute any address."""
+    """Validate an address range, which a camera's feature file can compute freely."""
     if address < 0 or length < 0 or address + length > _MEMORY_END:
         raise CameraRefused(f"No camera has {length} bytes at {address:#x}.")
 
 
 def _whole_words(length: int) -> int:
-    """Rounded down, so that every chunk begins as well aligned as the first one."""
+    """Round down to a multiple of 4, so that every chunk keeps the first one's alignment."""
     return max(_WORD_BYTES, length - length % _WORD_BYTES)
 
 

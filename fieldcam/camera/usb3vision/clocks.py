@@ -8,34 +8,34 @@ import numpy as np
 from fieldcam.camera.usb3vision.bootstrap import ClockSample
 
 STEADY_DRIFT = 1e-4
-"""Crystals stay within 100 parts in a million of each other."""
+"""Crystals agree to within 100 ppm."""
 
 
 @dataclass(frozen=True, slots=True)
 class DeviceClock:
-    """A straight line from device time to host time."""
+    """A linear mapping from device time to host time."""
 
     device_ns: int
     host_ns: int
     """The host's time at `device_ns`."""
     drift: float
-    """Host seconds to a device second, less one."""
+    """Host seconds per device second, minus one."""
 
     def to_host_ns(self, device_ns: int) -> int:
-        """The host's time of a device's time stamp."""
+        """Convert a device timestamp to host time."""
         elapsed_ns = device_ns - self.device_ns
         return self.host_ns + elapsed_ns + round(elapsed_ns * self.drift)
 
 
 def fit_clock(samples: Sequence[ClockSample]) -> DeviceClock:
-    """The line through at least one sample, each weighted by how sure it is.
+    """Fit a clock to one or more samples, weighted by their uncertainty.
 
-    Samples too close in time to tell more about the drift than is known of any crystal
-    give the offset only.
+    If the samples span too little time to improve on a crystal's known drift, only the offset is
+    fitted.
     """
     weight = np.array([1.0 / (sample.uncertainty_ns + 1_000) ** 2 for sample in samples])
     weight /= weight.sum()
-    # Against the first sample, since nanoseconds of years do not fit into a float.
+    # Work relative to the first sample, because a float cannot hold years in nanoseconds.
     first = samples[0]
     device = np.array([float(sample.device_ns - first.device_ns) for sample in samples])
     host = np.array([float(sample.host_ns - first.host_ns) for sample in samples])

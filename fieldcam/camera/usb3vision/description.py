@@ -29,15 +29,15 @@ from fieldcam.user_folders import UserFolder, temporary_folder, user_folder
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Description:
-    """The features that a camera has."""
+    """A camera's parsed feature file."""
 
     document: FeatureFile
     note: str = ""
-    """A sentence where it is not the camera's newest own file."""
+    """A warning if it is not the camera's own newest file."""
 
 
 def cache_folder() -> Path:
-    """Where descriptions are kept between two sessions."""
+    """Return the folder in which feature files are cached."""
     base = user_folder(UserFolder.CACHE) or temporary_folder()
     return base / "fieldcam" / "descriptions"
 
@@ -45,9 +45,10 @@ def cache_folder() -> Path:
 def describe(
     registers: Registers, entries: Iterable[ManifestEntry], cache: Path, given: Path | None = None
 ) -> Description:
-    """By the first of `entries`, one at least, that can be read, else by the file that is given.
+    """Load the first readable of one or more entries, or else the fallback file.
 
-    Raises CameraUnsupported, with what is wrong with the first one.
+    Raises:
+        UnsupportedCameraError: If none is readable, with the first entry's error.
     """
     troubles: list[FieldcamError] = []
     for entry in entries:
@@ -76,7 +77,7 @@ def _given(path: Path, trouble: FieldcamError) -> Description:
 
 
 def fetch_description(registers: Registers, entry: ManifestEntry, cache: Path) -> bytes:
-    """The file of this entry, as it is; raises CameraUnsupported where it cannot be one."""
+    """Return an entry's raw file, raising UnsupportedCameraError if its size is implausible."""
     if not 1 <= entry.length <= FEATURES.most_bytes:
         raise CameraUnsupported(f"The camera's description has {entry.length} bytes.")
     content = _kept(entry, cache)
@@ -97,7 +98,7 @@ def _kept(entry: ManifestEntry, cache: Path) -> bytes | None:
 
 
 def _keep(entry: ManifestEntry, content: bytes, cache: Path) -> None:
-    """Only what has the hash that it is looked up by; a full disk is no reason to fail."""
+    """Cache a file if its hash matches, ignoring storage errors."""
     if entry.sha1 is not None and _is_whole(content, entry):
         with suppress(StorageError):
             write_durably(_kept_path(entry.sha1, cache), content)

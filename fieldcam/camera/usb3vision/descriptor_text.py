@@ -16,7 +16,7 @@ _INTERFACE_CLASS_OFFSET = 5
 
 
 def interface_classes(raw: bytes) -> frozenset[int]:
-    """The class numbers of all interfaces."""
+    """Return the class codes of all interfaces."""
     return frozenset(
         each[_INTERFACE_CLASS_OFFSET]
         for each in split_descriptors(raw)
@@ -25,7 +25,7 @@ def interface_classes(raw: bytes) -> frozenset[int]:
 
 
 def describe_descriptors(raw: bytes) -> Iterator[str]:
-    """One line for each descriptor, those of an interface below it."""
+    """Yield one line per descriptor, indented by nesting."""
     for each in split_descriptors(raw):
         least_bytes, describe = _TEXTS.get(each[1] if len(each) > 1 else -1, (0, _as_bytes))
         yield describe(each) if len(each) >= least_bytes else _as_bytes(each)
@@ -41,12 +41,12 @@ def _u16(raw: bytes, offset: int) -> int:
 
 
 def _kind(raw: bytes, offset: int) -> str:
-    """Class, subclass and protocol."""
+    """Format the class, subclass and protocol."""
     return "/".join(f"{byte:02x}" for byte in raw[offset : offset + 3])
 
 
 def _version(raw: bytes, offset: int) -> str:
-    """Of two bytes in binary-coded decimals."""
+    """Format a two-byte binary-coded decimal version."""
     return f"{raw[offset + 1]:x}.{raw[offset]:02x}"
 
 
@@ -92,4 +92,4 @@ _TEXTS: Mapping[int, tuple[int, Callable[[bytes], str]]] = {
     BOS: (5, lambda raw: f"binary object store: {raw[4]} capabilities"),
     _CAPABILITY: (3, lambda raw: f"  capability {raw[2]:02x}: {raw.hex(' ')}"),
 }
-"""What a descriptor of each kind says, and how many bytes it has at least."""
+"""The minimum length and the formatter of each descriptor type."""

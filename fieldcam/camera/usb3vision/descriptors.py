@@ -1,6 +1,7 @@
-"""The class-specific descriptor of a USB3 Vision camera and the roles of its interfaces.
+"""Parsing and formatting of USB descriptors, including the USB3 Vision class descriptor.
 
-The layout is that which the aravis and Infineon FX20 sources agree on.
+The class descriptor's layout is that on which the aravis and Infineon FX20 sources agree. The
+others follow chapter 9 of the USB 3.2 specification, and unknown types are shown as bytes.
 """
 
 from collections.abc import Iterator
@@ -10,13 +11,13 @@ INTERFACE_CLASS = 0xEF
 INTERFACE_SUBCLASS = 0x05
 
 _DEVICE_INFO = bytes((0x24, 0x01))
-"""Type and subtype of the descriptor."""
+"""The class descriptor's type and subtype."""
 _NAMES = (12, 13, 17, 11, 18)
-"""Places of the indices in it."""
+"""The offsets of the string indices in it."""
 
 
 class InterfaceRole(IntEnum):
-    """What an interface of the camera is for: its bInterfaceProtocol."""
+    """The role of a camera's interface, given by bInterfaceProtocol."""
 
     CONTROL = 0
     EVENT = 1
@@ -24,7 +25,7 @@ class InterfaceRole(IntEnum):
 
 
 def split_descriptors(raw: bytes) -> Iterator[bytes]:
-    """Each descriptor, which begins with its own length; a broken rest as one more."""
+    """Split bytes into length-prefixed descriptors, yielding any malformed rest as one."""
     while raw:
         length = raw[0] if 2 <= raw[0] <= len(raw) else len(raw)
         yield raw[:length]
@@ -32,10 +33,10 @@ def split_descriptors(raw: bytes) -> Iterator[bytes]:
 
 
 def name_indices(extra: bytes) -> tuple[int, ...]:
-    """Of the strings with vendor, model, serial number, GUID and user's name of a camera, by
-    its own descriptor among those that follow an interface.
+    """Return the string indices of the vendor, model, serial number, GUID and user name.
 
-    0 where it gives none: some cameras cut theirs short, leave it zero, or have none.
+    `extra` holds the descriptors that follow an interface. A missing index is 0, because some
+    cameras truncate, zero or omit their class descriptor.
     """
     own = (each for each in split_descriptors(extra) if each[1:3] == _DEVICE_INFO)
     padded = next(own, b"").ljust(max(_NAMES) + 1, b"\0")

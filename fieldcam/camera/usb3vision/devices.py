@@ -1,5 +1,7 @@
-"""The cameras on this machine's USB ports, and one of them opened with all that it says
-about itself.
+"""Enumeration and opening of USB3 Vision cameras, and loading of their feature files.
+
+Reading a 1 MB feature file takes a thousand commands, so files are cached under the SHA-1 in the
+camera's manifest. A cached file whose hash no longer matches is fetched again.
 """
 
 from contextlib import suppress
@@ -29,58 +31,59 @@ from fieldcam.errors import CameraUnplugged, DeviceError
 
 @dataclass(frozen=True, slots=True)
 class CameraNames:
-    """What a camera's descriptors call it; empty where they do not."""
+    """A camera's descriptor strings, which are empty if missing."""
 
     vendor: str = ""
     model: str = ""
     serial: str = ""
     guid: str = ""
-    """Stays with the camera wherever it is plugged in."""
+    """An ID that does not depend on the port."""
     user_name: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class AttachedCamera:
-    """What can be known of a camera without claiming it."""
+    """The information available about a camera without claiming it."""
 
     names: CameraNames
     usb_id: tuple[int, int]
-    """Vendor and product."""
+    """The vendor and product IDs."""
     bus: int
     address: int
-    """A new one each time the camera is plugged in."""
+    """The bus address, which changes each time the camera is plugged in."""
     ports: tuple[int, ...]
-    """From the root hub on; stays with the socket."""
+    """The port numbers from the root hub, which identify the socket."""
     speed: LinkSpeed
     max_power: int
-    """As its configuration says: units of 8 mA on USB 3, of 2 mA on USB 2."""
+    """bMaxPower, in units of 8 mA on USB 3 and 2 mA on USB 2."""
     trouble: DeviceError | None
-    """Why its names could not be read."""
+    """The error that prevented reading its names."""
 
     @property
     def port(self) -> str:
-        """As Linux names the socket, such as 2-1.3."""
+        """The Linux name of the port, such as 2-1.3."""
         return port_name(self.bus, self.ports)
 
     @property
     def power_ma(self) -> int:
-        """The most that it says it takes from the port."""
+        """The maximum current that the camera declares."""
         return self.max_power * (8 if self.speed.is_usb3 else 2)
 
 
 def port_name(bus: int, ports: tuple[int, ...]) -> str:
-    """As Linux names a USB socket."""
+    """Return the Linux name of a USB port."""
     return f"{bus}-{'.'.join(map(str, ports)) or '?'}"
 
 
 def attached_cameras(backend: IBackend | None = None) -> tuple[AttachedCamera, ...]:
-    """All USB3 Vision cameras, by bus and socket; none of them is claimed.
+    """List all USB3 Vision cameras by bus and port, without claiming them.
 
-    Raises UsbLibraryMissing if libusb cannot be started.
+    Raises:
+        UsbLibraryError: If libusb cannot be started.
     """
     cameras = []
     for device, interfaces in attached(backend):
-        with suppress(CameraUnplugged):  # it went meanwhile
+        with suppress(CameraUnplugged):  # It was disconnected in the meantime.
             cameras.append(_look_at(device, interfaces))
     return tuple(sorted(cameras, key=lambda camera: (camera.bus, camera.ports)))
 
@@ -100,18 +103,16 @@ def _look_at(device: usb.core.Device, interfaces: CameraInterfaces) -> AttachedC
 
 
 def _name_indices(device: usb.core.Device, interfaces: CameraInterfaces) -> tuple[int, ...]:
-    """In the order of CameraNames; the device descriptor's where the camera gives no other."""
+    """Return string indices in `CameraNames` order, falling back to the device descriptor."""
     usual = (device.iManufacturer, device.iProduct, device.iSerialNumber, 0, 0)
     return tuple(own or other for own, other in zip(interfaces.names, usual, strict=True))
 
 
 class OpenCamera:
-    """A claimed camera: its registers and its stream. Closing twice is fine."""
+    """A claimed camera with its registers and stream. Closing twice is harmless."""
 
     def __init__(self, link: UsbLink) -> None:
-        """Reads the camera's registers; raises CameraSilent, CameraUnsupported or
-        CameraUnplugged, and leaves the link open then.
-        """
+        """Read the bootstrap registers. If that raises a DeviceError, the link stays open."""
         self._link = link
         self.speed = link.speed
         self.registers = ControlChannel(link.control_out, link.control_in)
@@ -120,23 +121,23 @@ class OpenCamera:
         self.registers.limits = self._bootstrap.limits
 
     def description(self, cache: Path, given: Path | None = None) -> Description:
-        """Its features; `given` is a file for a camera whose own cannot be read."""
+        """Load the camera's features, using `fallback` if its own file is unreadable."""
         entries = newest_first(read_manifest(self.registers, self._bootstrap.manifest_address))
         return describe(self.registers, entries, cache, given)
 
     def stream(self) -> ImageStream:
-        """The camera's image stream, not armed; one at a time."""
+        """Return the camera's unarmed image stream. Use only one at a time."""
         return ImageStream(self._link.stream_in, self.registers, self._bootstrap.sirm_address)
 
     def events(self) -> EventChannel | None:
-        """The camera's event channel, not enabled; None where it has none."""
+        """Return the camera's disabled event channel, or None if it has none."""
         address = self._bootstrap.eirm_address
         if not address or self._link.event_in is None:
             return None
         return EventChannel(self._link.event_in, self.registers, address)
 
     def close(self) -> None:
-        """Release the camera; no thread may still read from it."""
+        """Release the camera. No thread may still be reading from it."""
         self._link.close()
 
     def __enter__(self) -> Self:
@@ -147,7 +148,13 @@ class OpenCamera:
 
 
 def open_attached(camera: AttachedCamera, backend: IBackend | None = None) -> OpenCamera:
-    """Claim this camera; raises CameraBusy, CameraForbidden or CameraUnplugged."""
+    """Claim and open a camera.
+
+    Raises:
+        CameraBusyError: If another program is using it.
+        CameraPermissionError: If access is denied.
+        CameraUnpluggedError: If it is disconnected.
+    """
     link = claim_attached(camera, backend)
     try:
         return OpenCamera(link)
@@ -157,7 +164,7 @@ def open_attached(camera: AttachedCamera, backend: IBackend | None = None) -> Op
 
 
 def claim_attached(camera: AttachedCamera, backend: IBackend | None = None) -> UsbLink:
-    """Its endpoints, without asking it anything; raises as `open_attached` does."""
+    """Claim a camera's endpoints without sending commands, raising as `open_attached` does."""
     for device, interfaces in attached(backend):
         if (device.bus, device.address) == (camera.bus, camera.address):
             return UsbLink(device, interfaces)

@@ -19,12 +19,12 @@ EVENT_PREFIX = 0x45563355
 EVENT_COMMAND = 0x0C00
 
 _EVENT = struct.Struct("<HHQ")
-"""What each event begins with: its number and the camera's time, behind two unused bytes."""
+"""An event's header: two reserved bytes, its ID and the camera's timestamp."""
 _MAX_EVENT_BYTES = 1 << 16
 
 
 def is_event(packet: bytes) -> bool:
-    """Whether one received transfer is an event, whatever it tells."""
+    """Return whether a transfer is an event of any kind."""
     if len(packet) < HEADER.size:
         return False
     prefix, _, command, length, _ = HEADER.unpack_from(packet)
@@ -33,10 +33,10 @@ def is_event(packet: bytes) -> bool:
 
 
 class EventChannel:
-    """The events of one open camera; one thread at a time waits for them."""
+    """The event channel of an open camera, for one waiting thread at a time."""
 
     def __init__(self, pipe: BulkIn, registers: Registers, address: int) -> None:
-        """`address` is that of the EIRM."""
+        """Use the EIRM at `address`."""
         self._pipe = pipe
         self._registers = registers
         self._address = address
@@ -44,11 +44,11 @@ class EventChannel:
         self._buffer = np.empty(round_up(longest, MAX_PACKET_BYTES), np.uint8)
 
     def enable(self) -> None:
-        """Which events are sent is set through the camera's features."""
+        """Enable the channel. The camera's features select which events are sent."""
         write_u32(self._registers, self._address, 1)
 
     def came(self, timeout_s: float) -> bool:
-        """Whether an event came in this time; not for bytes that are none."""
+        """Wait for a transfer, and return whether a valid event arrived in time."""
         try:
             count = self._pipe.read(self._buffer, timeout_s)
         except TransferTimeout:

@@ -12,30 +12,29 @@ from fieldcam.camera.usb3vision.transport import Bytes
 
 @dataclass(frozen=True, slots=True, eq=False)
 class UsbFrame:
-    """One whole block, where the kernel put it."""
+    """A complete block, in the buffer that the kernel filled."""
 
     leader: Leader
     payload: Bytes
-    """As many bytes as the camera vouches for."""
+    """The valid bytes according to the trailer."""
 
 
 class FramePool:
-    """Memory for frames, used again once nothing refers to the old frame any more.
+    """A pool of frame buffers, each reused once nothing refers to its frame.
 
-    Fresh memory costs a page fault for every 4 KiB, about as much as filling it.
+    Fresh memory costs a page fault per 4 KiB, which is about as slow as filling it.
     """
 
     def __init__(self, capacity: int, count: int) -> None:
         self._count = count
         self._capacity = capacity
-        # Filled now, so that no page fault falls into a transfer.
+        # Touch the memory now, so that no page fault occurs during a transfer.
         self._free = deque(bytearray(b"\1") * capacity for _ in range(count))
 
     def take(self) -> Bytes:
-        """An array (capacity,) of bytes; never waits: it makes new memory if it must."""
+        """Return a (capacity,) byte array, allocating a new one rather than waiting."""
         block = self._free.popleft() if self._free else bytearray(self._capacity)
-        # All views of an array refer to the first one over its memory, so that one
-        # lives as long as any of them.
+        # Every view refers to this base array, so it lives as long as any of them.
         array = np.frombuffer(block, np.uint8)
         weakref.finalize(array, self._give_back, block).atexit = False
         return array

@@ -18,7 +18,7 @@ _PENDING = struct.Struct("<HH")
 
 HEADER_BYTES = HEADER.size
 WRITE_OVERHEAD_BYTES = HEADER_BYTES + _ADDRESS.size
-"""Of a write command, beside its data."""
+"""The size of a write command without its data."""
 PENDING_ACK_BYTES = HEADER_BYTES + _PENDING.size
 
 _WITH_ACK = 0x4000
@@ -26,14 +26,14 @@ _PENDING_ACK = 0x0805
 
 
 class GencpCommand(IntEnum):
-    """What a packet asks for; its answer has the next number."""
+    """A command code. Its acknowledgment has the next higher code."""
 
     READ = 0x0800
     WRITE = 0x0802
 
 
 class GencpStatus(IntEnum):
-    """What a camera answers when it does not do as it was asked."""
+    """The status code of an acknowledgment."""
 
     OK = 0x0000
     NOT_IMPLEMENTED = 0x8001
@@ -57,30 +57,28 @@ class GencpStatus(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Ack:
-    """A camera's answer to one command."""
+    """A camera's acknowledgment of a command."""
 
     status: int
     request_id: int
     payload: bytes
     pending_s: float | None = None
-    """How long to go on waiting where the camera still works on it, and will answer again
-    under the same request id; None: that was its answer."""
+    """The extra time to wait if the command is still pending, or None if this is the final reply.
+    """
 
 
 def pack_read(request_id: int, address: int, length: int) -> bytes:
-    """A command to read `length` bytes of the camera's memory, at most 65,535."""
+    """Pack a command that reads up to 65,535 bytes of the camera's memory."""
     return _command(GencpCommand.READ, request_id, _READ.pack(address, 0, length))
 
 
 def pack_write(request_id: int, address: int, data: bytes) -> bytes:
-    """A command to write `data` into the camera's memory."""
+    """Pack a command that writes `data` to the camera's memory."""
     return _command(GencpCommand.WRITE, request_id, _ADDRESS.pack(address) + data)
 
 
 def parse_ack(packet: bytes) -> Ack | None:
-    """The acknowledgement in one received transfer, None for other bytes; those behind it are
-    ignored.
-    """
+    """Parse the acknowledgment at the start of a transfer, or return None if there is none."""
     if len(packet) < HEADER_BYTES:
         return None
     prefix, status, command, length, request_id = HEADER.unpack_from(packet)
@@ -96,7 +94,7 @@ def parse_ack(packet: bytes) -> Ack | None:
 
 
 def describe(status: int) -> str:
-    """A status in words, as in `access denied (0x8006)`."""
+    """Format a status code, as in `access denied (0x8006)`."""
     try:
         words = GencpStatus(status).name.lower().replace("_", " ")
     except ValueError:

@@ -6,8 +6,9 @@ _ROOT = Path("/")
 
 
 def holder_of(bus: int, address: int, root: Path = _ROOT) -> str | None:
-    """Name of a program, or of a kernel driver, that has this device open; None where
-    nobody can be named. Other users' programs are seen only by root.
+    """Name the program or kernel driver that has a device open, or return None.
+
+    Only root can see other users' programs.
     """
     node = f"/dev/bus/usb/{bus:03d}/{address:03d}"
     return _program(node, root / "proc") or _driver(bus, address, root / "sys/bus/usb/devices")

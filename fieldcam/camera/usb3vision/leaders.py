@@ -13,38 +13,38 @@ TRAILER_PREFIX = 0x54563355
 
 _LEADER = struct.Struct("<IHHQHHQ")
 _IMAGE = struct.Struct("<III8xH2x")
-"""Pixel format, width, height and the padding of rows."""
+"""The pixel format, width, height and row padding."""
 _TRAILER = struct.Struct("<IHHQHHQ")
 _HEIGHT = struct.Struct("<I")
 
 LEADER_BYTES = _LEADER.size + _IMAGE.size
-"""Of an image's leader."""
+"""The size of an image leader."""
 TRAILER_BYTES = _TRAILER.size + _HEIGHT.size
-"""Of an image's trailer."""
+"""The size of an image trailer."""
 _MAX_TRAILER_BYTES = 64
 _IMAGES = (0x0001, 0x4001)
-"""Payload types: an image, and one with chunks behind it."""
+"""The payload types of an image without and with chunk data."""
 
 
 @dataclass(frozen=True, slots=True)
 class ImageInfo:
-    """The image that a block holds."""
+    """The geometry and format of a block's image."""
 
     pixel_format: int
     """A PFNC value."""
     width_px: int
     height_px: int
     padding_x_bytes: int
-    """Behind each row."""
+    """The padding after each row."""
 
     @property
     def row_bits(self) -> int:
-        """Of one row's pixels; bits 16 to 23 of a PFNC value are those of a pixel."""
+        """The bits in one row. Bits 16 to 23 of a PFNC value hold the bits per pixel."""
         return self.width_px * (self.pixel_format >> 16 & 0xFF)
 
     @property
     def size_bytes(self) -> int:
-        """Of the whole image. Packed pixels run on from row to row where nothing pads them."""
+        """The image's total size. Without padding, packed pixels continue across rows."""
         if self.padding_x_bytes:
             return self.height_px * (-(-self.row_bits // 8) + self.padding_x_bytes)
         return -(-self.height_px * self.row_bits // 8)
@@ -52,30 +52,30 @@ class ImageInfo:
 
 @dataclass(frozen=True, slots=True)
 class Leader:
-    """What comes before a block's data."""
+    """The header that precedes a block's data."""
 
     block_id: int
     payload_type: int
     timestamp_ns: int
-    """The camera's own clock."""
+    """The time on the camera's own clock."""
     image: ImageInfo | None
-    """None where the block holds no plain image."""
+    """None if the block is not a plain image."""
 
 
 @dataclass(frozen=True, slots=True)
 class Trailer:
-    """What comes after a block's data."""
+    """The footer that follows a block's data."""
 
     block_id: int
     status: int
     valid_bytes: int
-    """How much of the data the camera vouches for."""
+    """The number of valid data bytes."""
     height_px: int | None
-    """Rows really sent; None where the block holds no image."""
+    """The number of rows actually sent, or None if the block is not an image."""
 
 
 def parse_leader(transfer: bytes) -> Leader | None:
-    """The leader that one transfer holds; None for any other transfer."""
+    """Parse a transfer as a leader, or return None if it is not one."""
     if len(transfer) < _LEADER.size:
         return None
     prefix, _, size, block_id, _, payload_type, timestamp_ns = _LEADER.unpack_from(transfer)
@@ -90,7 +90,7 @@ def parse_leader(transfer: bytes) -> Leader | None:
 
 
 def parse_trailer(transfer: bytes) -> Trailer | None:
-    """The trailer that one transfer holds; None for any other transfer."""
+    """Parse a transfer as a trailer, or return None if it is not one."""
     if len(transfer) < _TRAILER.size:
         return None
     prefix, _, size, block_id, status, _, valid_bytes = _TRAILER.unpack_from(transfer)
@@ -103,10 +103,10 @@ def parse_trailer(transfer: bytes) -> Trailer | None:
 
 
 def trailer_at_end(tail: bytes) -> tuple[Trailer, int] | None:
-    """A trailer with which these bytes end, and how many of them come before it.
+    """Find a trailer at the end of some bytes, and return it with its offset.
 
-    Where the data fill their last packet, nothing on the bus parts them from the
-    trailer, and one read gets both.
+    If the data fills its last packet, nothing separates it from the trailer, and one read returns
+    both.
     """
     start = tail.rfind(TRAILER_PREFIX.to_bytes(4, "little"), -_MAX_TRAILER_BYTES)
     trailer = None if start < 0 else parse_trailer(tail[start:])

@@ -16,27 +16,27 @@ _KNOWN_FORMATS = (0, 1)
 """XML, plain and zipped."""
 _CONTENT_MASK = 0x7
 _DEVICE_CONTENT = 0
-"""A description of the device, not of its buffers."""
+"""The content type that describes the device rather than its buffers."""
 
 
 @dataclass(frozen=True, slots=True)
 class ManifestEntry:
-    """One description file."""
+    """The manifest entry of one description file."""
 
     file_version: tuple[int, int, int]
     """Major, minor, subminor."""
     schema_version: tuple[int, int]
     file_format: int
-    """What the file really is, its content tells."""
+    """The declared format. The actual format is detected from the content."""
     describes_device: bool
     address: int
     length: int
     sha1: bytes | None
-    """20 bytes; None where the camera gives none."""
+    """The 20-byte hash, or None if the camera provides none."""
 
 
 def parse_entry(content: bytes) -> ManifestEntry:
-    """One entry of 64 bytes."""
+    """Parse a 64-byte manifest entry."""
     subminor, minor, major, schema, address, length, sha1 = _ENTRY.unpack(content)
     return ManifestEntry(
         (major, minor, subminor),
@@ -50,7 +50,7 @@ def parse_entry(content: bytes) -> ManifestEntry:
 
 
 def read_manifest(registers: Registers, address: int) -> tuple[ManifestEntry, ...]:
-    """All description files of the camera, at least one."""
+    """Read the camera's one or more manifest entries."""
     count = read_u64(registers, address)
     if not 1 <= count <= MAX_ENTRIES:
         raise CameraUnsupported(f"The camera says that it has {count} description files.")
@@ -61,9 +61,9 @@ def read_manifest(registers: Registers, address: int) -> tuple[ManifestEntry, ..
 
 
 def newest_first(entries: tuple[ManifestEntry, ...]) -> list[ManifestEntry]:
-    """Those that describe the device, by schema and file version; unknown formats come last.
+    """Sort the device descriptions by schema and file version, newest first.
 
-    Where the camera says that none does, all of them, since one has to.
+    Unknown formats come last. If no entry claims to describe the device, all entries are used.
     """
     about_device = [entry for entry in entries if entry.describes_device]
     return sorted(

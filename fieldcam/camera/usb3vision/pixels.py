@@ -1,7 +1,7 @@
-"""Pixel formats (PFNC) to what RawPair holds: 8 bits, one channel or RGB. Pure numpy.
+"""Conversion of PFNC pixel formats to the 8-bit images of a `RawPair`.
 
-Deeper pixels keep their 8 highest bits. Colours stay in their Bayer mosaic, as the
-sensor gave them; the analysis interpolates them.
+Deeper formats keep their 8 most significant bits. Bayer mosaics are left for the analysis to
+demosaic.
 """
 
 from collections.abc import Callable
@@ -18,7 +18,7 @@ from fieldcam.errors import CameraUnsupported
 from fieldcam.values import ImageU8, PixelFormat
 
 Rows = Bytes
-"""(H, n) uint8: the bytes of each row, without its padding."""
+"""(H, n) uint8 bytes of each row, without padding."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,14 +27,16 @@ class Coding:
 
     pixel_format: PixelFormat
     to_8_bits: Callable[[Rows], Bytes]
-    """From (H, n) uint8 bytes to (H, W) or (H, W * 3) uint8 pixels."""
+    """A function from (H, n) uint8 bytes to (H, W) or (H, W * 3) uint8 pixels."""
 
 
 def decode(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
-    """The frame's image: (H, W, 3) for RGB8, else (H, W).
+    """Decode a frame to (H, W, 3) for RGB8, or else (H, W).
 
-    A view of the frame's memory where the camera sends 8 bits. Raises CameraUnsupported
-    for a block without an image and for formats that fieldcam does not know.
+    For 8-bit formats, the image is a view of the frame's memory.
+
+    Raises:
+        UnsupportedCameraError: If the block is not an image or its format is unknown.
     """
     info = frame.leader.image
     if info is None:
@@ -70,12 +72,12 @@ def _as_they_are(rows: Rows) -> Bytes:
 
 
 def _reversed_channels(rows: Rows) -> Bytes:
-    """BGR to RGB."""
+    """Convert BGR to RGB."""
     return rows.reshape(len(rows), -1, 3)[..., ::-1]
 
 
 def _unpacked(bits: int) -> Callable[[Rows], Bytes]:
-    """Two bytes for each pixel, the lower one first."""
+    """Return a decoder for little-endian pixels of two bytes each."""
 
     def high_bits(rows: Rows) -> Bytes:
         words = np.ascontiguousarray(rows).view("<u2")
@@ -85,7 +87,7 @@ def _unpacked(bits: int) -> Callable[[Rows], Bytes]:
 
 
 def _packed_10(rows: Rows) -> Bytes:
-    """Four pixels in five bytes, lowest bits first."""
+    """Decode four pixels from five bytes, least significant bits first."""
     b0, b1, b2, b3, b4 = _groups(rows, 5)
     return _interleaved(
         b0 >> 2 | b1 << 6,
@@ -96,24 +98,24 @@ def _packed_10(rows: Rows) -> Bytes:
 
 
 def _packed_12(rows: Rows) -> Bytes:
-    """Two pixels in three bytes, lowest bits first."""
+    """Decode two pixels from three bytes, least significant bits first."""
     b0, b1, b2 = _groups(rows, 3)
     return _interleaved(b0 >> 4 | b1 << 4, b2)
 
 
 def _high_bytes_outside(rows: Rows) -> Bytes:
-    """Two pixels in three bytes: the high bits of both, their low bits between."""
+    """Decode two pixels from three bytes whose middle byte holds both pixels' low bits."""
     b0, _, b2 = _groups(rows, 3)
     return _interleaved(b0, b2)
 
 
 def _groups(rows: Rows, length: int) -> list[Bytes]:
-    """The first bytes of all groups, the second ones ...: each (H, groups) uint8."""
+    """Split rows into one (H, groups) uint8 array per byte position in a group."""
     return [rows[:, place::length] for place in range(length)]
 
 
 def _interleaved(*pixels: npt.NDArray[np.integer[Any]]) -> Bytes:
-    """(H, groups) uint8 of each place in a group to (H, W)."""
+    """Interleave (H, groups) arrays, one per pixel position in a group, into (H, W)."""
     joined = np.stack(pixels, axis=-1).reshape(len(pixels[0]), -1)
     return joined.astype(np.uint8, copy=False)
 
@@ -129,7 +131,7 @@ _BAYER = (
 def _family(
     mono: int, bayer: tuple[int, int, int, int], to_8_bits: Callable[[Rows], Bytes]
 ) -> dict[int, Coding]:
-    """Mono and the four mosaics GR, RG, GB, BG of one coding."""
+    """Return the codings of the mono format and the GR, RG, GB and BG mosaics."""
     mosaics = dict(zip(bayer, _BAYER, strict=True))
     return {
         value: Coding(pixel_format, to_8_bits)
@@ -149,4 +151,4 @@ CODINGS: dict[int, Coding] = {
     0x02180014: Coding(PixelFormat.RGB8, _as_they_are),
     0x02180015: Coding(PixelFormat.RGB8, _reversed_channels),
 }
-"""By PFNC value."""
+"""The supported codings by PFNC value."""

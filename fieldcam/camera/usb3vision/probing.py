@@ -1,4 +1,4 @@
-"""Everything that one camera tells about itself, as far as it tells it."""
+"""Diagnostics: candidate USB devices, and a full dump of a camera's registers and features."""
 
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
@@ -24,22 +24,22 @@ from fieldcam.errors import (
 
 @dataclass(slots=True)
 class CameraReport:
-    """Filled from top to bottom, so that a camera that goes in the middle leaves the rest empty."""
+    """A camera's diagnostics, filled in order so that a disconnection keeps the earlier parts."""
 
     camera: AttachedCamera
     registers: list[RegisterContent] = field(default_factory=list)
     manifest: tuple[ManifestEntry, ...] = ()
     description: bytes = b""
-    """The newest GenICam XML, be it proper or not; zipped where it cannot be unzipped."""
+    """The newest GenICam XML, even if invalid. It stays zipped if it cannot be extracted."""
     features: list[Entry] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
-    """What could not be read and why, each in a sentence."""
+    """A message for each part that could not be read."""
 
 
 def probe_camera(
     camera: AttachedCamera, cache: Path, backend: IBackend | None = None
 ) -> CameraReport:
-    """Claims it for the time being and changes nothing; what goes wrong is in the report."""
+    """Claim a camera temporarily and read it without changes, recording any errors."""
     report = CameraReport(camera)
     try:
         with closing(claim_attached(camera, backend)) as link:
@@ -58,7 +58,7 @@ def _ask(channel: ControlChannel, cache: Path, report: CameraReport) -> None:
         report.manifest = read_manifest(channel, bootstrap.manifest_address)
         entries = newest_first(report.manifest)
         with suppress(CameraUnsupported, CameraRefused, FeatureFileInvalid):
-            # Unzipped where that can be done, else as it is: somebody has to look into it.
+            # Keep the raw file if it cannot be unzipped, so that someone can inspect it.
             report.description = fetch_description(channel, entries[0], cache)
             report.description = plain_xml(report.description)
         found = describe(channel, entries, cache)

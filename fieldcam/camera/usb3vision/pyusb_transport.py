@@ -1,8 +1,8 @@
-"""The transport over pyusb: finding cameras by their interfaces, claiming them, bulk
-transfers straight into the caller's memory.
+"""The pyusb transport: finding and claiming cameras, zero-copy bulk transfers and errors.
 
-pyusb closes a device while another thread reads from it at the price of a crash, so
-whoever closes first sees to it that nobody reads.
+pyusb crashes if a device is closed while another thread reads from it, so callers must stop all
+readers before closing. The mapping of error numbers was measured with pyusb 1.3.1 and libusb
+1.0.26.
 """
 
 import math
@@ -46,25 +46,26 @@ class CameraInterfaces:
     event: int | None
     event_in: int | None
     names: tuple[int, ...]
-    """As `name_indices` gives them."""
+    """The string indices from `name_indices`."""
     max_power: int
-    """As in the configuration: units of 8 mA on USB 3, of 2 mA on USB 2."""
+    """bMaxPower, in units of 8 mA on USB 3 and 2 mA on USB 2."""
 
     @property
     def numbers(self) -> tuple[int, ...]:
+        """The numbers of the interfaces to claim."""
         numbers = (self.control, self.event, self.stream)
         return tuple(number for number in numbers if number is not None)
 
 
 def attached(backend: IBackend | None = None) -> Iterator[tuple[usb.core.Device, CameraInterfaces]]:
-    """Every attached device that has a camera's interfaces; nothing is opened.
+    """Yield each attached device that has a camera's interfaces, without opening it.
 
-    Each look has a libusb of its own: one that is kept learns of what is plugged in only
-    by the system's events, and never of a device whose event was lost.
+    Each call uses a new libusb context. A long-lived one relies on hotplug events and never sees a
+    device whose event was lost.
     """
     with usb_faults():
         for device in _devices(backend or _own_libusb()):
-            # A device of another kind may go, or hide its descriptors, while we look.
+            # An unrelated device may disconnect or withhold its descriptors.
             with suppress(usb.core.USBError, NotImplementedError):
                 if (found := _camera_interfaces(device)) is not None:
                     yield device, found
@@ -72,7 +73,7 @@ def attached(backend: IBackend | None = None) -> Iterator[tuple[usb.core.Device,
 
 def _devices(backend: IBackend | None) -> Iterator[usb.core.Device]:
     for device in usb.core.find(find_all=True, backend=backend):
-        # libusb has to outlive its devices: of what an object holds, the last goes last.
+        # libusb must outlive its devices. An object's last attribute is released last.
         device.libusb = device.backend
         yield device
 
@@ -118,7 +119,7 @@ def _camera_interfaces(device: usb.core.Device) -> CameraInterfaces | None:
 
 
 def _by_role(configuration: usb.core.Configuration) -> dict[int, usb.core.Interface]:
-    """The first interface of each role."""
+    """Return the first interface for each role."""
     return {
         interface.bInterfaceProtocol: interface
         for interface in reversed(configuration.interfaces())
@@ -135,16 +136,16 @@ def _endpoint(interface: usb.core.Interface, direction: int) -> int | None:
 
 
 def _extra_bytes(interface: usb.core.Interface) -> bytes:
-    """Some firmware puts the class-specific descriptor behind the endpoints."""
+    """Collect extra descriptors, which some firmware puts after the endpoints."""
     behind = chain.from_iterable(endpoint.extra_descriptors for endpoint in interface)
     return bytes(chain(interface.extra_descriptors, behind))
 
 
 class _Window(array):  # type: ignore[type-arg] # takes none before Python 3.12
-    """An array that lies in somebody else's memory.
+    """An array that aliases another buffer.
 
-    pyusb reads into an `array.array` only, whose address it asks for with
-    `buffer_info`; so the transfer goes where the caller wants it, without a copy.
+    pyusb reads only into an `array.array`, whose address it gets from `buffer_info`. Overriding
+    that directs the transfer into the caller's memory without a copy.
     """
 
     memory: Bytes
@@ -167,40 +168,44 @@ class UsbEndpoint:
     address: int
 
     def write(self, data: bytes, timeout_s: float) -> None:
+        """Send one complete transfer."""
         with usb_faults():
             count = self.device.write(self.address, data, _milliseconds(timeout_s))
         if count < len(data):
             raise TransferTimeout(f"The camera took {count} of {len(data)} bytes in time.")
 
     def read(self, into: Bytes, timeout_s: float) -> int:
+        """Receive one transfer into a buffer and return its length."""
         with usb_faults():
             return self.device.read(self.address, _window(into), _milliseconds(timeout_s))
 
     def halt(self) -> None:
+        """Halt the endpoint."""
         with usb_faults():
             self.device.ctrl_transfer(_TO_ENDPOINT, _SET_FEATURE, _ENDPOINT_HALT, self.address)
 
     def clear_halt(self) -> None:
+        """Clear a halt on the endpoint."""
         with usb_faults():
             self.device.clear_halt(self.address)
 
 
 def _milliseconds(timeout_s: float) -> int:
-    """At least one: libusb takes zero for ever."""
+    """Convert a timeout to at least 1 ms, because libusb treats zero as infinite."""
     return max(1, math.ceil(timeout_s * 1000))
 
 
 class UsbLink:
-    """An open, claimed camera: its endpoints. Closing twice is fine."""
+    """The endpoints of a claimed camera. Closing twice is harmless."""
 
     def __init__(self, device: usb.core.Device, interfaces: CameraInterfaces) -> None:
-        """Claims all interfaces; raises CameraBusy, CameraForbidden or CameraUnplugged."""
+        """Claim all interfaces, raising a DeviceError if the camera is unavailable."""
         self._device = device
         self.control_out = UsbEndpoint(device, interfaces.control_out)
         self.control_in = UsbEndpoint(device, interfaces.control_in)
         self.stream_in = UsbEndpoint(device, interfaces.stream_in)
         self.event_in: UsbEndpoint | None = None
-        """Where the camera has an event channel."""
+        """None if the camera has no event channel."""
         if interfaces.event_in is not None:
             self.event_in = UsbEndpoint(device, interfaces.event_in)
         self.speed = link_speed(device)
@@ -211,7 +216,7 @@ class UsbLink:
             raise
 
     def close(self) -> None:
-        """Release the camera; no thread may still read from it."""
+        """Release the camera. No thread may still be reading from it."""
         usb.util.dispose_resources(self._device)
 
 
@@ -230,7 +235,7 @@ def _claim(device: usb.core.Device, interfaces: CameraInterfaces) -> None:
 
 
 def _configure(device: usb.core.Device) -> None:
-    """Configures only a device that nobody configured: doing it again resets it."""
+    """Configure a device only if it is unconfigured, because reconfiguring resets it."""
     try:
         device.get_active_configuration()
     except usb.core.USBError as error:
@@ -247,7 +252,7 @@ def _busy(device: usb.core.Device, busy: CameraBusy) -> CameraBusy:
 
 
 def link_speed(device: usb.core.Device) -> LinkSpeed:
-    """The speed that the bus agreed on; UNKNOWN where the system does not tell."""
+    """Return the negotiated bus speed, or UNKNOWN if the system does not report it."""
     speed = device.speed or 0
     return LinkSpeed(min(speed, LinkSpeed.SUPER_PLUS))
 
@@ -255,10 +260,14 @@ def link_speed(device: usb.core.Device) -> LinkSpeed:
 def read_strings(
     device: usb.core.Device, indices: Sequence[int]
 ) -> tuple[list[str], DeviceError | None]:
-    """String descriptors by their indices, empty for 0 and for what cannot be read; and what
-    kept all of them from being read, which pyusb by itself takes for a device without strings.
+    """Read string descriptors by index, opening the device temporarily.
 
-    Opens the device for the time being. Raises CameraUnplugged where it is gone.
+    Returns:
+        The strings, which are empty for index 0 or if unreadable, and any error that prevented
+        reading them all. pyusb alone would mistake that error for a device without strings.
+
+    Raises:
+        CameraUnpluggedError: If the device is disconnected.
     """
     try:
         with usb_faults():
@@ -276,5 +285,5 @@ def _string(device: usb.core.Device, index: int) -> str:
     try:
         return (usb.util.get_string(device, index) or "").rstrip("\0 ")
     except ValueError:
-        # Neither a language of its own nor valid UTF-16.
+        # The device has no language ID, or the string is not valid UTF-16.
         return ""

@@ -10,7 +10,7 @@ from fieldcam.camera.genapi import Registers
 from fieldcam.errors import CameraRefused
 
 Layout = tuple[tuple[int, int, str], ...]
-"""Offset, length in bytes, name of each register."""
+"""The offset, length in bytes and name of each register."""
 
 _TEXT_BYTES = 64
 ABRM: Layout = (
@@ -68,28 +68,28 @@ EIRM: Layout = (
     (0x08, 4, "event test control"),
 )
 BLOCKS = {"ABRM": ABRM, "SBRM": SBRM, "SIRM": SIRM, "EIRM": EIRM}
-"""Each before those that its pointers lead to."""
+"""The register blocks, each listed before those that it points to."""
 
 
 @dataclass(frozen=True, slots=True)
 class RegisterContent:
-    """What one register holds."""
+    """The content of one register."""
 
     block: str
     name: str
     address: int
     content: bytes
-    """Empty where the camera refused it."""
+    """Empty if the camera refused the read."""
     problem: str = ""
 
     @property
     def number(self) -> int:
-        """Little-endian; 0 where the camera refused it."""
+        """The little-endian value, or 0 if the camera refused the read."""
         return int.from_bytes(self.content, "little")
 
     @property
     def text(self) -> str:
-        """As a person reads it."""
+        """The content formatted for display."""
         if not self.content:
             return self.problem
         if len(self.content) == _TEXT_BYTES:
@@ -98,10 +98,13 @@ class RegisterContent:
 
 
 def read_blocks(registers: Registers) -> Iterator[RegisterContent]:
-    """ABRM, then SBRM, SIRM and EIRM where pointers lead to them.
+    """Read each register of the ABRM, and then of the SBRM, SIRM and EIRM if present.
 
-    The timestamp's latch and all else that acts on a touch is left alone. Raises
-    CameraSilent or CameraUnplugged where the camera goes in the middle.
+    Registers with side effects, such as the timestamp latch, are not touched.
+
+    Raises:
+        CameraUnresponsiveError: If the camera stops responding.
+        CameraUnpluggedError: If it is disconnected.
     """
     pointers = {"ABRM address": 0}
     for block, layout in BLOCKS.items():

@@ -1,9 +1,8 @@
-"""The image stream: arming the camera's stream, reading frames, and getting it going again.
+"""A camera's image stream, with error recovery, and its event channel.
 
-Order, with what the owner does through the camera's features in brackets:
-[AcquisitionStop, in case a program crashed; features; TLParamsLocked=1] arm
-[AcquisitionStart] receive ... [AcquisitionStop] disarm [TLParamsLocked=0].
-One thread at a time reads; nothing is read between two calls.
+The call order is as follows, with the owner's feature writes in brackets: [AcquisitionStop in case
+a program crashed; settings; TLParamsLocked=1] arm [AcquisitionStart] receive ... [AcquisitionStop]
+disarm [TLParamsLocked=0]. Only one thread may read at a time, and nothing is read between calls.
 """
 
 import time
@@ -36,11 +35,11 @@ from fieldcam.camera.usb3vision.transport import (
 from fieldcam.errors import CameraUnsupported, CaptureTimeout, FrameIncomplete
 
 POOL_FRAMES = 4
-"""One being filled, one or two being saved, one looked at."""
+"""One frame being filled, one or two being saved and one being previewed."""
 MID_FRAME_S = 0.5
-"""The longest silence inside a frame; a deadline does not cut a frame off before it."""
+"""The longest allowed gap within a frame, even past the deadline."""
 MAX_FAULTS = 6
-"""In a row, before the fault is the caller's."""
+"""The number of consecutive transfer faults after which the error is raised."""
 _QUIET_S = 0.01
 _MAX_DRAIN_S = 0.5
 _DRAIN_BYTES = 64 << 10
@@ -48,10 +47,10 @@ _MIN_TRANSFER_BYTES = 64 << 10
 
 
 class ImageStream:
-    """The stream of one open camera."""
+    """The image stream of an open camera."""
 
     def __init__(self, pipe: BulkIn, registers: Registers, address: int) -> None:
-        """`address` is that of the SIRM, 0 where the camera has none."""
+        """Use the SIRM at `address`, which is 0 if the camera has none."""
         if not address:
             raise CameraUnsupported("The camera has no image stream.")
         self._pipe = pipe
@@ -63,13 +62,13 @@ class ImageStream:
 
     @property
     def counts(self) -> StreamCounts:
-        """Since the stream was armed last."""
+        """The frame statistics since the stream was last armed."""
         return StreamCounts() if self._assembler is None else self._assembler.counts
 
     def arm(self) -> TransferPlan:
-        """Make ready for frames of the size that the camera's features now ask for.
+        """Prepare for frames of the currently configured size.
 
-        Whatever a program left behind that crashed here is stopped and thrown away.
+        Any stream left running by a crashed program is stopped and drained.
         """
         switch_stream(self._registers, self._address, on=False)
         sirm = read_sirm(self._registers, self._address)
@@ -81,11 +80,13 @@ class ImageStream:
         return plan
 
     def receive(self, timeout_s: float) -> UsbFrame:
-        """The next whole frame.
+        """Return the next complete frame.
 
-        Raises FrameIncomplete as soon as one was spoiled, CaptureTimeout where none
-        began in time, CameraUnplugged where the camera is gone; TransferFault where
-        nothing but faults come, even after the stream was armed anew.
+        Raises:
+            IncompleteFrameError: As soon as a frame is ruined.
+            CaptureTimeoutError: If no frame starts in time.
+            CameraUnpluggedError: If the camera is disconnected.
+            TransferError: If transfers keep failing even after the stream is rearmed.
         """
         deadline_s = time.monotonic() + timeout_s
         while True:
@@ -103,10 +104,10 @@ class ImageStream:
                 raise FrameIncomplete(f"The picture {outcome.reason}.", "Take it again.")
 
     def flush(self) -> int:
-        """Throw away frames that already came, and give how many.
+        """Discard the frames that have already arrived, and return their number.
 
-        Before a trigger, so that the late frame of one that was given up is not taken
-        for the answer. Ends after half a second where a camera runs by itself.
+        Call this before a trigger, so that a late frame is not mistaken for the new one. It stops
+        after half a second if the camera is free-running.
         """
         deadline_s = time.monotonic() + _MAX_DRAIN_S
         count = 0
@@ -118,7 +119,7 @@ class ImageStream:
         return count
 
     def disarm(self) -> None:
-        """Stop, and throw away what is still on its way; the camera may be armed again."""
+        """Stop the stream and drain it. It can be armed again."""
         self._assembler = None
         self._drain()
         switch_stream(self._registers, self._address, on=False)
@@ -140,12 +141,12 @@ class ImageStream:
         return assembler.received(count)
 
     def _recover(self, fault: TransferFault) -> None:
-        """After a bus error nothing is cleared: that can end in timeouts for good (aravis 301)."""
+        """Recover from a fault. Clearing a halt after a bus error can hang (aravis issue 301)."""
         self._faults += 1
         if self._faults > MAX_FAULTS:
             raise fault
         if isinstance(fault, LinkFault):
-            # An unplugged camera first shows as a bus error; its registers tell.
+            # An unplugged camera first appears as a bus error. A register read reveals it.
             read_u32(self._registers, self._address)
         elif self._faults == 1:
             self._pipe.clear_halt()
@@ -161,14 +162,14 @@ class ImageStream:
         self._armed().counts = counts
 
     def _reset_endpoint(self) -> None:
-        """Setting and clearing a halt puts a camera's stream back to its start."""
+        """Reset the camera's stream by setting and clearing a halt."""
         with suppress(TransferFault):
             self._pipe.halt()
         self._pipe.clear_halt()
         self._drain()
 
     def _drain(self) -> None:
-        """Read until nothing comes, so that no old picture passes for a new one."""
+        """Read until no data is left, so that an old image is not mistaken for a new one."""
         scratch = np.empty(_DRAIN_BYTES, np.uint8)
         deadline_s = time.monotonic() + _MAX_DRAIN_S
         with suppress(TransferFault):

@@ -19,7 +19,7 @@ from fieldcam.errors import CameraUnplugged, DeviceError
 
 _AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS = 1, 3, 7, 8, 9, 0x0B, 0xE0
 NO_HEADS = frozenset((_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS))
-"""Interface classes of what is surely no camera."""
+"""The interface classes of devices that are certainly not cameras."""
 
 _DEVICE = (
     "<BBHBBBBHHHBBBB",
@@ -49,46 +49,47 @@ _FROM_DEVICE, _GET_DESCRIPTOR = 0x80, 6
 
 @dataclass(frozen=True, slots=True)
 class UsbDevice:
-    """One device as its descriptors tell it."""
+    """A USB device and its descriptors."""
 
     usb_id: tuple[int, int]
-    """Vendor and product."""
+    """The vendor and product IDs."""
     bus: int
     address: int
     port: str
-    """As Linux names the socket."""
+    """The Linux name of the port."""
     speed: LinkSpeed
     names: tuple[str, ...]
-    """Vendor, product and serial number; empty where it does not give them."""
+    """The vendor, product and serial number strings, which are empty if missing."""
     descriptors: bytes
-    """Of the device, then of each configuration with all that belongs to it."""
+    """The device descriptor, followed by each configuration's descriptors."""
     object_store: bytes
-    """The binary device object store; empty where the device does not give it."""
+    """The binary device object store (BOS), or empty if there is none."""
     trouble: DeviceError | None
-    """Why names and object store could not be read."""
+    """The error that prevented reading the names and the object store."""
 
 
 @dataclass(frozen=True, slots=True)
 class Survey:
-    """What is plugged into this machine."""
+    """The USB devices connected to this machine."""
 
     candidates: tuple[UsbDevice, ...]
-    """By bus and socket."""
+    """The possible cameras, sorted by bus and port."""
     left_out: int
-    """Hubs, keyboards, disks and the like."""
+    """The number of hubs, keyboards, disks and similar devices."""
 
 
 def survey_bus(backend: IBackend | None = None) -> Survey:
-    """Looks at all USB devices; only those that could be a head are opened, none is claimed.
+    """List all USB devices that could be cameras, opening only those and claiming none.
 
-    Raises UsbLibraryMissing if libusb cannot be started.
+    Raises:
+        UsbLibraryError: If libusb cannot be started.
     """
     found: list[UsbDevice] = []
     left_out = 0
     with usb_faults():
         devices = list(usb.core.find(find_all=True, backend=backend))
     for device in devices:
-        # It may go, or hide its descriptors, while we look.
+        # The device may disconnect or withhold its descriptors.
         with suppress(usb.core.USBError, NotImplementedError, CameraUnplugged):
             raw = b"".join(_descriptors(device))
             if interface_classes(raw) <= NO_HEADS:
@@ -116,7 +117,7 @@ def _look_at(device: usb.core.Device, raw: bytes) -> UsbDevice:
 
 
 def _descriptors(device: usb.core.Device) -> Iterator[bytes]:
-    """Put together again from what the library parsed; so the device need not be opened."""
+    """Rebuild the raw descriptors from pyusb's parsed ones, without opening the device."""
     yield _packed(device, _DEVICE)
     for configuration in device:
         yield _packed(configuration, _CONFIGURATION)
@@ -128,7 +129,7 @@ def _descriptors(device: usb.core.Device) -> Iterator[bytes]:
 
 
 def _endpoint(endpoint: usb.core.Endpoint) -> bytes:
-    """Those of audio devices are longer."""
+    """Pack an endpoint descriptor, which is longer for audio devices."""
     short = _packed(endpoint, _ENDPOINT)
     is_long = short[0] >= _LONG_ENDPOINT_BYTES
     own = _packed(endpoint, _LONG_ENDPOINT) if is_long else short
@@ -141,7 +142,7 @@ def _packed(parsed: object, layout: tuple[str, str]) -> bytes:
 
 
 def _object_store(device: usb.core.Device) -> bytes:
-    """Empty where the device has none, as all those before USB 2.1."""
+    """Read the BOS, or return b"" if there is none, as before USB 2.1."""
     try:
         head = _ask_for_store(device, _STORE_BYTES)
         return _ask_for_store(device, int.from_bytes(head[2:4], "little"))

@@ -14,7 +14,7 @@ from fieldcam.camera.usb3vision.transport import MAX_PACKET_BYTES, round_up
 from fieldcam.errors import CameraUnsupported
 
 MAX_TRANSFER_BYTES = 1 << 20
-"""Far below the 16 MiB that usbfs grants to all transfers of a machine."""
+"""Far below the 16 MiB that usbfs allows for all of a machine's transfers."""
 MAX_PAYLOAD_BYTES = 256 << 20
 _MAX_LEADER_BYTES = 64 << 10
 
@@ -24,30 +24,30 @@ _SIZES = 0x18
 
 @dataclass(frozen=True, slots=True)
 class TransferPlan:
-    """Lengths in bytes, as the camera is told them."""
+    """The transfer sizes in bytes that are written to the camera."""
 
     leader: int
     trailer: int
     payload: int
-    """Of each of the equal transfers."""
+    """The size of each of the equal transfers."""
     payload_count: int
     final: int
-    """Of the transfer with the rest; 0 where there is none."""
+    """The size of the final transfer, or 0 if there is none."""
 
     @property
     def windows(self) -> tuple[int, ...]:
-        """What is read for each transfer of a block's data: whole packets."""
+        """The read size of each data transfer, in whole packets."""
         rest = (round_up(self.final, MAX_PACKET_BYTES),) if self.final else ()
         return (self.payload,) * self.payload_count + rest
 
     @property
     def capacity(self) -> int:
-        """Of the memory for one block's data."""
+        """The buffer size for one block's data."""
         return sum(self.windows)
 
 
 def plan_transfers(sirm: Sirm, largest_transfer: int = MAX_TRANSFER_BYTES) -> TransferPlan:
-    """Raises CameraUnsupported where the camera asks for what cannot be."""
+    """Plan a block's transfers, raising UnsupportedCameraError for implausible sizes."""
     if not 1 <= sirm.payload_bytes <= MAX_PAYLOAD_BYTES:
         raise CameraUnsupported(f"The camera wants to send pictures of {sirm.payload_bytes} bytes.")
     if max(sirm.leader_bytes, sirm.trailer_bytes) > _MAX_LEADER_BYTES:
@@ -65,12 +65,12 @@ def plan_transfers(sirm: Sirm, largest_transfer: int = MAX_TRANSFER_BYTES) -> Tr
 
 
 def write_plan(registers: Registers, sirm_address: int, plan: TransferPlan) -> None:
-    """Tell the camera; the stream must be off."""
+    """Write a plan to the camera. The stream must be off."""
     layout = (plan.leader, plan.payload, plan.payload_count, plan.final, 0, plan.trailer)
     for index, value in enumerate(layout):
         write_u32(registers, sirm_address + _SIZES + 4 * index, value)
 
 
 def switch_stream(registers: Registers, sirm_address: int, *, on: bool) -> None:
-    """While it is on, the camera sends its blocks by the plan that it was told."""
+    """Turn the stream on or off. While it is on, blocks follow the written plan."""
     write_u32(registers, sirm_address + _CONTROL, on)

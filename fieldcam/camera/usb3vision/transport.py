@@ -1,7 +1,7 @@
-"""Bulk transfers: what the layers above need of a USB library.
+"""The bulk transfer interface that the driver needs from a USB library.
 
-A transfer that fails while the camera may still be there raises a TransferFault;
-CameraUnplugged and UsbMemoryShort are for good.
+A failed transfer raises TransferError if the camera may still be connected. CameraUnpluggedError
+and UsbMemoryError are permanent.
 """
 
 from enum import IntEnum
@@ -13,11 +13,13 @@ import numpy.typing as npt
 from fieldcam.errors import DeviceError
 
 Bytes = npt.NDArray[np.uint8]
-"""(n,) uint8, contiguous: memory that a transfer may fill."""
+"""A contiguous (n,) uint8 buffer for a transfer."""
 
 MAX_PACKET_BYTES = 1024
-"""Of a bulk endpoint at SuperSpeed; twice that of High Speed. A read whose length is a
-multiple of it cannot end inside a packet (libusb would call that an overflow)."""
+"""The bulk packet size at SuperSpeed, twice that of High Speed.
+
+A read of a multiple of this cannot end inside a packet, which libusb would report as an overflow.
+"""
 
 
 class LinkSpeed(IntEnum):
@@ -32,23 +34,24 @@ class LinkSpeed(IntEnum):
 
     @property
     def is_usb3(self) -> bool:
+        """Whether the link is SuperSpeed or faster."""
         return self >= LinkSpeed.SUPER
 
 
 class TransferFault(DeviceError):
-    """One transfer failed; the camera may still be there."""
+    """A transfer failed, but the camera may still be connected."""
 
 
 class TransferTimeout(TransferFault):
-    """Not one byte came, or went, in time."""
+    """No bytes were transferred before the timeout."""
 
 
 class EndpointStalled(TransferFault):
-    """The camera halted the endpoint; it moves nothing until the halt is cleared."""
+    """The camera halted the endpoint, which stays blocked until the halt is cleared."""
 
 
 class TransferOverflow(TransferFault):
-    """The camera sent more than was asked for (babble)."""
+    """The camera sent more data than was requested (babble)."""
 
 
 class LinkFault(TransferFault):
@@ -56,25 +59,28 @@ class LinkFault(TransferFault):
 
 
 class BulkOut(Protocol):
-    """An endpoint that takes bytes."""
+    """A bulk OUT endpoint."""
 
     def write(self, data: bytes, timeout_s: float) -> None:
         """Send one whole transfer."""
         ...
 
     def clear_halt(self) -> None:
-        """Let the endpoint go on after a stall."""
+        """Clear a stall on the endpoint."""
         ...
 
 
 class BulkIn(Protocol):
-    """An endpoint that gives bytes; one thread at a time reads it."""
+    """A bulk IN endpoint, for one reading thread at a time."""
 
     def read(self, into: Bytes, timeout_s: float) -> int:
-        """Fill `into` (N,) from one transfer and give how many bytes came.
+        """Receive one transfer into an (N,) buffer and return its length.
 
-        Fewer than asked for where the camera ended the transfer early, and where the
-        time ran out after the first byte; TransferTimeout where nothing came at all.
+        The length is less than N if the camera ends the transfer early or the timeout expires after
+        the first byte.
+
+        Raises:
+            TransferTimeoutError: If nothing arrives.
         """
         ...
 
@@ -83,10 +89,10 @@ class BulkIn(Protocol):
         ...
 
     def clear_halt(self) -> None:
-        """Let the endpoint go on after a stall."""
+        """Clear a stall on the endpoint."""
         ...
 
 
 def round_up(length: int, unit: int) -> int:
-    """The smallest multiple of `unit` that is not below `length`."""
+    """Round `length` up to a multiple of `unit`."""
     return -(-length // unit) * unit

@@ -65,14 +65,14 @@ _LINK = (LinkFault, "The USB link reported an error.", "Use a shorter cable or a
 
 
 def device_error(error: usb.core.USBError) -> DeviceError:
-    """The leaf that fits a failed libusb call."""
+    """Return the DeviceError subclass instance for a failed libusb call."""
     leaf, message, hint = _CAUSES.get(error.errno or 0, _LINK)
     return leaf(message, hint)
 
 
 @contextmanager
 def usb_faults() -> Iterator[None]:
-    """Turns every pyusb error inside into a DeviceError."""
+    """Convert any pyusb error in the block to a DeviceError."""
     try:
         yield
     except usb.core.NoBackendError as error:
