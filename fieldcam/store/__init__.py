@@ -1,1 +1,1 @@
-"""The data folder: captures as the camera gave them, durable before anything else."""
+"""The data folder: crash-safe storage of raw captures, results and annotations."""

@@ -1,11 +1,10 @@
-"""Rows of other devices taken into a database, each as soon as what it rests on is there.
+"""Ingestion of rows from other devices, each as soon as the rows it references exist.
 
-A row is known by its id, so it does not matter how often, in which order or by which way it
-comes. Its first word stays: what comes later under the same id and says something else is
-counted and left out.
+Rows are identified by ID, so ingestion is idempotent and independent of order and route. The first
+version of a row wins: a later row with the same ID and different content is counted and skipped.
 
-Two laptops that walk one block each make it. Where name, orchard, variety and season agree it is
-one block, and what is taken in names the one that was known first.
+Two laptops that walk the same block each create it. Blocks with the same name, orchard, variety and
+season are merged, and ingested rows then refer to the one that was known first.
 """
 
 import json
@@ -28,45 +27,45 @@ from fieldcam.values import EntryId
 from fieldcam.words import number_of
 
 MAX_COPIES = 20
-"""Machines that may count their rows as one device, as when a disk was copied."""
+"""The number of machines that may share a device ID, such as after cloning a disk."""
 Named = tuple[str, EntryId]
-"""A table, and the row of it that another row rests on."""
+"""The table and ID of a referenced row."""
 
 
 @dataclass(frozen=True, slots=True)
 class RowBatch:
-    """Rows that come in one file."""
+    """The rows of one log file."""
 
     path: str
-    """Of their file in the tree, by which it is known again."""
+    """The file's path on the remote, which identifies it."""
     device: EntryId
     rows: tuple[LoggedRow, ...]
 
 
 class Arrival(Enum):
-    """What became of a row."""
+    """The outcome of ingesting a row."""
 
     NEW = auto()
     KNOWN = auto()
     CONTRADICTS = auto()
-    """Another row has its id, and stays."""
+    """A different row has the same ID and is kept."""
     REFUSED = auto()
-    """It is none that fieldcam writes."""
+    """The row is invalid."""
     AWAITED = auto()
-    """It rests on rows that are not there."""
+    """The row references rows that are missing."""
 
 
 @dataclass(frozen=True, slots=True)
 class Arrived:
-    """What became of a file of rows."""
+    """The outcome of ingesting a log file."""
 
     rows: Counter[Arrival]
     refused: tuple[int, ...]
-    """Numbers of the rows that are none that fieldcam writes."""
+    """The sequence numbers of the invalid rows."""
 
     @property
     def left_out(self) -> str:
-        """Which rows are not here, and why; empty: all are."""
+        """A description of the skipped rows, or an empty string if there are none."""
         said = []
         if self.refused:
             others = len(self.refused) - 1
@@ -78,7 +77,7 @@ class Arrived:
 
 
 def add_rows(database: Database, log: RowBatch) -> Arrived:
-    """Take in what can stand; the file counts as taken once all of its rows are here."""
+    """Ingest the valid rows of a log file, and mark it ingested once all of them are stored."""
     found: Counter[Arrival] = Counter()
     refused = []
     with writing(database):
@@ -100,7 +99,7 @@ def add_rows(database: Database, log: RowBatch) -> Arrived:
 
 
 def _parents(database: Database, kinds: set[str]) -> dict[str, tuple[tuple[str, str], ...]]:
-    """For each kind its columns that name rows, each with the table of these."""
+    """Return each table's foreign keys as (column, referenced table) pairs."""
     return {
         kind: tuple(
             (row["from"], row["table"])
@@ -114,7 +113,7 @@ def _parents(database: Database, kinds: set[str]) -> dict[str, tuple[tuple[str, 
 def _named(
     device: EntryId, row: LoggedRow, parents: dict[str, tuple[tuple[str, str], ...]]
 ) -> Iterator[Named]:
-    """What the row rests on, as far as it says that in texts."""
+    """Yield the references in a row's text columns."""
     named = [(table, row.row.get(column)) for column, table in parents.get(row.kind, ())]
     own = None if row.id == device else device
     for table, key in (*named, ("operator", row.operator), ("device", own)):
@@ -123,7 +122,7 @@ def _named(
 
 
 def _there(database: Database, named: Iterable[Named]) -> set[Named]:
-    """Those of them that are in the database."""
+    """Return the references that exist in the database."""
     keys: dict[str, list[EntryId]] = {}
     for table, key in named:
         keys.setdefault(table, []).append(key)
@@ -188,7 +187,7 @@ def _says(known: Sequence[dict[str, object]], row: LoggedRow) -> bool:
 
 
 def _add_entry(database: Database, device: EntryId, row: LoggedRow) -> bool:
-    """False where its id, or its number, is taken."""
+    """Insert a journal entry. Return False if its ID or sequence number is taken."""
     names = [name for name in LoggedRow.__struct_fields__ if name != "row"]
     values = [device, *(getattr(row, name) for name in names)]
     places = ", ".join("?" for _ in values)
@@ -197,10 +196,10 @@ def _add_entry(database: Database, device: EntryId, row: LoggedRow) -> bool:
 
 
 def _add_to_copy(database: Database, device: EntryId, row: LoggedRow) -> bool:
-    """Another machine gave this number to another row: both went on from one disk.
+    """Store a row whose sequence number is taken because the device's disk was cloned.
 
-    No row is lost by that: the later one is counted for a device that stands for the copy.
-    False where there are more copies than a crew has machines.
+    The row is assigned to a derived device that represents the clone. Returns False if there are
+    more than MAX_COPIES clones.
     """
     for number, copy in enumerate(copies_of(device), start=1):
         _name_copy(database, device, copy, number)
@@ -210,12 +209,12 @@ def _add_to_copy(database: Database, device: EntryId, row: LoggedRow) -> bool:
 
 
 def copies_of(device: EntryId) -> tuple[EntryId, ...]:
-    """Devices that stand for further machines which count their rows as this one, in turn."""
+    """Return the derived IDs that represent clones of a device, in order of use."""
     return tuple(str(uuid5(UUID(device), str(n))) for n in range(1, MAX_COPIES + 1))
 
 
 def copied_devices(database: Database) -> frozenset[EntryId]:
-    """Devices as which several machines are known to have counted their rows, and their copies."""
+    """Return the devices that are known to be cloned, together with their clones."""
     known = {row["id"] for row in rows(database, "SELECT id FROM device")}
     copied = frozenset(device for device in known if copies_of(device)[0] in known)
     return copied.union(*map(copies_of, copied)) & known

@@ -1,7 +1,7 @@
-"""The calibrations of a data folder's camera: `calibrations/<number>-<day>/`.
+"""The camera calibrations of a data folder, in `calibrations/<number>-<day>/`.
 
-None is ever changed or written over; the one with the highest number is in use. It is
-a number because a laptop's clock may be wrong.
+Calibrations are never modified. The one with the highest number is in use. They are numbered
+because a laptop's clock may be wrong.
 """
 
 import re
@@ -17,13 +17,13 @@ NUMBERED = re.compile(r"(\d{4,})-\d{4}-\d{2}-\d{2}", re.ASCII)
 
 
 def next_calibration(data: Path, day: date) -> Path:
-    """The folder that a calibration made on this day goes to; it is not there yet."""
+    """Return the path of a new calibration folder for this day, without creating it."""
     number = max((number for number, _ in _numbered(data)), default=0) + 1
     return data / FOLDER_NAME / f"{number:04d}-{day.isoformat()}"
 
 
 def calibration_in_use(data: Path) -> Path | None:
-    """The newest calibration's file of both eyes; None where the camera was never calibrated."""
+    """Return the newest stereo calibration file, or None if there is none."""
     files = ((number, path / CALIBRATION_NAMES[0]) for number, path in _numbered(data))
     newest = max((each for each in files if each[1].is_file()), default=None)
     return None if newest is None else newest[1]

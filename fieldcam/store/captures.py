@@ -1,6 +1,10 @@
-"""A capture: two image files named by their content, and a row with the camera's facts.
+"""Stored captures: two content-addressed images, a sidecar and a database row.
 
-The row is written last and durably, so a capture that has one is complete.
+The row is written last, so a capture that has one is complete.
+
+The sidecar is an immutable, content-addressed JSON file under `objects/`. It holds the visit, day,
+block, tag, tree, calibration and shutter time, so that the row can be rebuilt if the database is
+lost.
 """
 
 from collections.abc import Callable, Mapping
@@ -19,22 +23,25 @@ from fieldcam.store.rows.row import from_columns
 from fieldcam.values import DataKind, ImageU8, RawPair, SavedCapture
 
 Decode = Callable[[bytes, str], ImageU8]
-"""Makes an image of a file's content; the file's name is for the error's sentence."""
+"""A function that decodes a file's content. It uses the file name in error messages."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class CaptureContent:
-    """What lies on the disk of a saved pair, not looked into yet."""
+    """The undecoded files of a saved capture."""
 
     facts: Mapping[str, Any]
-    """Its row."""
+    """The capture's database row."""
     left: bytes
     right: bytes
 
     def raw(self, decode: Decode = decode_raw) -> RawPair:
-        """What the camera gave; raises ImageUnreadable where that is not what is there.
+        """Verify and decode both images.
 
-        What is imported may be PNG or JPEG, which `decode` must know then.
+        Imported images may be PNG or JPEG, which `decode` must then support.
+
+        Raises:
+            ImageReadError: If a file is corrupted.
         """
         both = (("left", self.left), ("right", self.right))
         images = {eye: _image(eye, self.facts[f"{eye}_file"], each, decode) for eye, each in both}
@@ -42,7 +49,12 @@ class CaptureContent:
 
 
 def read_back(saved: SavedCapture) -> CaptureContent:
-    """Raises StorageError where a file is gone, ImageElsewhere where it was let go."""
+    """Read the files of a saved capture.
+
+    Raises:
+        StorageError: If a file is missing.
+        ImageOffloadedError: If the images exist only on a remote.
+    """
     facts = capture_facts(saved.record, saved.key)
     check_here(saved.left, saved.right)
     try:
@@ -52,7 +64,7 @@ def read_back(saved: SavedCapture) -> CaptureContent:
 
 
 def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
-    """Read a saved pair back; `decode` as for `CaptureContent.raw`."""
+    """Read and decode a saved capture. See `CaptureContent.decode_pair` for `decode`."""
     return read_back(saved).raw(decode)
 
 
@@ -66,7 +78,7 @@ def _image(eye: str, name: str, content: bytes, decode: Decode) -> ImageU8:
 
 
 def refuse_other_kind(folder: DataFolder, simulated: bool) -> None:
-    """Keep simulated captures out of real data, and real ones out of simulated data."""
+    """Raise StorageError if a capture would mix simulated and real data."""
     if simulated != (folder.kind is DataKind.SIMULATED):
         raise StorageError(
             f"{folder.path} is for {folder.kind} captures only.",
@@ -75,12 +87,12 @@ def refuse_other_kind(folder: DataFolder, simulated: bool) -> None:
 
 
 def keep_image(objects: Objects, image: ImageU8) -> Path:
-    """Make one raw image durable, (H, W) or (H, W, 3)."""
+    """Durably save a raw (H, W) or (H, W, 3) image and return its path."""
     return objects.keep(encode_raw(image), raw_suffix(image))
 
 
 def camera_facts(raw: RawPair) -> dict[str, Any]:
-    """What the camera said about a pair, apart from its pixels."""
+    """Return the camera's metadata for a pair as capture columns."""
     return {
         "pixel_format": raw.pixel_format.value,
         "taken_at": raw.taken_at.isoformat(),

@@ -1,4 +1,4 @@
-"""When something happened, in a form that survives a clock that was set wrongly."""
+"""Timestamps that stay usable when the system clock is wrong."""
 
 import time
 from dataclasses import dataclass
@@ -17,17 +17,17 @@ class Moment:
     """A point in time."""
 
     utc: datetime
-    """Timezone-aware, UTC; what the wall clock said."""
+    """The timezone-aware wall-clock time."""
     utc_offset_min: int
-    """Local time minus UTC where it was taken."""
+    """Local time minus UTC."""
     boot: str
-    """Changes with every start of the machine."""
+    """The kernel's boot ID."""
     boot_ns: int
-    """Since that start, time asleep included; no one can set it."""
+    """The monotonic time since boot, including suspend."""
 
 
 def now() -> Moment:
-    """This moment."""
+    """Return the current moment."""
     local = datetime.now().astimezone()
     offset = local.utcoffset()
     minutes = 0 if offset is None else round(offset.total_seconds() / 60)
@@ -36,7 +36,7 @@ def now() -> Moment:
 
 
 def seconds_between(earlier: Moment, later: Moment) -> float | None:
-    """Elapsed time; None where only wall clocks could tell and they contradict the order."""
+    """Return the elapsed seconds, or None if wall clocks of different boots run backward."""
     if earlier.boot == later.boot:
         return (later.boot_ns - earlier.boot_ns) / 1e9
     seconds = (later.utc - earlier.utc).total_seconds()
@@ -44,13 +44,13 @@ def seconds_between(earlier: Moment, later: Moment) -> float | None:
 
 
 def utc_text(when: datetime) -> str:
-    """UTC in a form of constant width, which sorts as text."""
+    """Format a time as fixed-width UTC text that sorts chronologically."""
     return when.astimezone(UTC).isoformat(timespec="microseconds")
 
 
 @cache
 def machine_id() -> str:
-    """A hash of what identifies this machine; the id itself is not to be passed on."""
+    """Return a hash of the machine ID, which itself must stay confidential."""
     for path in _MACHINE_IDS:
         try:
             own = path.read_text(encoding="ascii").strip()

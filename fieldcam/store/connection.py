@@ -1,7 +1,7 @@
-"""Connections to the database: every one durable, none that waits for ever.
+"""SQLite connections with durable commits and bounded waits.
 
-SQLite's defaults differ from build to build, so what matters is set for each
-connection and read back.
+SQLite's defaults differ between builds, so the important pragmas are set and verified on each
+connection.
 """
 
 import os
@@ -30,32 +30,32 @@ BUSY_TIMEOUT_S = 30.0
 """How long a writer waits for other writers."""
 WAL_RETRY_S = 0.01
 _FULL = 2
-"""Of `synchronous`: a commit waits for the disk."""
+"""The `synchronous` level at which a commit waits for the disk."""
 _FILES: WeakKeyDictionary[Database, Path] = WeakKeyDictionary()
 _NO_ROOM_BYTES = 1 << 20
 _DAMAGED = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 _DAMAGED_TEXTS = ("malformed JSON", "Could not decode to UTF-8")
-"""Errors that SQLite has no code of its own for."""
+"""Signs of corruption that have no SQLite error code."""
 _UNWRITABLE = (sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_PERM)
 _BUSY = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
 _PASSING = (*_BUSY, sqlite3.SQLITE_PROTOCOL)
-"""The last one also for a moment after another process was killed."""
+"""SQLITE_PROTOCOL also occurs briefly after another process was killed."""
 
 
 def log_of(path: Path) -> Path:
-    """SQLite's write-ahead log beside a database."""
+    """Return the path of a database's write-ahead log (WAL)."""
     return path.with_name(f"{path.name}-wal")
 
 
 def log_index_of(path: Path) -> Path:
-    """SQLite's index of that log."""
+    """Return the path of a database's shared-memory WAL index."""
     return path.with_name(f"{path.name}-shm")
 
 
 def connect(path: Path) -> Database:
-    """A connection that may write; the file is made when it is missing.
+    """Open a writable connection, creating the file if necessary.
 
-    One thread at a time uses it; it may be closed by another.
+    Only one thread at a time may use the connection, but any thread may close it.
     """
     with storage_errors(path):
         connection = sqlite3.connect(
@@ -74,10 +74,7 @@ def connect(path: Path) -> Database:
 
 
 def check_disk(folder: Path) -> None:
-    """Raise StorageError where a database could not be kept in this folder.
-
-    Writes one, with a row in its log, and deletes it.
-    """
+    """Raise StorageError unless a test database with a WAL can be written in this folder."""
     path = folder / f".probe-{uuid4().hex}.db"
     try:
         database = connect(path)
@@ -93,24 +90,25 @@ def check_disk(folder: Path) -> None:
 
 
 def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Database:
-    """A connection for another process that only looks, also on a read-only disk."""
+    """Open a read-only connection, which also works on a read-only disk."""
     if not path.is_file():
         raise StorageError(f"There is no database at {path}.", "Check the data folder's name.")
     with storage_errors(path):
         try:
             return _open_to_read(path, "mode=ro", busy_timeout_s)
         except sqlite3.OperationalError:
-            # Without write access to the folder SQLite cannot share a WAL; where none
-            # is left over, nobody writes and the file can be read as it is.
+            # SQLite cannot share a WAL without write access to the folder. If there is no WAL,
+            # there is no writer, and the file can be treated as immutable.
             if _log_counts(path):
                 raise
             return _open_to_read(path, "immutable=1", busy_timeout_s)
 
 
 def connect_untouched(path: Path) -> Database:
-    """A connection that leaves not even SQLite's own files beside the database.
+    """Open a read-only connection that creates no WAL or index files.
 
-    Without a log nobody writes. A log whose index is gone, as in a copy, gets a new one.
+    Without a WAL there is no writer. As an exception, a WAL that lacks its index, as in a copied
+    folder, gets a new one.
     """
     log, index = _log_counts(path), log_index_of(path).exists()
     how = f"mode=ro&readonly_shm={int(index)}" if log else "immutable=1"
@@ -119,7 +117,7 @@ def connect_untouched(path: Path) -> Database:
 
 
 def _log_counts(path: Path) -> bool:
-    """Not one that a kill cut off behind its header: it has no rows, and only a writer opens it."""
+    """Return whether a WAL exists, ignoring a header-only one that only a writer can open."""
     try:
         return log_of(path).stat().st_size != _LOG_HEADER_BYTES
     except FileNotFoundError:
@@ -127,7 +125,7 @@ def _log_counts(path: Path) -> bool:
 
 
 def rows(database: Database, sql: str, *parameters: object) -> list[dict[str, Any]]:
-    """All rows of a query, fetched at once so that no read holds the WAL open."""
+    """Fetch all rows of a query at once, so that no read keeps the WAL open."""
     with storage_errors(database_path(database)):
         return list(database.query(sql, [storable(each) for each in parameters]))
 
@@ -135,18 +133,18 @@ def rows(database: Database, sql: str, *parameters: object) -> list[dict[str, An
 def rows_as(
     database: Database, kind: type[_Made], sql: str, *parameters: object
 ) -> tuple[_Made, ...]:
-    """The same as dataclasses of the columns that their fields name."""
+    """Fetch all rows of a query as dataclasses whose fields are named after columns."""
     return tuple(from_columns(kind, row) for row in rows(database, sql, *parameters))
 
 
 def storable(value: object) -> object:
-    """What SQLite takes: no text that is no UTF-8."""
+    """Escape text that is not valid UTF-8, which SQLite rejects."""
     return spelled_out(value) if isinstance(value, str) else value
 
 
 @contextmanager
 def writing(database: Database) -> Iterator[None]:
-    """One transaction that holds the write lock from its start; joins one that is open."""
+    """Run a transaction that holds the write lock from the start, or join the open one."""
     if database.conn.in_transaction:
         yield
         return
@@ -162,7 +160,7 @@ def writing(database: Database) -> Iterator[None]:
 
 @contextmanager
 def storage_errors(path: Path) -> Iterator[None]:
-    """Turns SQLite's errors about the file into the operator's sentences."""
+    """Translate SQLite's file errors into StorageError."""
     try:
         yield
     except sqlite3.DatabaseError as error:
@@ -173,17 +171,17 @@ def storage_errors(path: Path) -> Iterator[None]:
 
 
 def database_path(database: Database) -> Path:
-    """The file behind a connection; asked once, since every query names it should it fail."""
+    """Return a connection's file path. It is cached because every query needs it for errors."""
     if (known := _FILES.get(database)) is not None:
         return known
-    # As bytes: a folder may have a name that is no UTF-8.
+    # Read as bytes because the path may not be valid UTF-8.
     sql = "SELECT CAST(file AS BLOB) FROM pragma_database_list WHERE name = 'main'"
     (name,) = database.conn.execute(sql).fetchone()
     return _FILES.setdefault(database, Path(os.fsdecode(name)))
 
 
 def refuse_foreign(database: Database, path: Path) -> None:
-    """Raise StorageError for a file of another program, which is left as it is."""
+    """Raise StorageError if the database belongs to another application."""
     (owner,) = database.execute("PRAGMA application_id").fetchone()
     (tables,) = database.execute("SELECT count(*) FROM sqlite_schema").fetchone()
     if owner not in (0, APPLICATION_ID) or (owner == 0 and tables):
@@ -193,7 +191,7 @@ def refuse_foreign(database: Database, path: Path) -> None:
 
 
 def _roll_back(database: Database) -> None:
-    # A full disk has ended the transaction already.
+    # A full disk may have ended the transaction already.
     if database.conn.in_transaction:
         database.execute("ROLLBACK")
 
@@ -208,7 +206,7 @@ def _make_durable(database: Database, path: Path) -> None:
 
 
 def _waited_for(connection: sqlite3.Connection, sql: str, busy_timeout_s: float) -> object:
-    """The first value of what SQLite itself does not wait for while others begin or end."""
+    """Fetch one value, retrying on lock errors that SQLite's busy timeout does not cover."""
     deadline_s = monotonic() + busy_timeout_s
     while True:
         try:
@@ -242,7 +240,7 @@ _NO_SHARED_MEMORY = (
 
 
 def _no_log(path: Path) -> StorageError:
-    """As on some cards and network drives."""
+    """Return the error for a disk without WAL support, such as some network drives."""
     return StorageError(
         f"The disk of {path} cannot keep SQLite's write-ahead log.",
         "Use a data folder on a local disk that is formatted for Linux (ext4).",
@@ -250,7 +248,7 @@ def _no_log(path: Path) -> StorageError:
 
 
 def _explained(path: Path, error: sqlite3.DatabaseError) -> StorageError | None:
-    """Extended result codes keep their family in the low byte."""
+    """Map a SQLite error to a StorageError by its primary result code (the low byte)."""
     code = getattr(error, "sqlite_errorcode", 0)
     family = code & 0xFF
     if family == sqlite3.SQLITE_FULL or (family == sqlite3.SQLITE_IOERR and _no_room(path)):
@@ -276,7 +274,7 @@ def _explained(path: Path, error: sqlite3.DatabaseError) -> StorageError | None:
 
 
 def damaged(path: Path) -> StorageDamaged:
-    """The sentence for a database file with damaged pages."""
+    """Return the error for a database with corrupted pages."""
     return StorageDamaged(
         f"The database {path} is damaged.",
         "`fieldcam recover` keeps it as it is, and makes a new one of what can be read and of the"

@@ -16,20 +16,20 @@ FOLDER_NAME = "elsewhere"
 
 
 class LetGo(msgspec.Struct, frozen=True):
-    """Images that were deleted together."""
+    """A group of images that were offloaded together."""
 
     places: tuple[str, ...]
-    """That held each of them, in words, such as `the office packhouse`."""
+    """The labels of the remotes that hold them, such as `the office packhouse`."""
     images: tuple[str, ...]
 
 
 def images_elsewhere(data: Path) -> Mapping[str, tuple[str, ...]]:
-    """Names of all images that were let go, with their places; some may be here again."""
+    """Return the remotes of each offloaded image by name. Some may have been restored."""
     return _read(tuple(sorted((data / FOLDER_NAME).glob("*.json"))))
 
 
 def check_here(*images: Path) -> None:
-    """Raises ImageElsewhere where one of these files of a data folder was let go."""
+    """Raise ImageOffloadedError if one of these images was offloaded."""
     for image in images:
         if not image.exists() and (places := images_elsewhere(image.parents[2]).get(image.name)):
             raise ImageElsewhere(
@@ -44,6 +44,6 @@ def _read(files: Iterable[Path]) -> Mapping[str, tuple[str, ...]]:
         try:
             let_go = msgspec.json.decode(file.read_bytes(), type=LetGo)
         except (OSError, msgspec.DecodeError, UnicodeDecodeError):
-            continue  # its images are then told as missing, which asks for a look
+            continue  # Its images are then reported as missing.
         found |= dict.fromkeys(let_go.images, let_go.places)
     return found

@@ -26,23 +26,22 @@ SCHEMA = 1
 
 @dataclass(frozen=True, slots=True)
 class CaptureFacts:
-    """All that is known of a capture without the database."""
+    """The metadata of a capture that is stored outside the database."""
 
     id: EntryId
     capture: Capture
     shutter: Moment | None
     visit: Visit | None
     block: Block | None
-    """Of the visit."""
     tree: str | None
-    """The label of the tree in which the tag that was expected hangs, where that is known."""
+    """The label of the expected tag's tree, if known."""
     position: Position | None = None
 
 
 def facts_of(
     database: Database, key: EntryId, capture: Capture, shutter: Moment | None
 ) -> CaptureFacts:
-    """Of a capture whose row is about to be written."""
+    """Build the sidecar for a capture whose row is about to be written."""
     found = rows(
         database,
         "SELECT visit.block, visit.day, block.name, block.orchard, block.variety, block.season,"
@@ -61,7 +60,7 @@ def facts_of(
 
 
 def dump_facts(facts: CaptureFacts) -> bytes:
-    """As one JSON document."""
+    """Serialize a sidecar as JSON."""
     document = {
         "schema": SCHEMA,
         "id": facts.id,
@@ -80,7 +79,7 @@ def _told(moment: Moment) -> dict[str, Any]:
 
 
 def load_facts(content: bytes) -> CaptureFacts:
-    """Raises ValueError where it is none, or of a newer form."""
+    """Parse a sidecar, raising ValueError if it is invalid or has a newer schema."""
     try:
         return _load(json.loads(content))
     except (KeyError, TypeError, AttributeError, RecursionError) as error:
@@ -88,10 +87,7 @@ def load_facts(content: bytes) -> CaptureFacts:
 
 
 def all_facts(objects: Objects) -> Iterator[CaptureFacts]:
-    """Of all captures, in the order they were taken.
-
-    Where two captures are of the same images, only the later one counts.
-    """
+    """Yield all sidecars in capture order, keeping only the latest for each image pair."""
     latest: dict[tuple[str, str], CaptureFacts] = {}
     for facts in sorted(
         readable_facts(objects), key=lambda each: datetime.fromisoformat(each.capture.taken_at)
@@ -103,7 +99,7 @@ def all_facts(objects: Objects) -> Iterator[CaptureFacts]:
 
 
 def readable_facts(objects: Objects) -> Iterator[CaptureFacts]:
-    """Of each file that is intact, in no order."""
+    """Yield the sidecars whose files are intact, in arbitrary order."""
     for path in objects.names():
         if path.suffix == FACTS_SUFFIX and objects.is_intact(path.name):
             try:
@@ -116,7 +112,7 @@ def _load(document: Mapping[str, Any]) -> CaptureFacts:
     if document["schema"] != SCHEMA:
         raise ValueError("these facts are of a form unknown here")
     shutter, visit, block = document["shutter"], document["visit"], document["block"]
-    position = document.get("position")  # earlier versions knew none
+    position = document.get("position")  # Missing in older sidecars.
     return CaptureFacts(
         id=str(document["id"]),
         capture=from_columns(Capture, document["capture"]),

@@ -1,7 +1,7 @@
-"""Where data lies: `--data DIR`, else FIELDCAM_DATA, else the user's data folder.
+"""The data folder: its location, marker file, lock and free space.
 
-Simulated captures have a folder of their own, and a marker file says which kind
-a folder is, so that the two can never mix.
+The location is `--data DIR`, else FIELDCAM_DATA, else the user's data folder. A marker file records
+whether a folder holds simulated or real captures, so that they never mix.
 """
 
 import json
@@ -18,7 +18,7 @@ from fieldcam.values import DataKind
 DATA_VARIABLE = "FIELDCAM_DATA"
 MARKER_NAME = "fieldcam-data.json"
 DATABASE_NAME = "fieldcam.db"
-"""Of a database that was given no other name."""
+"""The default name. The marker can specify another."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,7 @@ class DataFolder:
 
 
 def database_in(path: Path) -> Path:
-    """The database of the data folder at `path`; its marker says what an office calls it."""
+    """Return the database path of a data folder. An office's marker may set a custom name."""
     found = _read_marker(path / MARKER_NAME) or {}
     name = found.get("database", DATABASE_NAME)
     if not isinstance(name, str) or Path(name).name != name:
@@ -39,7 +39,7 @@ def database_in(path: Path) -> Path:
 
 
 def data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path:
-    """The data folder's path; nothing is made, but what cannot be a folder is refused."""
+    """Resolve and validate the data folder's path without creating it."""
     path = data_path_if_any(option, kind)
     if path is None:
         raise StorageError(
@@ -50,7 +50,7 @@ def data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path:
 
 
 def data_path_if_any(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path | None:
-    """For what only looks there for networks or settings; None where no folder is known."""
+    """Resolve the data folder's path for optional lookups, or return None if unknown."""
     if option is not None:
         return _folder(option)
     if variable := os.environ.get(DATA_VARIABLE):
@@ -62,12 +62,12 @@ def data_path_if_any(option: Path | None, kind: DataKind = DataKind.FIELD) -> Pa
 
 
 def demo_beside(path: Path) -> Path:
-    """Where simulated captures lie that are asked for from this data folder."""
+    """Return the path of the demo folder that belongs to a data folder."""
     return path.parent / f"{path.name}-demo"
 
 
 def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) -> DataFolder:
-    """The data folder at `path`, made and marked when it is new; `database` is for a new one."""
+    """Open a data folder, creating it if necessary. `database` applies only to a new one."""
     found = kind_of(path)
     if found is None:
         _make_private(path)
@@ -83,7 +83,7 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
 
 
 def _make_private(path: Path) -> None:
-    """A folder that is new is for this user alone; one that somebody made stays as it is."""
+    """Create a folder for this user only. An existing folder keeps its permissions."""
     with disk_errors(path / MARKER_NAME):
         make_folder(path.parent)
         path.mkdir(mode=0o700, exist_ok=True)
@@ -91,7 +91,7 @@ def _make_private(path: Path) -> None:
 
 
 def known_data_folder(path: Path) -> DataFolder:
-    """The data folder at `path`, whatever kind it is; nothing is made."""
+    """Open an existing data folder of any kind."""
     check_marker(path)
     found = kind_of(path)
     if found is None:
@@ -102,7 +102,7 @@ def known_data_folder(path: Path) -> DataFolder:
 
 
 def check_marker(path: Path) -> None:
-    """Raises StorageError where a folder holds pictures, and nothing says of which kind."""
+    """Raise StorageError if a folder has images but no marker file."""
     if not (path / "objects").is_dir() or kind_of(path) is not None:
         return
     database = " and a database" if any(path.glob("*.db")) else ""
@@ -115,7 +115,7 @@ def check_marker(path: Path) -> None:
 
 
 def kind_of(path: Path) -> DataKind | None:
-    """What the marker of a data folder says; None where it has none."""
+    """Return the kind in a data folder's marker, or None if there is no marker."""
     content = _read_marker(path / MARKER_NAME)
     return None if content is None else DataKind(str(content["kind"]))
 
@@ -123,18 +123,18 @@ def kind_of(path: Path) -> DataKind | None:
 def _folder(named: Path) -> Path:
     try:
         path = expanded(named).resolve()
-        # A database stands for the folder that it lies in.
+        # A database path refers to its folder.
         if path.is_file() and (path.parent / MARKER_NAME).is_file():
             return path.parent if database_in(path.parent) == path else _no_file(path)
         return _no_file(path)
-    except RuntimeError as error:  # Python's word for links that lead in a circle
+    except RuntimeError as error:  # Python raises this for symlink loops.
         raise BadInput(f"{named} is a link that leads to itself.") from error
     except OSError as error:
         raise BadInput(f"{named} cannot be used: {error.strerror}.") from error
 
 
 def _no_file(path: Path) -> Path:
-    with suppress(PermissionError):  # whoever reads or writes there says so
+    with suppress(PermissionError):  # Later reads and writes report this.
         there = next(each for each in (path, *path.parents) if each.exists())
         if not there.is_dir():
             raise StorageError(f"{there} is a file, not a folder.", "Name a folder with --data.")

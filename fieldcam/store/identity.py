@@ -16,21 +16,20 @@ from fieldcam.values import EntryId
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """The device that this file belongs to on this machine."""
+    """The device that writes to this database on this machine."""
 
     device: EntryId
     copied: bool
-    """The file was brought from another machine, or its disk was cloned."""
+    """Whether the database came from another machine or a cloned disk."""
     lacks_rows: bool = False
-    """It had fewer rows just now than were sent: it was recovered, or is an older copy."""
+    """Whether the database has fewer rows than were pushed, as after recovery or a restore."""
 
 
 def identify(database: Database, machine: str | None = None, clock: Clock = now) -> Identity:
-    """This machine's device; made when the file has none for it.
+    """Return this machine's device identity, creating one if necessary.
 
-    Two machines that went on from copies of one file would otherwise give the
-    same numbers to different rows, and so would one that lost its last rows: what it
-    writes next would count as sent.
+    A copied database, or one that lost its last rows, gets a new device ID. Otherwise different
+    rows would get the same sequence numbers, and new rows would count as already pushed.
     """
     machine = machine or machine_id()
     with writing(database):

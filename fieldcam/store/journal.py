@@ -1,7 +1,7 @@
-"""Appends rows, each call in one transaction; nothing is ever changed or deleted.
+"""The append-only journal, and the identity of the device that writes to it.
 
-Numbers are given while the write lock is held, so that many processes may write
-at once and a device's rows still count without a gap.
+Sequence numbers and logical times are assigned under the write lock, so a device's rows are
+numbered without gaps even with several writing processes.
 """
 
 from collections.abc import Callable
@@ -25,7 +25,7 @@ def append(
     why: str | None = None,
     clock: Clock = now,
 ) -> tuple[EntryId, ...]:
-    """Write rows in one transaction and give their ids; when this returns, they are durable."""
+    """Durably write rows in one transaction and return their IDs."""
     drafts = [row if isinstance(row, Draft) else Draft(row, new_id()) for row in rows]
     with writing(database):
         seq, turn = _next_numbers(database, device)
@@ -47,9 +47,9 @@ def append(
 
 
 def changes(database: Database) -> tuple[int, ...]:
-    """Another value after each change of the rows, whichever connection made it.
+    """Return a token that changes whenever any connection changes the rows.
 
-    The last turn is among them since a transaction that is rolled back changes only that.
+    It includes the last logical time, because a rollback changes only that.
     """
     with storage_errors(database_path(database)):
         (others,) = database.execute("PRAGMA data_version").fetchone()
@@ -57,14 +57,14 @@ def changes(database: Database) -> tuple[int, ...]:
 
 
 def last_turn(database: Database) -> int:
-    """Rows that are written from now on have a larger one."""
+    """Return the highest logical time. Rows written later have a higher one."""
     with storage_errors(database_path(database)):
         (turn,) = database.execute("SELECT max(logical_time) FROM entry").fetchone()
     return turn or 0
 
 
 def insert(database: Database, table: str, values: dict[str, Any]) -> None:
-    """One row, given by its columns."""
+    """Insert one row, given as a mapping from columns to values."""
     places = ", ".join(f":{name}" for name in values)
     sql = f"INSERT INTO {table} ({', '.join(values)}) VALUES ({places})"
     database.execute(sql, {name: storable(value) for name, value in values.items()})

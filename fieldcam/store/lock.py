@@ -14,7 +14,10 @@ LOCK_NAME = "in-use.lock"
 
 
 class FolderLock:
-    """Held from opening to closing; the kernel lets go of it when the process dies."""
+    """A shared lock on a data folder, which can be made exclusive for cleanup.
+
+    The kernel releases it when the process dies.
+    """
 
     def __init__(self, folder: Path) -> None:
         path = folder / LOCK_NAME
@@ -28,12 +31,12 @@ class FolderLock:
                     " `fieldcam follow`, `growth`, `evaluate` and `export` look at it as it is.",
                 ) from error
             raise storage_error(path, error) from error
-        # Someone who tidies up alone is done within seconds.
+        # An exclusive lock is held for seconds at most.
         fcntl.flock(self._descriptor, fcntl.LOCK_SH)
 
     @contextmanager
     def alone(self) -> Iterator[bool]:
-        """Whether no one else uses the folder, and then no one can until this ends."""
+        """Try to hold the lock exclusively, and yield whether that succeeded."""
         try:
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             alone = True
@@ -45,7 +48,7 @@ class FolderLock:
             fcntl.flock(self._descriptor, fcntl.LOCK_SH)
 
     def close(self) -> None:
-        """Let go of the folder; closing twice is fine."""
+        """Release the lock. This is idempotent."""
         if self._descriptor >= 0:
             os.close(self._descriptor)
         self._descriptor = -1

@@ -1,4 +1,4 @@
-"""A row as it goes between machines, and what it must be to come into a database here."""
+"""The format and validation of rows that are synced between machines."""
 
 from dataclasses import fields
 from datetime import date, datetime
@@ -18,11 +18,11 @@ from fieldcam.values import EntryId
 from fieldcam.words import is_name
 
 HIGHEST_TURN = 10**15
-"""A turn near the end of SQLite's numbers would leave none for the rows that follow."""
+"""A logical time near SQLite's integer limit would leave no room for later rows."""
 MAX_TEXT_CHARS = 100_000
-"""Characters of what people write and cameras say; notes are the longest."""
+"""The length limit of text from users and cameras. Notes are the longest."""
 YEARS = range(1900, 3000)
-"""A clock that lost its battery begins in 1970; at the ends of the calendar no time has a day."""
+"""Allows a clock that was reset to 1970, but not dates that overflow in other time zones."""
 DAY_MIN = 24 * 60
 _OBJECT_COLUMNS = {
     "capture": ("left_file", "right_file", "calibration"),
@@ -33,7 +33,7 @@ Value = str | int | float | None
 
 
 class LoggedRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A row with its who, when and why; the names are the columns' of `entry`."""
+    """A row with its author, time and reason. The fields match the columns of `entry`."""
 
     id: EntryId
     kind: str
@@ -46,11 +46,11 @@ class LoggedRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     boot: str
     boot_ns: int
     row: dict[str, Value]
-    """The columns of its kind, `id` apart."""
+    """The columns of the row's own table, except `id`."""
 
     @property
     def objects(self) -> tuple[str, ...]:
-        """Names of the files that the row rests on."""
+        """The names of the object files that the row references."""
         if self.kind not in _OBJECT_COLUMNS:
             return ()
         named = map(self.row.get, _OBJECT_COLUMNS[self.kind])
@@ -58,7 +58,7 @@ class LoggedRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class _Size(msgspec.Struct, frozen=True):
-    """What views and reports take of each entry of a reading's `sizes`."""
+    """The fields of a result's `sizes` entry that views and reports use."""
 
     id: int
     in_target: bool
@@ -68,9 +68,9 @@ class _Size(msgspec.Struct, frozen=True):
 
 
 def is_ours(device: EntryId, row: LoggedRow) -> bool:
-    """Whether fieldcam writes such a row on this device.
+    """Return whether fieldcam could have written this row on this device.
 
-    What a screen or a report would stumble over later is told now.
+    This rejects values that would otherwise break a screen or report later.
     """
     try:
         UUID(row.id)
@@ -80,13 +80,13 @@ def is_ours(device: EntryId, row: LoggedRow) -> bool:
             _check_reading(made, row.row["sha256"])
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError, ReadingInvalid):
         return False
-    # The first row of a device is its own.
+    # A device's first row describes the device itself.
     is_device = {row.id == device, row.seq == 1, row.kind == "device"}
     return len(is_device) == 1 and 0 <= row.logical_time <= HIGHEST_TURN
 
 
 def _made(row: LoggedRow) -> Row:
-    """Raises where a column is unknown, missing, or not of its type."""
+    """Convert to a typed row, raising if a column is unknown, missing or of the wrong type."""
     kind = KIND_OF[row.kind]
     if not row.row.keys() <= set(_columns(row.kind)):
         raise KeyError(row.kind)
@@ -103,7 +103,7 @@ def _said(row: Row) -> dict[str, Any]:
 
 
 def _check_values(row: LoggedRow, made: Row) -> None:
-    """Times have a day everywhere, and texts an end."""
+    """Raise ValueError for out-of-range dates, overlong text and unprintable names."""
     written = datetime.fromisoformat(row.at_utc)
     if written.utcoffset() is None or abs(row.utc_offset_min) > DAY_MIN:
         raise ValueError(row.at_utc)
@@ -120,13 +120,13 @@ def _check_values(row: LoggedRow, made: Row) -> None:
 
 
 def _can_be_typed(said: dict[str, Any]) -> bool:
-    """A block is asked for by its name, and by these facts where several have one."""
+    """Return whether the name, and the details that disambiguate it, can be typed."""
     texts = (each for each in said.values() if isinstance(each, str))
     return is_name(said.get("name", "-")) and all(map(str.isprintable, texts))
 
 
 def _check_reading(made: Reading, sha256: Value) -> None:
-    """Rows of earlier versions have no checksum."""
+    """Validate a result row. Rows from earlier versions have no checksum."""
     if sha256 not in (None, made.sha256):
         raise ValueError(sha256)
     parse_reading(made.document)

@@ -1,4 +1,9 @@
-"""Files named by the SHA-256 of their content, under `objects/`."""
+"""Content-addressed files under `objects/`, and the record of offloaded images.
+
+An offloaded image was deleted locally by an earlier version because a remote holds it. The
+immutable files `elsewhere/<id>.json` list these images. They are kept outside the database because
+they describe only this disk and must survive a lost database.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -14,24 +19,21 @@ from fieldcam.values import SavedCapture
 
 CALIBRATION_SUFFIX = ".yml"
 FACTS_SUFFIX = ".json"
-"""Of what is known of a capture; all other files are images."""
+"""The suffix of capture sidecars. Files with neither suffix are images."""
 
 
 @dataclass(frozen=True, slots=True)
 class Objects:
-    """The image files of a data folder."""
+    """The content-addressed files of a data folder."""
 
     folder: Path
     """The data folder."""
 
     def keep(self, content: bytes, suffix: str) -> Path:
-        """Make content durable and give its file, which may have been there before.
-
-        One that is damaged is written anew.
-        """
+        """Durably save content and return its path, rewriting an existing corrupted file."""
         path = self.path(self.name(content, suffix))
         if self.is_intact(path.name):
-            # Whoever wrote it may not have got as far as making its name durable.
+            # The earlier writer may have crashed before syncing the folder.
             with disk_errors(path):
                 fsync_folder(path.parent)
         else:
@@ -39,20 +41,20 @@ class Objects:
         return path
 
     def name(self, content: bytes, suffix: str) -> str:
-        """What the file of this content is called."""
+        """Return the file name for this content."""
         return sha256(content).hexdigest() + suffix
 
     def path(self, name: str) -> Path:
-        """Where the file of this name lies."""
+        """Return the path for a file name."""
         return self.folder / "objects" / name[:2] / name
 
     def names(self) -> Iterator[Path]:
-        """All files, but for temporary ones and what others put there."""
+        """Iterate over all objects, skipping temporary and unrelated files."""
         found = self.folder.glob("objects/*/*")
         return (path for path in found if path.parent.name == path.name[:2] and path.is_file())
 
     def is_intact(self, name: str) -> bool:
-        """Whether the file is there and its content is what its name says."""
+        """Return whether the file exists and matches its hash."""
         try:
             with self.path(name).open("rb") as stream:
                 return file_digest(stream, "sha256").hexdigest() == name.partition(".")[0]
@@ -60,12 +62,12 @@ class Objects:
             return False
 
     def is_damaged(self, name: str) -> bool:
-        """Whether the file is there and its content is another one."""
+        """Return whether the file exists but does not match its hash."""
         return self.path(name).exists() and not self.is_intact(name)
 
 
 def saved_files(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
-    """Where the files of a capture lie, given by its row."""
+    """Return the file paths of a capture, given its row."""
     objects, calibration = Objects(database.parent), capture["calibration"]
     return SavedCapture(
         capture["id"],
@@ -77,5 +79,5 @@ def saved_files(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
 
 
 def objects_beside(database: Database) -> Objects:
-    """The files that the rows of this database name."""
+    """Return the object store that belongs to a database."""
     return Objects(database_path(database).parent)

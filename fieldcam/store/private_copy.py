@@ -1,7 +1,7 @@
-"""A copy of a database to look at, where the file itself is not to be, or cannot be, written.
+"""A temporary copy of a database whose own file must not or cannot be written.
 
-SQLite needs a file beside a write-ahead log that was left over, an old file its
-migrations, and a damaged reading the word that it does not count.
+Reading can require writes: a leftover WAL needs an index, an old schema needs migrations, and a
+corrupted result must be revoked.
 """
 
 import shutil
@@ -19,19 +19,19 @@ from fieldcam.store.queries.devices import this_device
 from fieldcam.store.seals import DamagedReading, leave_out
 
 _FOUND_BESIDE = ("objects", "elsewhere", "calibrations")
-"""Folders that are looked for where the database lies."""
+"""The folders that are expected next to the database."""
 
 
 def lacks_index(file: Path) -> bool:
-    """Whether SQLite would make one of the log beside a database, as in a copy after a crash."""
+    """Return whether a WAL exists without its index, as in a copy made after a crash."""
     return file.is_file() and log_of(file).exists() and not log_index_of(file).exists()
 
 
 @contextmanager
 def untouched(file: Path) -> Iterator[Database]:
-    """A database of this version's form to read, of which no file is written or made.
+    """Open a database with the current schema without changing or creating any of its files.
 
-    It is a copy where that cannot be had otherwise.
+    A temporary copy is used if necessary.
     """
     if not lacks_index(file):
         with closing(connect_untouched(file)) as database:
@@ -43,7 +43,7 @@ def untouched(file: Path) -> Iterator[Database]:
 
 
 class PrivateCopy:
-    """Lies in the system's folder for temporary files until it is closed."""
+    """A migrated copy of a database in the system's temporary folder."""
 
     def __init__(self, file: Path) -> None:
         self._folder = TemporaryDirectory(prefix="fieldcam-")
@@ -63,9 +63,10 @@ class PrivateCopy:
             raise
 
     def leave_out(self, damaged: Sequence[DamagedReading]) -> None:
-        """Let these readings count no more."""
+        """Revoke corrupted results in the copy."""
         leave_out(self.database, this_device(self.database), damaged)
 
     def close(self) -> None:
+        """Close and delete the copy."""
         self.database.close()
         self._folder.cleanup()

@@ -1,7 +1,7 @@
-"""A data folder opened only to look at it, beside the app that writes it.
+"""Read-only access to a data folder, possibly while the app is writing to it.
 
-Nothing is made, migrated or locked: reads are short, and a reader of a write-ahead
-log never holds up the writer.
+Nothing is created, migrated or locked. Reads are short, and in WAL mode they never block the
+writer.
 """
 
 import os
@@ -23,29 +23,30 @@ from fieldcam.store.seals import DamagedReading, damaged_readings
 from fieldcam.store.space import Space
 
 BUSY_TIMEOUT_S = 1.0
-"""A screen says that it has to wait, rather than stand still."""
+"""Short, so that a screen can report the wait instead of freezing."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReadOnlyStore:
-    """`open_read_only` makes one; one thread at a time uses it."""
+    """A data folder opened by `open_read_only`, for use by one thread at a time."""
 
     folder: DataFolder
     objects: Objects
     space: Space
     database: Database
     damaged: tuple[DamagedReading, ...] = ()
-    """Readings that are not what was written, and count as if they were not there."""
+    """The corrupted results, which queries treat as absent."""
     _copy: PrivateCopy | None = None
 
     def changes(self) -> int:
-        """Another number after each change by others."""
+        """Return a number that changes whenever another connection commits."""
         return int(rows(self.database, "PRAGMA data_version")[0]["data_version"])
 
     def file_id(self) -> int:
-        """Another number when what was opened is there no more; raises OSError where it is gone.
+        """Return a number that changes when the store must be reopened.
 
-        A copy is outdated by each change.
+        That is when the file is replaced or, if a temporary copy is in use, modified. Raises
+        OSError if the file is missing.
         """
         file = database_in(self.folder.path)
         if self._copy is None:
@@ -55,13 +56,14 @@ class ReadOnlyStore:
         return hash(tuple((each.stat().st_ino, each.stat().st_mtime_ns) for each in files))
 
     def close(self) -> None:
+        """Close the database and delete any temporary copy."""
         self.database.close()
         if self._copy is not None:
             self._copy.close()
 
 
 def open_read_only(path: Path) -> ReadOnlyStore:
-    """Raises a StorageError where there is nothing that this version can read."""
+    """Open a data folder read-only, raising StorageError if this version cannot read it."""
     folder, file = known_data_folder(path), database_in(path)
     check_rows(path)
     copy = None if _is_readable(file) else PrivateCopy(file)
@@ -85,7 +87,7 @@ def open_read_only(path: Path) -> ReadOnlyStore:
 
 @contextmanager
 def reading_rows(file: Path) -> Iterator[Database]:
-    """For a short look at a data folder's database, readings left aside; raises as the above."""
+    """Open a database briefly, like `open_read_only` but without verifying results."""
     check_rows(file.parent)
     with ExitStack() as stack:
         if _is_readable(file):

@@ -1,4 +1,7 @@
-"""Readings in and out of the database."""
+"""Storing and loading analysis results, with checksums that detect corruption.
+
+A corrupted result is revoked like any other row, and its capture is analyzed again.
+"""
 
 from typing import Any
 
@@ -14,7 +17,7 @@ from fieldcam.values import ClusterReading, EntryId
 
 
 def reading_row(capture: EntryId, reading: EncodedReading, duration_ms: float) -> Reading:
-    """The row of a reading that took this long since its capture was saved."""
+    """Build the row for a result. `duration_ms` is the time since the capture was saved."""
     form = reading.form
     return Reading(
         capture=capture,
@@ -34,9 +37,10 @@ def reading_row(capture: EntryId, reading: EncodedReading, duration_ms: float) -
 
 
 def stored_reading(database: Database, key: EntryId) -> ClusterReading:
-    """A whole reading, with masks, clouds and disparity.
+    """Load a complete result with masks, point clouds and disparity.
 
-    Raises ReadingDamaged where it is not what was written.
+    Raises:
+        CorruptResultError: If the stored row is corrupted.
     """
     document = sealed_document(database, key)
     try:

@@ -19,7 +19,7 @@ from fieldcam.values import EntryId, cluster_name
 
 WHY = "it was damaged"
 _MAX_NAMED = 5
-# Damage may have made a text what is none, which SQLite would refuse to give as such.
+# Read text as bytes, because SQLite refuses to return corrupted UTF-8.
 _COLUMNS = ", ".join(
     f"CASE typeof({name}) WHEN 'text' THEN CAST({name} AS BLOB) ELSE {name} END AS {name}"
     for name in (*SEALED_COLUMNS, "sha256")
@@ -27,31 +27,31 @@ _COLUMNS = ", ".join(
 _SOUND = "sha256 IS NOT NULL OR " + " AND ".join(
     f"json_valid({name})" for name in ("document", "sizes", "reasons", "models")
 )
-"""Of a row without a checksum; of others the checksum tells."""
+"""The validity test for rows that have no checksum."""
 
 
 @dataclass(frozen=True, slots=True)
 class DamagedReading:
-    """A reading that is not what was written."""
+    """A stored result that is corrupted."""
 
     id: EntryId
     picture: str
-    """Such as `tag 17 on 19 May 2026, view 1`."""
+    """A label such as `tag 17 on 19 May 2026, view 1`."""
 
 
 def damaged_readings(database: Database) -> tuple[DamagedReading, ...]:
-    """All that count and are damaged; reads every reading, about 1 s for 1,000."""
+    """Verify all active results and return the corrupted ones. Takes about 1 s per 1,000."""
     return tuple(_named(database, key) for key in _damaged(database))
 
 
 def leave_out(database: Database, device: EntryId, found: Sequence[DamagedReading]) -> None:
-    """Let them count no more, so that their pictures have no reading."""
+    """Revoke corrupted results, so that their captures count as not analyzed."""
     if found:
         append(database, device, *(Undo(each.id) for each in found), why=WHY)
 
 
 def damage_sentence(found: Sequence[DamagedReading]) -> str:
-    """What was left out; empty where nothing was."""
+    """Describe the revoked results, or return an empty string if there are none."""
     if not found:
         return ""
     named = "; ".join(each.picture for each in found[:_MAX_NAMED])
@@ -60,16 +60,16 @@ def damage_sentence(found: Sequence[DamagedReading]) -> str:
 
 
 def sealed_document(database: Database, key: EntryId) -> str:
-    """The document of a reading; raises ReadingDamaged where its row is not what was written."""
+    """Return a result's JSON document, raising CorruptResultError if verification fails."""
     found = rows(database, f"SELECT {_COLUMNS}, ({_SOUND}) AS sound FROM result WHERE id = ?", key)
     if not all(_is_sound(row) for row in found):
         raise damaged(database, key)
-    # Without a row there is none to be damaged.
+    # A missing row does not count as corrupted.
     return found[0]["document"].decode() if found else ""
 
 
 def damaged(database: Database, key: EntryId) -> ReadingDamaged:
-    """The sentence about a damaged reading."""
+    """Return the error for a corrupted result."""
     return ReadingDamaged(
         f"The reading of {_named(database, key).picture} is damaged.",
         "`fieldcam recover` reads its picture again.",

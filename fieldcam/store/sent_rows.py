@@ -10,20 +10,20 @@ import msgspec
 from fieldcam.values import EntryId
 
 MEMORY_FOLDER = "sync"
-"""Beside the database, so that it outlives one that was lost or put back."""
+"""Sync state is stored outside the database, so that it survives a loss or restore."""
 ARRIVING = f"{MEMORY_FOLDER}/arriving"
-"""Where files of others wait to be looked at; it stays when they have their places."""
+"""The staging folder for pulled files. It remains after they have been moved."""
 
 
 class _Memory(msgspec.Struct):
-    """The part of a target's memory that tells of rows."""
+    """The part of a remote's sync state that lists the pushed logs."""
 
     sent: tuple[str, ...] = ()
-    """Paths of the files of rows, whose names have the numbers of the first and the last one."""
+    """The paths of the log files. Each name contains its first and last sequence number."""
 
 
 def last_sent(data: Path, device: EntryId) -> int:
-    """The highest number of its rows that lie elsewhere; 0: none is known to."""
+    """Return a device's highest pushed sequence number, or 0 if none is known."""
     name = re.compile(rf"log/{device}/\d+-(\d+)-")
     found = (name.match(path) for path in _sent(data))
     return max((int(each[1]) for each in found if each), default=0)

@@ -8,13 +8,13 @@ from fieldcam.disk.durable import storage_error
 from fieldcam.errors import StorageFull
 
 NEEDED_BYTES = 64 << 20
-"""Free space below which no capture is begun: some ten pairs with their readings."""
+"""The free space required to start a capture, enough for about ten with results."""
 RESERVE_BYTES = 8 << 20
 RESERVE_NAME = "reserve.bin"
 
 
 class Space:
-    """The free space of a data folder."""
+    """The free space of a data folder, with a reserve file for writing rows on a full disk."""
 
     def __init__(
         self, folder: Path, needed: int = NEEDED_BYTES, reserve: int = RESERVE_BYTES
@@ -26,24 +26,24 @@ class Space:
 
     @property
     def free_bytes(self) -> int:
-        """What a user's process may still write."""
+        """The space available to an unprivileged process."""
         found = os.statvfs(self._folder)
         return found.f_bavail * found.f_frsize
 
     @property
     def reserve_bytes(self) -> int:
-        """What is set aside now."""
+        """The current size of the reserve file."""
         try:
             return self._reserve.stat().st_size
         except OSError:
             return 0
 
     def captures_left(self, bytes_each: float) -> int:
-        """How many more may be begun."""
+        """Return how many more captures fit."""
         return max(0, int((self.free_bytes - self._needed) // bytes_each) + 1)
 
     def check(self) -> None:
-        """Raise StorageFull when a capture should not be begun."""
+        """Raise StorageFullError if there is too little space for a capture."""
         found = os.statvfs(self._folder)
         free = found.f_bavail * found.f_frsize
         no_names_left = found.f_files > 0 and found.f_favail == 0
@@ -54,7 +54,7 @@ class Space:
             )
 
     def set_aside(self) -> bool:
-        """Make the reserve where there is room for it; whether it is there now."""
+        """Create the reserve file if there is space, and return whether it exists."""
         if self._reserve.exists():
             return True
         if self.free_bytes < self._needed + self._reserve_bytes:
@@ -62,7 +62,7 @@ class Space:
         try:
             self._allocate()
         except FileExistsError:
-            return True  # another process was faster
+            return True  # Another process created it.
         except OSError as error:
             with suppress(OSError):
                 self._reserve.unlink(missing_ok=True)
@@ -73,7 +73,7 @@ class Space:
         return True
 
     def release(self) -> bool:
-        """Give the reserve back to the disk; whether there was one."""
+        """Delete the reserve file, and return whether there was one."""
         try:
             self._reserve.unlink()
         except OSError:

@@ -1,8 +1,8 @@
-"""The store: a data folder with its database, opened to write.
+"""A data folder and its database, opened for writing.
 
-Image files first, each durable, then one transaction; when `save` returns, no
-crash can lose the capture. Threads may share a store: each gets a connection of
-its own, so that reading for the screen never waits for writing.
+Images are made durable first and then referenced in one transaction, so no crash can lose a capture
+once `save` returns. Threads may share a store. Each gets its own connection, so reads for the
+screen never wait for writes.
 """
 
 import threading
@@ -56,7 +56,7 @@ _Result = TypeVar("_Result")
 
 
 class Store:
-    """An open data folder; `open_store` makes one."""
+    """A writable data folder, created by `open_store`."""
 
     def __init__(
         self, folder: DataFolder, lock: FolderLock, space: Space, clock: Clock = now
@@ -67,17 +67,17 @@ class Store:
         self.objects = Objects(folder.path)
         self.database_path = database_in(folder.path)
         self.operator: EntryId | None = None
-        """Who the rows are written by; None: unknown."""
+        """The author of new rows, or None if unknown."""
         self._clock = clock
         self._local = threading.local()
-        # SQLite makes a writer that finds the database locked sleep for a while; threads
-        # of one store wait for each other here, and not a moment longer than they must.
+        # SQLite sleeps and retries when the database is locked. Threads of one store wait on this
+        # lock instead, which wakes them immediately.
         self._turn = threading.RLock()
         self._open: WeakSet[Database] = WeakSet()
         try:
             migrate(self.database, self.database_path)
         except StorageFull:
-            # Reading takes some room too: SQLite's index of its log lies beside the file.
+            # Even reading needs space, for the WAL index.
             if not space.release():
                 raise
             migrate(self.database, self.database_path)
@@ -90,16 +90,13 @@ class Store:
         if found is None:
             found = self._local.database = connect(self.database_path)
             self._open.add(found)
-            # SQLite keeps every file of a database open while one connection is, and
-            # Python alone would close that of a thread that ended only some time later.
+            # SQLite keeps all of a database's files open while any connection is open, so close the
+            # connection as soon as its thread ends.
             finalize(found, found.conn.close)
         return found
 
     def append(self, *entries: Row | Draft, why: str | None = None) -> tuple[EntryId, ...]:
-        """Write rows in one transaction; when this returns, they are durable.
-
-        On a full disk the reserve is given up for them.
-        """
+        """Durably write rows in one transaction, releasing the reserve if the disk is full."""
         return self.together(
             lambda: append(
                 self.database,
@@ -114,9 +111,9 @@ class Store:
     def together(
         self, action: Callable[_Given, _Result], *args: _Given.args, **kwargs: _Given.kwargs
     ) -> _Result:
-        """All that the action writes in one transaction, which costs the disk one wait.
+        """Run an action in one transaction, which needs only one disk sync.
 
-        On a full disk the reserve is given up and the action called again.
+        If the disk is full, the reserve is released and the action runs again.
         """
 
         def in_one() -> _Result:
@@ -126,7 +123,7 @@ class Store:
         return self._with_reserve(in_one)
 
     def undo(self, entry: EntryId, why: str | None = None) -> EntryId:
-        """Let a decision, mark, correction, skip or note count no more."""
+        """Revoke a decision, mark, correction, skip or note."""
         return self.append(Undo(entry), why=why)[0]
 
     def save(
@@ -143,10 +140,10 @@ class Store:
         position: Position | None = None,
         followed_by: Callable[[], Sequence[Row]] = tuple,
     ) -> SavedCapture:
-        """Make a raw pair durable, with what is known of its shutter: time, tree and position.
+        """Durably save a raw pair with the time, tree and position of the shutter press.
 
-        `calibration` is the name that `keep_calibration` gave, where the pair has its own.
-        `followed_by` gives the rows that are to stand behind it, once nobody else can write.
+        `calibration` is a name from `save_calibration` if the pair has its own calibration.
+        `followed_by` is called under the write lock and returns rows to append after the capture.
         """
         refuse_other_kind(self.folder, raw.simulated)
         self.space.check()
@@ -166,7 +163,7 @@ class Store:
         return self.add_capture(capture, shutter, tree, position, followed_by)
 
     def keep_calibration(self, content: bytes) -> str:
-        """Make a calibration durable and give the name of its file, which has a row of its own."""
+        """Durably save a calibration with its row, and return the object name."""
         name = self.objects.keep(content, CALIBRATION_SUFFIX).name
         self.together(
             self._name_calibration, ObjectFile(name, len(content), ObjectRole.CALIBRATION)
@@ -181,7 +178,7 @@ class Store:
         position: Position | None = None,
         followed_by: Callable[[], Sequence[Row]] = tuple,
     ) -> SavedCapture:
-        """Write the row of a pair whose image files are durable already, its facts before it."""
+        """Write the sidecar and then the row of a capture whose images are already saved."""
         refuse_other_kind(self.folder, capture.simulated)
         draft = Draft(capture, new_id())
         facts = replace(facts_of(self.database, draft.id, capture, shutter), position=position)
@@ -193,13 +190,13 @@ class Store:
         return saved_files(self.database_path, {"id": draft.id, **columns(capture)})
 
     def sign_in(self, name: str) -> EntryId:
-        """Rows are by this operator from now on."""
+        """Attribute subsequent rows to this operator."""
         name = normalize_name(name)
         self.operator = self._known_or_new(Operator(name), "normalize_name(name) = ?", name)
         return self.operator
 
     def block(self, block: Block) -> EntryId:
-        """The block that `block_named` finds, made when it is new."""
+        """Return the ID of the block that `find_block` matches, creating it if necessary."""
         block = replace(block, name=normalize_name(block.name))
         if not block.name:
             raise StorageError("A block needs a name.")
@@ -211,17 +208,17 @@ class Store:
         return self.together(look_up_or_append)
 
     def tree(self, block: EntryId, label: str) -> EntryId:
-        """The tree of this label, made when it is new."""
+        """Return the ID of the tree with this label, creating it if necessary."""
         label, where = normalize_name(label), "block = ? AND normalize_name(label) = ?"
         return self._known_or_new(Tree(block, label), where, block, label)
 
     def visit(self, block: EntryId, day: date) -> EntryId:
-        """The block's visit of this day, made when it is new."""
+        """Return the ID of the block's visit on this day, creating it if necessary."""
         where = "id IN (SELECT id FROM current_visit WHERE block = ? AND day = ?)"
         return self._known_or_new(Visit(block, day), where, block, day.isoformat())
 
     def close(self) -> None:
-        """Close all connections; closing twice is fine."""
+        """Close all connections. This is idempotent."""
         for database in tuple(self._open):
             database.close()
         self._local = threading.local()
@@ -234,7 +231,7 @@ class Store:
         self.close()
 
     def _known_or_new(self, row: Row, where: str, *parameters: str) -> EntryId:
-        """Looked up and written under one lock, so that two processes make only one."""
+        """Look up or insert a row under one lock, so that two processes create it only once."""
         sql = (
             f"SELECT id FROM {row.table} JOIN active_entry USING (id)"
             f" WHERE {where} ORDER BY logical_time, id LIMIT 1"
@@ -247,7 +244,7 @@ class Store:
         return self.together(look_up_or_append)
 
     def _name_calibration(self, row: ObjectFile) -> None:
-        """Unless another thread was faster."""
+        """Append a calibration's row unless another thread already did."""
         if not has_calibration(self.database, row.file):
             self.append(row)
 
@@ -256,7 +253,7 @@ class Store:
         try:
             return action()
         except StorageFull:
-            # A transaction that was begun further out cannot be gone on with.
+            # An enclosing transaction cannot be resumed.
             if inside or not self.space.release():
                 raise
             return action()
@@ -265,10 +262,13 @@ class Store:
 def open_store(
     path: Path, kind: DataKind | None = None, clock: Clock = now, space: Space | None = None
 ) -> Store:
-    """Open the data folder at `path` to write; it is made when it is missing.
+    """Open a data folder for writing.
 
-    Without a kind it may be of any, and has to be there. Raises RowsLost before anything is
-    written where its database is not that of its pictures.
+    With `kind`, a missing folder is created. Without it, the folder must exist and may be of any
+    kind.
+
+    Raises:
+        MissingRowsError: If the database does not match the images. Nothing is written.
     """
     check_marker(path)
     check_rows(path)
@@ -278,7 +278,7 @@ def open_store(
 def open_unchecked(
     path: Path, kind: DataKind | None = None, clock: Clock = now, space: Space | None = None
 ) -> Store:
-    """The same, whatever pictures lie there without a row."""
+    """Open a data folder like `open_store`, without checking for images that have no row."""
     folder = known_data_folder(path) if kind is None else open_data_folder(path, kind)
     lock = FolderLock(path)
     space = space or Space(path)

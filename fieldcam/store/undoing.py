@@ -1,6 +1,7 @@
-"""Takes back the operator's newest command, with all that was written together with it.
+"""Undoing the operator's latest command, including all rows written with it.
 
-On the walk that is any command; on a cluster's own screens one about its fruitlets.
+On the Walk screen any command can be undone. On a cluster's screens, only commands about its
+fruitlets can.
 """
 
 from collections.abc import Sequence
@@ -18,21 +19,21 @@ from fieldcam.store.store import Store
 from fieldcam.values import EntryId, MarkKind
 
 MATCHES = (AssociationWord,)
-"""Said on Two days."""
+"""The annotations made on the Two days screen."""
 FRUIT = (CaliperSize, CaliperIdentity, FruitletMark)
-"""Said on the Cluster screen."""
+"""The annotations made on the Cluster screen."""
 _SAME_MOMENT = (
     "FROM (SELECT here.* FROM active_entry AS here JOIN entry AS last"
     " ON last.device = here.device AND last.boot = here.boot"
     " AND last.boot_ns = here.boot_ns AND last.at_utc = here.at_utc"
     " WHERE last.id = ?) AS written"
 )
-"""The standing rows of one command share the moment at which they were written."""
+"""Selects the active rows of one command, which share a timestamp."""
 
 
 @dataclass(frozen=True, slots=True)
 class Undoable:
-    """A row of the operator's that still counts."""
+    """An active annotation that can be undone."""
 
     id: EntryId
     kind: type[Row]
@@ -40,23 +41,23 @@ class Undoable:
 
 @dataclass(frozen=True, slots=True)
 class Undone:
-    """What counts no more."""
+    """A description of an undone command."""
 
     named: str
-    """As the operator knows it."""
+    """The name shown to the operator."""
     tag_id: int | None = None
-    """The cluster that it was said of."""
+    """The cluster that the command applied to."""
 
 
 def undo_last(store: Store, visit: EntryId) -> Undone | None:
-    """Any word since the visit began; None where there is none."""
+    """Undo the latest annotation since the visit began, or return None if there is none."""
     return _undone(store, last_undoable(store.database, store.identity.device, visit))
 
 
 def undo_of_cluster(
     store: Store, visit: EntryId, tag_id: int, kinds: Sequence[type[Row]]
 ) -> Undone | None:
-    """The same of one cluster and of these kinds; decisions of the walk are let be."""
+    """Undo the latest annotation of these kinds on one cluster, ignoring walk decisions."""
     words = _undoable(store.database, store.identity.device, visit, kinds)
     fruit = (word for word in words if word.kind is not FruitletMark or _on_fruit(store, word))
     last = next((word for word in fruit if _tag_of(store.database, word) == tag_id), None)
@@ -64,7 +65,7 @@ def undo_of_cluster(
 
 
 def undo_last_set_up(store: Store, block: EntryId, since: int) -> Undone | None:
-    """The last change of how a block is set up, of those after the turn `since`."""
+    """Undo the latest change to a block's setup after the logical time `since`."""
     words = (
         f"SELECT id, {subject.block} AS block FROM {kind.table} AS item"
         for kind, subject in SET_UP.items()
@@ -79,7 +80,7 @@ def undo_last_set_up(store: Store, block: EntryId, since: int) -> Undone | None:
 
 
 def last_undoable(database: Database, device: EntryId, visit: EntryId) -> Undoable | None:
-    """What the undo key takes back on the walk."""
+    """Return the annotation that the undo key would revoke on the Walk screen."""
     return next(iter(_undoable(database, device, visit, tuple(WORDS))), None)
 
 
@@ -93,7 +94,7 @@ def _undone(store: Store, word: Undoable | None) -> Undone | None:
 def _undoable(
     database: Database, device: EntryId, visit: EntryId, kinds: Sequence[type[Row]]
 ) -> tuple[Undoable, ...]:
-    """This device's standing words of these kinds since the visit began, the newest first."""
+    """Return this device's active annotations of these kinds since the visit, newest first."""
     places = ", ".join("?" * len(kinds))
     sql = (
         f"SELECT id, kind FROM active_entry WHERE device = ? AND kind IN ({places})"
@@ -116,7 +117,7 @@ def _tag_of(database: Database, word: Undoable) -> int | None:
 
 
 def _take_back(store: Store, entry: EntryId) -> str:
-    """All of a row's command, while what the command itself had taken back stands again."""
+    """Revoke all rows of an entry's command, and reactivate the rows that it had revoked."""
     sql = (
         f"SELECT written.id, written.kind, undo.target {_SAME_MOMENT} LEFT JOIN undo USING (id)"
         " ORDER BY written.seq"

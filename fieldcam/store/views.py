@@ -16,14 +16,11 @@ from fieldcam.store.rows.row import Row
 from fieldcam.store.rows.walk import Reading
 
 _LAST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
-"""The largest turn, and where two devices did not know of each other the later clock.
-
-The id only settles ties.
-"""
+"""Selects the highest logical time, then the later wall-clock time, then the ID."""
 
 
 def last_word(kind: type[Row], about: str) -> str:
-    """Of the rows that were not undone and that the condition on `other` holds for, the id."""
+    """Return SQL for the ID of the latest active row that meets a condition on `other`."""
     return (
         f"SELECT other.id FROM {kind.table} AS other JOIN active_entry AS item ON item.id ="
         f" other.id WHERE ({about}) {_LAST}"
@@ -49,7 +46,7 @@ WHERE coalesce((
     WHERE undo.target = entry.id {_LAST}
 ), 0) = 0
 """
-"""Rows that were not undone."""
+"""The rows that are not revoked."""
 
 _BLOCK = f"""
 SELECT
@@ -88,10 +85,10 @@ LEFT JOIN decision ON decision.id = ({last_word(Decision, "other.capture = captu
 LEFT JOIN tag_correction
     ON tag_correction.id = ({last_word(TagCorrection, "other.capture = capture.id")})
 """
-"""An accepted picture belongs to the tag that it shows, any other one to the tag that was
-asked for: a picture of the wrong tag must not end the search for the right one.
+"""An accepted capture belongs to the tag that it shows, and any other to the expected tag.
 
-(Joining the views of these kinds would cost a scan of each.)
+This way, capturing the wrong tag does not end the search for the right one. The tables are joined
+directly because joining their views would scan each of them.
 """
 
 _TAG_CANDIDATE = """
@@ -99,7 +96,7 @@ SELECT tag_expected AS tag_id, id AS capture FROM capture
 UNION ALL SELECT tag_read, capture FROM result
 UNION ALL SELECT tag_id, capture FROM tag_correction
 """
-"""The captures that may belong to a tag; looking only at these spares looking at all."""
+"""The captures that may belong to a tag. Filtering by these avoids a full scan."""
 
 _FRUITLET = """
 SELECT
@@ -124,7 +121,7 @@ SELECT
     ) AS living
 FROM current_result AS result, json_each(result.sizes) AS size
 """
-"""The fruitlets of each capture's last reading, with corrections and marks applied."""
+"""The fruitlets of each capture's current result, with corrections and marks applied."""
 
 _COUNT = """
 SELECT
@@ -138,7 +135,7 @@ SELECT
     ) AS living
 FROM current_result AS result
 """
-"""Living fruitlets of the target cluster that a capture shows."""
+"""The number of living fruitlets in each capture's target cluster."""
 
 _CAPTURES = """
 SELECT
@@ -208,7 +205,7 @@ GROUP BY block.name, block.variety, block.season, visit.day, block.id, visit.id
 
 @cache
 def views() -> dict[str, str]:
-    """What makes each view, by its name."""
+    """Return the CREATE statement of each view by name."""
     of_kinds = {f"current_{kind.table}": _now(kind) for kind in KINDS if kind.named or kind.key}
     selects = {
         "active_entry": _STANDING,
@@ -227,7 +224,7 @@ def views() -> dict[str, str]:
 
 
 def renew_views(database: Database) -> None:
-    """Make those that the file does not have as they are here; in most files none."""
+    """Recreate the views that are missing or outdated."""
     if stale_views(database):
         with writing(database):
             # Another process may have done it while this one waited for the lock.
@@ -237,7 +234,7 @@ def renew_views(database: Database) -> None:
 
 
 def stale_views(database: Database) -> list[str]:
-    """Names of those that are missing, or those of another version."""
+    """Return the names of the views that are missing or outdated."""
     found = rows(database, "SELECT name, sql FROM sqlite_schema WHERE type = 'view'")
     known = {row["name"]: row["sql"] for row in found}
     return [name for name, sql in views().items() if known.get(name) != sql]

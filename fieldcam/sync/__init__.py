@@ -1,1 +1,1 @@
-"""The way home: what a data folder holds as a tree of files that are never changed, and back."""
+"""Push and pull of a data folder as a tree of immutable files on a remote."""

@@ -11,7 +11,7 @@ Item = TypeVar("Item")
 
 
 def placed(place: Callable[[str], bool], paths: Sequence[str]) -> Iterator[str]:
-    """The paths for which `place` is true, as they are done; raises what it raises."""
+    """Run `transfer` on paths in parallel, yielding those that succeed as they finish."""
     with ThreadPoolExecutor(AT_ONCE) as pool:
         running = {pool.submit(place, path): path for path in paths}
         try:
@@ -21,7 +21,7 @@ def placed(place: Callable[[str], bool], paths: Sequence[str]) -> Iterator[str]:
 
 
 class Ahead(Iterator[Item], Generic[Item]):
-    """The same items; whoever has time to spare lets some be made before they are due."""
+    """An iterator whose items can be computed in advance during idle time."""
 
     def __init__(self, items: Iterator[Item], most: int) -> None:
         self._items, self._most = items, most
@@ -31,6 +31,6 @@ class Ahead(Iterator[Item], Generic[Item]):
         return self._made.popleft() if self._made else next(self._items)
 
     def make_one(self) -> None:
-        """Unless so many wait already, or none is left."""
+        """Compute one item in advance, unless the buffer is full or no items are left."""
         if len(self._made) < self._most:
             self._made.extend(islice(self._items, 1))

@@ -9,9 +9,9 @@ from fieldcam.foreign.bounds import PUBLIC_KEY
 from fieldcam.foreign.files import read_foreign
 
 RRSYNC = "/usr/bin/rrsync"
-"""Comes with rsync on Debian and Ubuntu; it refuses any path outside its folder."""
+"""Ships with rsync on Debian and Ubuntu, and rejects any path outside its folder."""
 _ONLY = ("-munge", "-no-del", "-no-overwrite", "-no-lock")
-"""Links lead nowhere, nothing that arrived is changed, and two laptops may come at once."""
+"""Disable links, forbid deleting and overwriting, and allow concurrent laptops."""
 _KEY = re.compile(
     r"(?P<kind>(?:ssh|sk-ssh|ecdsa|sk-ecdsa)-[\w@.-]+) (?P<key>[A-Za-z0-9+/]{40,}={0,2})"
     r"(?: (?P<comment>[^\n]*))?\n?",
@@ -20,7 +20,11 @@ _KEY = re.compile(
 
 
 def authorized_line(key: Path, inbox: Path) -> str:
-    """Of a file with one public key; raises BadInput where it is none, or the folder unfit."""
+    """Build the authorized_keys line that restricts a public key to rsync in the inbox.
+
+    Raises:
+        InputError: If the file is not one public key, or the inbox path cannot be quoted.
+    """
     text = read_foreign(key, PUBLIC_KEY).decode(errors="replace")
     if "PRIVATE KEY" in text:
         raise BadInput(

@@ -1,4 +1,4 @@
-"""A copy of all pictures and rows in a folder, of which every file was read back from its disk."""
+"""Backup of all images and rows to a folder, verified by reading every file back."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,21 +19,23 @@ from fieldcam.words import number_of
 
 
 class NotCopied(NamedTuple):
-    """An image that is in a copy no more, or never was, and was let go here."""
+    """An offloaded image that the backup lacks."""
 
     belongs_to: str
-    """In the operator's words, such as a picture's tag and day."""
+    """A label for the operator, such as the capture's tag and day."""
     held_at: tuple[str, ...]
-    """The others that had it when it was let go."""
+    """The other remotes that held it when it was offloaded."""
     was_there: bool
-    """Whether the copy was one of those that had it."""
+    """Whether the backup was one of the remotes that held it."""
 
 
 def back_up(folder: DataFolder, database: Database, target: Path) -> Iterator[tuple[int, int]]:
-    """How many files are there and whole, and of how many.
+    """Back up a data folder, yielding the numbers of verified files and of all files.
 
-    A sync looks at what it sends; here that which came earlier is looked at too, and sent anew
-    where it is damaged. Raises StorageDamaged in the end where a file is damaged here as well.
+    Unlike a sync, this also verifies files copied earlier and replaces corrupted ones.
+
+    Raises:
+        CorruptDatabaseError: At the end, if some files are also corrupted locally.
     """
     transport = FolderTransport(target)
     memory_of(folder.path, str(target), transport)
@@ -50,7 +52,7 @@ def back_up(folder: DataFolder, database: Database, target: Path) -> Iterator[tu
         yield whole, len(paths)
     elsewhere = set(map(object_path, images_elsewhere(folder.path)))
     for path in [path for path in left & elsewhere if not (folder.path / path).exists()]:
-        transport.set_aside(path)  # so that whoever has it whole sends it again
+        transport.set_aside(path)  # A device with an intact copy can then push it again.
         left.remove(path)
         paths.remove(path)
     yield len(paths) - len(left), len(paths)
@@ -62,7 +64,7 @@ def back_up(folder: DataFolder, database: Database, target: Path) -> Iterator[tu
 
 
 def not_in_copy(folder: DataFolder, database: Database, target: Path) -> tuple[NotCopied, ...]:
-    """Images that were let go here, and that the copy does not have, or not whole."""
+    """Return the offloaded images that the backup does not have."""
     gone = _let_go(folder, target)
     rows, belong = (named_files(database), owners(database)) if gone else ({}, {})
     return tuple(

@@ -23,36 +23,41 @@ from fieldcam.sync.names import REFUSED_FOLDER
 from fieldcam.sync.wholeness import is_whole
 
 MAX_FILES = 5_000_000
-"""Of a tree; a season of ten crews has some 300,000."""
+"""The limit per remote. A season of ten crews has about 300,000 files."""
 
 LEFT_OVER_S = 24 * 3600.0
-"""A file that was begun so long ago will not be finished, whichever clock the disk goes by."""
+"""The age at which a temporary file is abandoned, allowing for a wrong clock."""
 
 
 class FolderTransport:
-    """Every copy is read back from the disk before it counts."""
+    """A transport to a folder, which verifies every copy by reading it back from disk."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
 
     def list(self, *folders: str) -> dict[str, int]:
+        """Return the size of each file under these folders."""
         found = chain.from_iterable(self._files(self.folder / each) for each in folders)
         return dict(islice(found, MAX_FILES))
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
+        """Copy files to the folder, yielding each path once it is verified."""
         with self._room():
             self._make_way(paths)
             yield from _each(_keep, root, self.folder, paths)
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
+        """Copy files from the folder, yielding each path once it has arrived."""
         yield from _each(_take, self.folder, root, paths)
 
     def write(self, path: str, content: bytes) -> None:
+        """Write one file, replacing any existing one."""
         _check_inside(self.folder, path)
         with self._room():
             write_durably(self.folder / path, content)
 
     def set_aside(self, path: str) -> None:
+        """Move a corrupted file to the `refused` folder."""
         target = self.folder / REFUSED_FOLDER / path
         _check_inside(self.folder, f"{REFUSED_FOLDER}/{path}")
         try:
@@ -62,7 +67,7 @@ class FolderTransport:
             raise storage_error(target, error) from error
 
     def _make_way(self, paths: Sequence[str]) -> None:
-        """Damage to a disk leaves folders where files belong, and files where folders do."""
+        """Quarantine folders where files belong and vice versa, as disk corruption leaves them."""
         above = {str(folder) for path in paths for folder in PurePath(path).parents[:-1]}
         for folder in sorted(above):
             if (self.folder / folder).is_file():
@@ -83,14 +88,14 @@ class FolderTransport:
     def _files(self, top: Path) -> Iterator[tuple[str, int]]:
         for folder, folders, names in os.walk(top, followlinks=False):
             relative = Path(folder).relative_to(self.folder)
-            # Links to folders are not walked into, and are told of as other links are.
+            # Links to folders are listed like other links and not followed.
             for name in (*names, *(each for each in folders if Path(folder, each).is_symlink())):
                 if not name.startswith("."):
                     yield str(relative / name), plain_bytes(Path(folder, name))
 
 
 def plain_bytes(path: Path) -> int:
-    """The size of a file; 0 for what is none."""
+    """Return the size of a regular file, or 0 for anything else."""
     with suppress(OSError):
         seen = path.lstat()
         if stat.S_ISREG(seen.st_mode):
@@ -99,7 +104,7 @@ def plain_bytes(path: Path) -> int:
 
 
 def _keep(source: Path, target: Path) -> bool:
-    """Whether the file is there now and is what its name says."""
+    """Copy a file if necessary, and return whether the target is intact."""
     if is_whole(target):
         return True
     with suppress(SourceUnreadable):
@@ -113,13 +118,13 @@ def _keep(source: Path, target: Path) -> bool:
 
 
 def _check_inside(folder: Path, path: str) -> None:
-    """Whoever brought the tree may have put a link in place of one of its folders."""
+    """Raise InputError if a symbolic link leads out of the untrusted folder."""
     if not (folder / path).parent.resolve().is_relative_to(folder.resolve()):
         raise BadInput(f"{(folder / path).parent} leads out of {folder}.", "Delete this link.")
 
 
 def _take(source: Path, target: Path) -> bool:
-    """Nothing but a file of the tree itself: a link may lead anywhere."""
+    """Copy a regular file. Links are skipped because they can point anywhere."""
     if source.is_symlink() or not source.is_file():
         return False
     try:
@@ -130,7 +135,7 @@ def _take(source: Path, target: Path) -> bool:
 
 
 def _sweep(folder: Path) -> None:
-    """Delete what copies left that were cut; another machine may be at its own right now."""
+    """Delete old temporary files. Recent ones may belong to another machine's running copy."""
     for cut in folder.glob(PARTS):
         with suppress(OSError):
             if time() - cut.stat().st_mtime > LEFT_OVER_S:
@@ -140,7 +145,7 @@ def _sweep(folder: Path) -> None:
 def _each(
     place: Callable[[Path, Path], bool], source: Path, target: Path, paths: Sequence[str]
 ) -> Iterator[str]:
-    """The paths whose files were placed; their names are durable when this has ended."""
+    """Transfer files and yield the paths that succeed, then sync their folders."""
     folders = {(target / path).parent for path in paths}
     try:
         for path in {path.rpartition("/")[0]: path for path in paths}.values():

@@ -1,7 +1,7 @@
-"""A file of rows: JSON, one object a line; the first says whose rows they are.
+"""Log files: bounded batches of one device's rows as JSON Lines, after a header line.
 
-Whoever reads one takes nothing on trust: kinds and columns are looked up in what this
-version knows, never taken from the text.
+Logs are untrusted. Tables and columns are looked up in this version's registry and never taken from
+the file.
 """
 
 from collections.abc import Sequence
@@ -24,33 +24,33 @@ _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 
 
 class RowsRefused(ValueError):
-    """Why a file of rows is left out, in a sentence for the office."""
+    """A log file is rejected. The message gives the reason."""
 
 
 class LogHeader(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The first line."""
+    """The first line of a log file."""
 
     form: int
     schema: int
-    """How many steps the tables of the writer had been through."""
+    """The schema version of the writer's database."""
     data: DataKind
     device: EntryId
 
 
 @dataclass(frozen=True, slots=True)
 class LogFile:
-    """A file of rows with its name."""
+    """A serialized log file and its name."""
 
     name: LogName
     content: bytes
     objects: tuple[str, ...]
-    """Names of the files that its rows rest on, each once."""
+    """The distinct object files that its rows reference."""
     pictures: int
-    """That it has rows of."""
+    """The number of captures in it."""
 
 
 def dump_log(device: EntryId, data: DataKind, rows: Sequence[LoggedRow]) -> LogFile:
-    """Rows of a device that follow each other."""
+    """Serialize consecutive rows of one device."""
     encoder = msgspec.json.Encoder()
     header = LogHeader(FORM, SCHEMA_VERSION, data, device)
     content = b"".join(encoder.encode(line) + b"\n" for line in (header, *rows))
@@ -60,7 +60,7 @@ def dump_log(device: EntryId, data: DataKind, rows: Sequence[LoggedRow]) -> LogF
 
 
 def header_of(content: bytes) -> LogHeader:
-    """Raises RowsRefused where it is no file of rows, or one of a newer fieldcam."""
+    """Parse a log's header, raising InvalidLogError if it is invalid or too new."""
     try:
         header = msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
     except _UNREADABLE as error:
@@ -71,7 +71,7 @@ def header_of(content: bytes) -> LogHeader:
 
 
 def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
-    """Raises RowsRefused where it is not what its name says, or not for data of this kind."""
+    """Parse a log, raising InvalidLogError unless it matches its name and the data kind."""
     if sha256(content).hexdigest() != name.sha256:
         raise RowsRefused(DAMAGED)
     header = header_of(content)
@@ -96,7 +96,7 @@ def _decode_rows(lines: bytes, schema: int) -> tuple[LoggedRow, ...]:
 
 
 def _are_counted(name: LogName, rows: Sequence[LoggedRow]) -> bool:
-    """Every number that the name stands for, and no other."""
+    """Return whether the rows have exactly the sequence numbers in the log's name."""
     return len(rows) == name.last - name.first + 1 and all(
         row.seq == seq for seq, row in enumerate(rows, name.first)
     )

@@ -25,21 +25,22 @@ from fieldcam.sync.receipts import Receipt, read_receipt
 from fieldcam.sync.transport import Transport
 
 MAX_RECEIPTS = 1000
-"""Of all offices about all devices; a crew with one office has some ten."""
+"""The limit over all offices and devices. A crew with one office has about ten."""
 
 
 def look_at(data: Path, database: Database, transport: Transport, target: str) -> TargetMemory:
-    """Remember what lies there of what was sent or came from there, and what an office says.
+    """Update a remote's saved state from its file listing and receipts.
 
-    Raises RemoteUnreachable where it is another place than the one that was synced to.
+    Raises:
+        RemoteUnreachableError: If it is not the folder that was synced to before.
     """
     memory = memory_of(data, target, transport)
     there = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
     taken, copied = taken_logs(database), copied_devices(database)
-    # A twin's row may have the number of one that was never sent from here.
+    # A clone's row may share its number with a local row that was never pushed.
     of_copies = {path for path in taken - memory.sent if path.split("/")[1] in copied}
     sent = frozenset(path for path in memory.sent | taken - of_copies if there.get(path))
-    # What this folder says as an office is no word of another place.
+    # Receipts that this folder wrote as an office confirm nothing.
     own, devices = place_of(FolderTransport(data)), last_numbers(database)
     receipts = [
         name.path
@@ -66,13 +67,13 @@ def _fetched(transport: Transport, receipts: Sequence[str]) -> dict[str, Receipt
 
 
 def note(data: Path, memory: TargetMemory, *, arrived: bool) -> None:
-    """A place that nothing ever came to may be a slip of the pen, which no timer should go to."""
+    """Save a remote's state, unless it never received anything and may be a typo."""
     if arrived or memory.sent or memory.of_copies or is_known(data, memory.target, memory.place):
         remember(data, memory)
 
 
 def _lacking(database: Database, sizes: Mapping[str, int], sent: RowNumbers) -> frozenset[str]:
-    """What these rows rest on and is not among these files, or of another size."""
+    """Return the objects that these rows reference and that are missing or differ in size."""
     if not sent.ranges:
         return frozenset()
     return frozenset(

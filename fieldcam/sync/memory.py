@@ -1,6 +1,6 @@
-"""What a data folder remembers of the places that it was synced to: `sync/<hash>.json` each.
+"""The saved state of each remote (`sync/<hash>.json`), and the receipts from offices.
 
-Two sticks that are plugged in by turns lie at one path, and are two places.
+Two USB drives that are mounted at the same path in turn count as two remotes.
 """
 
 from datetime import datetime
@@ -16,32 +16,32 @@ from fieldcam.sync.receipts import Receipt
 
 
 class TargetMemory(msgspec.Struct, frozen=True):
-    """Of one target. Losing it costs a longer sync, and nothing else."""
+    """The saved state of one remote. Losing it only makes the next sync slower."""
 
     target: str
-    """As it was given."""
+    """The address as the user gave it."""
     place: str = ""
-    """The id that lies there, where it is a folder."""
+    """The ID stored on the remote, if it is a folder."""
     reached_at: datetime | None = None
     sent: frozenset[str] = frozenset()
-    """Paths of logs that lie there, with the objects that they rest on."""
+    """The paths of the logs on the remote, whose objects were pushed before them."""
     of_copies: frozenset[str] = frozenset()
-    """Logs there that were taken in, of a device that several machines count their rows as."""
+    """The logs on the remote that were ingested from cloned devices."""
     lacking: frozenset[str] = frozenset()
-    """Names of objects that do not lie there, or with another size, though their rows do."""
+    """The objects that are missing or differ in size there although their rows are present."""
     shares_disk: bool = False
-    """Whether it was lost with the disk of the data folder when it was last reached."""
+    """Whether it was on the same disk as the data folder when last reached."""
     receipts: dict[str, Receipt] = {}
-    """Of all offices that looked there, by their paths."""
+    """The receipts of all offices on the remote, by path."""
 
     @property
     def rows(self) -> RowNumbers:
-        """The numbers of all rows that lie there."""
+        """The sequence numbers of all rows on the remote."""
         return RowNumbers.of(self.sent)
 
     @property
     def refused(self) -> frozenset[str]:
-        """What an office left out and none has taken in: of which device, and why."""
+        """The device and reason of each log that an office rejected and none ingested."""
         taken = frozenset().union(*(receipt.taken for receipt in self.receipts.values()))
         return frozenset(
             f"device {Path(about).name[:8]}: {why}"
@@ -52,39 +52,39 @@ class TargetMemory(msgspec.Struct, frozen=True):
 
 
 def recall(data: Path, target: str, place: str) -> TargetMemory:
-    """What is remembered of a target, where this place lies there; empty: it is no folder."""
+    """Load a remote's state. `remote_id` is empty unless the remote is a folder."""
     return _read(_file(data, target, place)) or TargetMemory(target, place)
 
 
 def recall_all(data: Path) -> tuple[TargetMemory, ...]:
-    """The one that was reached last first."""
+    """Load the states of all remotes, most recently reached first."""
     found = [memory for path in (data / MEMORY_FOLDER).glob("*.json") if (memory := _read(path))]
     return tuple(sorted(found, key=_reached, reverse=True))
 
 
 def known_targets(data: Path) -> tuple[str, ...]:
-    """Each once, the one that was reached last first."""
+    """Return the distinct remote addresses, most recently reached first."""
     return tuple(dict.fromkeys(memory.target for memory in recall_all(data)))
 
 
 def is_known(data: Path, target: str, place: str) -> bool:
-    """Whether anything is remembered of it."""
+    """Return whether a remote has a saved state."""
     return _file(data, target, place).exists()
 
 
 def forget(data: Path, target: str) -> None:
-    """From now on it is a new target; what lies there stays."""
+    """Delete a remote's saved state. The files on the remote are kept."""
     for memory in recall_all(data):
         if memory.target == target:
             _file(data, target, memory.place).unlink(missing_ok=True)
 
 
 def remember(data: Path, memory: TargetMemory) -> None:
-    """Make it durable, in place of what was remembered of the same."""
+    """Durably save a remote's state."""
     content = msgspec.json.encode(memory, order="deterministic")
     write_durably(_file(data, memory.target, memory.place), content)
     if memory.place:
-        # A folder that got its id only now.
+        # Remove the state saved before the folder had an ID.
         _file(data, memory.target, "").unlink(missing_ok=True)
 
 

@@ -1,8 +1,8 @@
-"""How the files of a tree are called; no other name is ever read, nor followed to a path.
+"""The file layout of a remote. Files with any other name are never read.
 
-`log/<device>/<first>-<last>-<sha256>.jsonl` holds rows of one device by their numbers,
-`objects/aa/<sha256>.<ending>` the images that these name, and
-`receipts/<office>/<device>.json` what one office says of them. The first two are never changed.
+`log/<device>/<first>-<last>-<sha256>.jsonl` holds a range of one device's rows, and
+`objects/aa/<sha256>.<suffix>` holds the images that they reference. Both are immutable.
+`receipts/<office>/<device>.json` holds an office's receipt for a device.
 """
 
 import re
@@ -16,9 +16,9 @@ from fieldcam.values import EntryId
 
 LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER = "log", "objects", "receipts"
 REFUSED_FOLDER = "refused"
-"""Where damaged files lie, for whoever wants to look at them."""
+"""The quarantine folder for corrupted files."""
 PLACE_FILE = "fieldcam-place"
-"""Its content tells this folder from another one that is called so later."""
+"""The file with the ID that distinguishes this folder from another at the same path."""
 _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _LOG = re.compile(
     rf"{LOG_FOLDER}/({_UUID})/([1-9]\d{{0,14}})-([1-9]\d{{0,14}})-([0-9a-f]{{64}})\.jsonl", re.ASCII
@@ -29,22 +29,22 @@ _RECEIPT = re.compile(rf"{RECEIPT_FOLDER}/({_UUID})/({_UUID})\.json", re.ASCII)
 
 @dataclass(frozen=True, slots=True, order=True)
 class LogName:
-    """A file of rows."""
+    """The parsed name of a log file."""
 
     device: EntryId
     first: int
-    """The number of its first row, counted by the device."""
+    """The sequence number of the first row."""
     last: int
     sha256: str
 
     @property
     def path(self) -> str:
-        """In the tree."""
+        """The path on the remote."""
         return f"{LOG_FOLDER}/{self.device}/{self.first}-{self.last}-{self.sha256}.jsonl"
 
     @classmethod
     def parse(cls, path: str) -> Self | None:
-        """None where no file of rows is called so."""
+        """Parse a path, or return None if it is not a log name."""
         found = _LOG.fullmatch(path)
         if found is None or int(found[2]) > int(found[3]):
             return None
@@ -53,49 +53,49 @@ class LogName:
 
 @dataclass(frozen=True, slots=True, order=True)
 class ReceiptName:
-    """A file of one office about one device: no office writes over what another says."""
+    """The parsed name of a receipt. Each office has its own receipt per device."""
 
     office: str
-    """The id of its data folder, as of any place."""
+    """The ID of the office's data folder."""
     device: EntryId
 
     @property
     def path(self) -> str:
-        """In the tree, and in the office's data folder."""
+        """The path on the remote and in the office's data folder."""
         return f"{RECEIPT_FOLDER}/{self.office}/{self.device}.json"
 
     @classmethod
     def parse(cls, path: str) -> Self | None:
-        """None where no receipt is called so."""
+        """Parse a path, or return None if it is not a receipt name."""
         found = _RECEIPT.fullmatch(path)
         return None if found is None else cls(found[1], found[2])
 
 
 def is_object(name: str) -> bool:
-    """Whether a file under `objects/` may be called so."""
+    """Return whether this is a valid object name."""
     return _OBJECT.fullmatch(name) is not None
 
 
 def object_path(name: str) -> str:
-    """In the tree, as in every data folder."""
+    """Return an object's relative path on a remote or in a data folder."""
     return f"{OBJECT_FOLDER}/{name[:2]}/{name}"
 
 
 def content_of(path: str) -> str:
-    """The SHA-256 that the name of a log or an object promises."""
+    """Return the SHA-256 in the name of a log or object."""
     return path.rpartition("/")[2].partition(".")[0].rpartition("-")[2]
 
 
 @dataclass(frozen=True, slots=True)
 class RowNumbers:
-    """Numbers of rows, by the devices that counted them."""
+    """A set of sequence numbers per device."""
 
     ranges: Mapping[EntryId, tuple[tuple[int, int], ...]]
-    """First and last ones, rising and apart from each other."""
+    """Sorted, disjoint (first, last) ranges."""
 
     @classmethod
     def of(cls, paths: Iterable[str]) -> Self:
-        """Those that these logs hold."""
+        """Return the sequence numbers that these logs contain."""
         found: dict[EntryId, list[tuple[int, int]]] = {}
         for log in sorted(log for path in paths if (log := LogName.parse(path))):
             ranges = found.setdefault(log.device, [(0, 0)])
@@ -107,18 +107,18 @@ class RowNumbers:
         return cls({device: tuple(ranges) for device, ranges in found.items()})
 
     def __contains__(self, row: tuple[EntryId, int]) -> bool:
-        """Whether this device's row of this number is among them."""
+        """Return whether a (device, sequence number) pair is in the set."""
         device, seq = row
         ranges = self.ranges.get(device, ())
         place = bisect_right(ranges, seq, key=lambda each: each[0])
         return place > 0 and seq <= ranges[place - 1][1]
 
     def gaps(self, device: EntryId) -> tuple[tuple[int, int], ...]:
-        """Numbers before and between those of the device."""
+        """Return a device's missing ranges below its highest number."""
         ranges = self.ranges.get(device, ())
         return tuple((one[1] + 1, other[0] - 1) for one, other in pairwise(ranges))
 
     def last(self, device: EntryId) -> int:
-        """The highest one; 0 where there is none."""
+        """Return a device's highest number, or 0 if it has none."""
         ranges = self.ranges.get(device, ())
         return ranges[-1][1] if ranges else 0

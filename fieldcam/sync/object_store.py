@@ -1,6 +1,7 @@
-"""A tree in an object store that speaks S3: each file is one request, which no cut leaves half.
+"""The transport for S3-compatible object stores. Each file is one atomic request.
 
-Address and keys are those of the usual variables, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL.
+The endpoint and credentials come from the usual variables, such as AWS_ENDPOINT_URL and
+AWS_ACCESS_KEY_ID.
 """
 
 from __future__ import annotations
@@ -25,16 +26,16 @@ if TYPE_CHECKING:
 
 
 CONNECT, ANSWER = timedelta(seconds=15), timedelta(seconds=120)
-"""How long a connection and a request may take."""
+"""The connection and request timeouts."""
 _NO_KEYS = ("169.254.", "MissingAccessKeyId", "MissingSecretAccessKey")
-"""The first is where obstore looks last: only machines in Amazon's halls find keys there."""
+"""The first is the EC2 metadata address, where obstore looks for credentials last."""
 
 
 class ObjectStoreTransport:
-    """Files are only ever created, so that nothing that arrived can be changed."""
+    """A transport to an S3 bucket, which never overwrites logs or objects."""
 
     def __init__(self, url: str) -> None:
-        """`url` is s3://BUCKET/DIR; raises ExtraMissing without obstore."""
+        """Connect to s3://BUCKET/DIR, raising MissingExtraError if obstore is not installed."""
         try:
             from obstore.store import S3Store
         except ImportError as error:
@@ -54,6 +55,7 @@ class ObjectStoreTransport:
             )
 
     def list(self, *folders: str) -> dict[str, int]:
+        """Return the size of each file under these folders."""
         import obstore
 
         with _remote_errors():
@@ -63,20 +65,24 @@ class ObjectStoreTransport:
             }
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
+        """Upload files, yielding each path once it is stored."""
         with _remote_errors():
             yield from placed(partial(self._create, root), paths)
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
+        """Download files, yielding each path once it has arrived."""
         with _remote_errors():
             yield from placed(partial(self._fetch, root), paths)
 
     def write(self, path: str, content: bytes) -> None:
+        """Write one file, replacing any existing one."""
         import obstore
 
         with _remote_errors():
             obstore.put(self._store, path, content)
 
     def set_aside(self, path: str) -> None:
+        """Move a corrupted file to the `refused` folder."""
         import obstore
 
         with _remote_errors():
@@ -109,7 +115,7 @@ class ObjectStoreTransport:
 
 @contextmanager
 def _remote_errors() -> Iterator[None]:
-    """The store's errors as sentences."""
+    """Translate obstore's errors into RemoteError."""
     from obstore.exceptions import BaseError, GenericError
 
     try:

@@ -1,6 +1,6 @@
-"""The office: a data folder that gathers what several laptops bring into its inbox.
+"""The office: a data folder that collects what several laptops push to its inbox.
 
-It takes in rows of devices that somebody there has named, and answers each with a receipt.
+It ingests rows only from devices that have been named, and writes a receipt for each device.
 """
 
 from collections import Counter
@@ -42,22 +42,22 @@ NAMED_SINCE = "what came before it was named; `fieldcam office ingest` of that i
 
 @dataclass(frozen=True, slots=True)
 class DeviceStanding:
-    """One laptop, as the office sees it."""
+    """The status of one laptop at the office."""
 
     device: EntryId
     name: str
-    """That the office gave it; empty: none, so that its rows wait."""
+    """The name given by the office. The rows of an unnamed device are not ingested."""
     rows: DeviceRows
     gaps: tuple[tuple[int, int], ...]
-    """Numbers of rows that did not come, while later ones did."""
+    """The ranges of missing sequence numbers."""
     missing: int
-    """Image files that did not come."""
+    """The number of missing image files."""
     refused: tuple[str, ...]
 
 
 @contextmanager
 def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
-    """The office's data folder, made for the inbox's kind of pictures where it is new."""
+    """Open the office's data folder, creating it for the inbox's kind of data if necessary."""
     folder = database.parent
     check_tree(inbox)
     kind = kind_of(folder)
@@ -76,13 +76,13 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
 
 
 def ingest(store: Store, inbox: Inbox) -> Taken:
-    """Take in what came since the last time, and answer with a receipt for each device.
+    """Ingest the new files in an inbox and write a receipt for each device.
 
-    A stick that takes no writing is no failure: its receipts wait for the next look.
+    A read-only inbox is not an error. Its receipts are written on a later run.
     """
-    # A laptop may be the office too, and knows itself.
+    # A laptop that is also the office admits itself.
     known = frozenset({*device_names(store.database), store.identity.device})
-    # Who passes on the rows of a copied disk names them by what stands for the copy.
+    # Forwarded rows of a cloned disk carry the clone's derived ID.
     admitted = known.union(*map(copies_of, known))
     found = take(store, inbox, admitted.__contains__)
     office = marked_place(FolderTransport(store.folder.path))
@@ -105,14 +105,14 @@ def ingest(store: Store, inbox: Inbox) -> Taken:
 
 
 def is_second(store: Store, inbox: Inbox) -> bool:
-    """Whether other offices answered there and this one never did, as after a slip of the pen."""
+    """Return whether only other offices have receipts in an inbox, which suggests a typo."""
     names = map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER))
     offices = {name.office for name in names if name}
     return bool(offices) and place_of(FolderTransport(store.folder.path)) not in offices
 
 
 def name_device(store: Store, beginning: str, name: str) -> EntryId:
-    """Admit the device whose id begins so, of those that brought something."""
+    """Name and admit the device whose ID has this prefix, among those seen in an inbox."""
     if not beginning.strip():
         raise BadInput("Which device is to be named?", "`fieldcam office status` lists them.")
     seen = [device for device in answers_of(store.folder.path) if device.startswith(beginning)]
@@ -132,7 +132,7 @@ def name_device(store: Store, beginning: str, name: str) -> EntryId:
 
 
 def device_standings(database: Database, data: Path) -> tuple[DeviceStanding, ...]:
-    """Every device that brought something, or was named."""
+    """Return the status of every device that has pushed something or was named."""
     names, answers = device_names(database), answers_of(data)
     if (own := this_device(database)) in answers:
         names.setdefault(own, "this machine")
@@ -144,7 +144,7 @@ def device_standings(database: Database, data: Path) -> tuple[DeviceStanding, ..
         if copy in there
     }
     names |= copies
-    # What was refused is told with its reason, and is no gap.
+    # Rejected logs are reported with their reason and not as gaps.
     refused = (path for receipt in answers.values() for path in receipt.refused)
     numbers = RowNumbers.of({*taken_logs(database), *refused})
     missing = {(each.device, each.name) for each in missing_objects(database, data)}
@@ -154,7 +154,7 @@ def device_standings(database: Database, data: Path) -> tuple[DeviceStanding, ..
             device=device,
             name=names.get(device, ""),
             rows=device_rows(database, device),
-            # A copy goes on with the numbers of its original.
+            # A clone continues the sequence numbers of its original.
             gaps=() if device in copies else numbers.gaps(device),
             missing=missed[device],
             refused=_reasons(answers.get(device, Receipt()), named=device in names),
@@ -169,21 +169,21 @@ def _reasons(receipt: Receipt, *, named: bool) -> tuple[str, ...]:
 
 
 def answers_of(data: Path) -> dict[EntryId, Receipt]:
-    """The last receipt for each device, as the office kept it; empty for what is no office."""
+    """Return the office's latest receipt for each device. Other folders have none."""
     return {
         path.stem: read_receipt(path) for path in sorted(data.glob(f"{RECEIPT_FOLDER}/*/*.json"))
     }
 
 
 def _receipts(store: Store, found: Taken, admitted: frozenset[EntryId]) -> dict[EntryId, Receipt]:
-    """For each device that the tree has logs of."""
+    """Build a receipt for each device that has logs in the inbox."""
     refused: dict[EntryId, dict[str, str]] = {device: {} for device in found.devices}
     for log, why in {**found.refused, **found.partly}.items():
         refused[log.device][log.path] = why
     for path in found.strange:
         if (of_device := refused.get(path.split("/")[1])) is not None:
             of_device[path] = MISNAMED
-    # A laptop may have taken in rows by itself, for which nobody here answers.
+    # Do not confirm rows that a laptop pulled without admitting their device.
     logs = [log for log in map(LogName.parse, taken_logs(store.database)) if log]
     taken = [log for log in logs if log.device in admitted]
     missing = missing_objects(store.database, store.folder.path)

@@ -12,14 +12,14 @@ from fieldcam.sync.names import RowNumbers
 from fieldcam.values import DataKind, EntryId
 
 MAX_ROWS, MAX_READINGS = 2000, 25
-"""A reading takes some 100 KB, and a transfer that was cut goes on after the last file."""
+"""A result takes about 100 KB, and an interrupted transfer resumes after the last file."""
 _NO_END = 2**62
 
 
 def logs_beside(
     database: Database, data: DataKind, device: EntryId, sent: RowNumbers
 ) -> Iterator[LogFile]:
-    """What a device wrote that is not in these, the oldest first."""
+    """Yield log files with a device's rows that are not in `sent`, oldest first."""
     for first, last in (*sent.gaps(device), (sent.last(device) + 1, _NO_END)):
         after = first - 1
         while found := rows_between(database, device, after, last, MAX_ROWS, MAX_READINGS):
@@ -29,6 +29,6 @@ def logs_beside(
 
 
 def _without_gap(found: Sequence[LoggedRow]) -> Iterator[list[LoggedRow]]:
-    """Rows of others may be missing here, and no file may stand for those that it lacks."""
+    """Split rows into consecutive runs, so that no log claims rows that it lacks."""
     for _, together in groupby(enumerate(found), key=lambda each: each[1].seq - each[0]):
         yield [row for _, row in together]

@@ -25,7 +25,7 @@ MOUNTS = Path("/proc/self/mounts")
 
 
 def place_of(transport: Transport) -> str:
-    """The id that lies in the folder; empty where none does, and for what is no folder."""
+    """Return a folder's remote ID, or an empty string if it has none or is not a folder."""
     if isinstance(transport, FolderTransport):
         with suppress(BadInput, ValueError):
             return str(UUID(read_foreign(transport.folder / PLACE_FILE, PLACE).decode().strip()))
@@ -33,7 +33,7 @@ def place_of(transport: Transport) -> str:
 
 
 def marked_place(transport: Transport) -> str:
-    """The same, with a new id for a folder that has none."""
+    """Return a folder's remote ID, creating one if necessary."""
     known = place_of(transport)
     if known or not isinstance(transport, FolderTransport):
         return known
@@ -43,11 +43,14 @@ def marked_place(transport: Transport) -> str:
 
 
 def memory_of(data: Path, target: str, transport: Transport) -> TargetMemory:
-    """What is remembered of the place that lies there now.
+    """Load the saved state of the remote that is currently at this address.
 
-    Another stick in the same place needs no word. Raises RemoteUnreachable for a folder that is
-    none of those that were synced to: a stick that is unplugged may leave an empty one, and
-    BadInput for the data folder itself.
+    Another mounted drive at the same path is accepted silently.
+
+    Raises:
+        RemoteUnreachableError: If the folder is not one that was synced to, such as the empty mount
+            point of an unplugged drive.
+        InputError: If the remote is or lies inside a data folder.
     """
     if isinstance(transport, FolderTransport):
         _check_elsewhere(data, transport.folder)
@@ -65,7 +68,7 @@ def memory_of(data: Path, target: str, transport: Transport) -> TargetMemory:
 
 
 def check_still_there(target: str, place: str, transport: Transport) -> None:
-    """Raises RemoteUnreachable for a pulled stick, whose files would go to this machine's disk."""
+    """Raise RemoteUnreachableError if the drive was unplugged, to avoid writing locally."""
     if place_of(transport) != place:
         raise RemoteUnreachable(
             f"{target} went away meanwhile.", "Plug it in and sync again; what arrived stays."
@@ -81,7 +84,7 @@ def _check_elsewhere(data: Path, folder: Path) -> None:
 
 
 def check_tree(transport: Transport) -> None:
-    """Raises BadInput for a data folder, whose app would take what others put there for its own."""
+    """Raise InputError for a data folder, whose app would adopt pushed files as orphans."""
     if isinstance(transport, FolderTransport) and kind_of(transport.folder) is not None:
         raise BadInput(
             f"{transport.folder} is a data folder, which others neither send to nor take from.",
@@ -91,22 +94,23 @@ def check_tree(transport: Transport) -> None:
 
 
 def shares_disk(data: Path, target: str) -> bool:
-    """Whether a target is a folder that is lost with the disk of the data folder."""
+    """Return whether a remote is a folder on the same disk as the data folder."""
     folder = Path(target)
     return folder.is_dir() and disk_of(folder) == disk_of(data)
 
 
 def way_between(inbox: Transport, data: Path) -> str:
-    """From an inbox to an office's pictures: on one stick it is the same wherever that is."""
+    """Return the office's data folder relative to the inbox, which survives remounting."""
     if isinstance(inbox, FolderTransport):
         return spelled_out(os.path.relpath(data.resolve(), inbox.folder.resolve()))
     return spelled_out(str(data))
 
 
 def disk_of_office(target: str, path: str, receipt: Receipt) -> str | None:
-    """The disk with the pictures of an office, whose receipt lies at this path of a target.
+    """Identify the disk of the office whose receipt is at `path` on a remote.
 
-    Another machine's is called by the office's id; None: a disk of this machine, unknown which.
+    Returns the office's ID if it is on another machine, and None if it is on an unknown disk of
+    this one.
     """
     name, folder = ReceiptName.parse(path), (Path(target).resolve() / receipt.folder).resolve()
     office = "" if name is None else name.office
@@ -116,15 +120,15 @@ def disk_of_office(target: str, path: str, receipt: Receipt) -> str | None:
 
 
 def disk_of(folder: Path) -> str:
-    """The drive below a folder's file system: another partition of it is no other disk."""
+    """Identify the physical drive that holds a folder. All its partitions count as one."""
     device = _device_of(folder)
-    while below := next((device / "slaves").glob("*"), None):  # encrypted, or a logical volume
+    while below := next((device / "slaves").glob("*"), None):  # An encrypted or logical volume.
         device = below.resolve()
     return str(device.parent if (device / "partition").exists() else device)
 
 
 def _device_of(folder: Path) -> Path:
-    """The parts of a btrfs have numbers that no device has, and go by what was mounted."""
+    """Return a folder's block device, using the mount table for btrfs's virtual numbers."""
     number, top = folder.stat().st_dev, folder.resolve()
     device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
     if not device.exists():

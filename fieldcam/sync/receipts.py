@@ -13,29 +13,29 @@ FORM = 1
 
 
 class Receipt(msgspec.Struct, frozen=True):
-    """Written anew after each look into an inbox that has files of the device."""
+    """An office's report on one device's files, rewritten after each ingest."""
 
     office: str = ""
-    """The machine's name."""
+    """The office's host name."""
     folder: str = ""
-    """Of its pictures, by the way that leads there from where the receipt lies."""
+    """The path of the office's data folder, relative to the inbox."""
     written_at: datetime | None = None
     taken: frozenset[str] = frozenset()
-    """Paths of the logs whose rows are in the office's database."""
+    """The paths of the logs that the office has ingested."""
     missing: frozenset[str] = frozenset()
-    """Names of the objects that these rows rest on and that did not come, or came damaged."""
+    """The referenced objects that are missing or arrived corrupted."""
     refused: dict[str, str] = {}
-    """Why other logs were not taken in, by their paths."""
+    """The reason for each rejected log, by path."""
     form: int = FORM
 
 
 def dump_receipt(receipt: Receipt) -> bytes:
-    """As JSON."""
+    """Serialize a receipt as JSON."""
     return msgspec.json.encode(receipt, order="deterministic")
 
 
 def read_receipt(path: Path) -> Receipt:
-    """One that cannot be read confirms nothing, and says why."""
+    """Read a receipt. An unreadable one confirms nothing and holds the reason in `refused`."""
     try:
         receipt = msgspec.json.decode(read_foreign(path, RECEIPT), type=Receipt)
     except (BadInput, msgspec.DecodeError, UnicodeDecodeError, RecursionError):

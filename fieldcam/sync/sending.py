@@ -1,4 +1,4 @@
-"""Sends what a place does not have yet: the images first, then the rows that name them."""
+"""Pushing to a remote: first the images, then the rows that reference them."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
@@ -29,19 +29,19 @@ from fieldcam.sync.transport import Transport
 from fieldcam.values import DataKind
 
 AHEAD = 16
-"""Files of rows that are made while images are on their way: up to 40 MB."""
+"""The number of logs prepared while images upload, which takes up to 40 MB."""
 
 
 class SyncProgress(NamedTuple):
-    """How many of the pictures that a place does not have yet have arrived."""
+    """The number of captures pushed, out of those that the remote lacked."""
 
     pictures: int
     of: int
-    """In the end those that did: a picture that is damaged here goes nowhere."""
+    """The total. The last update excludes captures that are corrupted locally."""
 
 
 class _Batch(NamedTuple):
-    """Objects, and the rows that rest on them where these are not there yet."""
+    """Objects to push, with the log that references them unless it was pushed before."""
 
     objects: tuple[str, ...]
     pictures: int
@@ -51,10 +51,10 @@ class _Batch(NamedTuple):
 def send(
     folder: DataFolder, database: Database, transport: Transport, target: str
 ) -> Iterator[SyncProgress]:
-    """Bring a target up to date, and read back what an office said there.
+    """Update a remote and read its receipts, yielding progress.
 
-    What was sent before a cut stays sent; calling it again goes on from there. What was sent
-    earlier is looked for by name and size, and sent again where it lacks or differs.
+    An interrupted push resumes on the next call. Files pushed earlier are checked by name and size,
+    and pushed again if they are missing or differ.
     """
     data = folder.path
     with TemporaryDirectory() as name:
@@ -72,7 +72,7 @@ def send(
                 new = [path for path in map(object_path, batch.objects) if path not in there]
                 for count, path in enumerate(transport.put(data, new), 1):
                     there.add(path)
-                    batches.make_one()  # the other files are on their way meanwhile
+                    batches.make_one()  # Other files upload in the meantime.
                     yield SyncProgress(done + batch.pictures * count // len(new), total)
                 if batch.log is not None:
                     check_still_there(target, place, transport)
@@ -92,18 +92,18 @@ def send(
                 "Free some space there and sync again; what arrived stays.",
             ) from error
         finally:
-            # Where even this is cut, the next sync looks at what lies there.
+            # If this is interrupted too, the next sync lists the remote.
             note(data, memory, arrived=bool(there))
 
 
 def _damaged(data: Path, transport: Transport, sent: set[str]) -> set[str]:
-    """Names of objects that differ in size there: some places replace nothing that they have."""
+    """Return the objects whose remote size differs. Some remotes never overwrite a file."""
     sizes = transport.list(OBJECT_FOLDER) if sent else {}
     return {path.rpartition("/")[2] for path in sent if sizes.get(path) != plain_bytes(data / path)}
 
 
 def _whole(pictures: Iterable[StoredPicture], memory: TargetMemory) -> int:
-    """How many lie there with their rows and both images."""
+    """Count the captures whose row and both images are on the remote."""
     sent = memory.rows
     return sum(
         (each.device, each.seq) in sent and memory.lacking.isdisjoint(each.files)
@@ -124,7 +124,7 @@ def _bytes_to_come(database: Database, memory: TargetMemory, there: set[str]) ->
 def _batches(
     database: Database, kind: DataKind, memory: TargetMemory, pictures: Sequence[StoredPicture]
 ) -> Iterator[_Batch]:
-    """What has to be sent again, then what is new."""
+    """Yield the objects that must be pushed again, then the new logs."""
     if memory.lacking:
         whole = replace(memory, lacking=frozenset())
         again = _whole(pictures, whole) - _whole(pictures, memory)

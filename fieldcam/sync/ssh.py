@@ -1,7 +1,7 @@
-"""A tree on a host that ssh reaches, by the system's rsync.
+"""The transport for SSH hosts, which uses the system's rsync.
 
-The host's key has to be known, and no password is ever asked for: a laptop in a field, or a
-timer, would wait for it for ever.
+The host key must be known and passwords are never requested, because a timer or an unattended
+laptop would wait forever.
 """
 
 import re
@@ -16,42 +16,44 @@ from fieldcam.sync.wholeness import is_whole
 
 SSH = "ssh -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=15"
 SILENT_S = 60
-"""Without a byte for so long, a transfer has been cut."""
+"""A transfer that is idle for this long has been interrupted."""
 _SETTINGS = ("--times", "--fsync", "--ignore-missing-args")
-"""No part of a file is kept after a cut: a key that may change nothing may not go on with one
-either, and files are small."""
+"""Partial files are not kept: a write-once key cannot resume them, and files are small."""
 _SOME_MISSING = 23
-"""What rsync ends with where a folder or file is not there."""
+"""The exit status of rsync when a file or folder does not exist."""
 _LOST = (10, 12, 30, 35, 255)
-"""What it ends with where the other end cannot be reached, or breaks off."""
+"""The exit statuses of rsync when the host is unreachable or disconnects."""
 _NOT_LET_IN = re.compile(r"Permission denied \([a-z]")
 _REFUSED = re.compile(r"Permission denied|rrsync error|rsync: (command )?not found")
-"""What is said by a host that was reached: trying again later changes nothing."""
+"""Messages from a host that was reached, for which retrying does not help."""
 
 
 @dataclass(frozen=True, slots=True)
 class SshTransport:
-    """rsync writes under a temporary name, and compares what arrived."""
+    """A transport over rsync, which writes under a temporary name and verifies each file."""
 
     target: str
-    """HOST:DIR; the folder is empty for a key that is let into one folder only."""
+    """HOST:DIR, where DIR is empty for a key that is restricted to one folder."""
 
     def list(self, *folders: str) -> dict[str, int]:
-        # The whole tree is asked, since a folder that is not there would be an error.
+        """Return the size of each file under these folders."""
+        # List from the root, because naming a missing folder would be an error.
         only = (*(f"--include=/{each}/***" for each in folders), "--exclude=*")
         lines = _rsync("--recursive", "--list-only", *only, self._there(""), missing_ok=True)
-        # Such as `-rw-r--r--  1,234 2026/05/21 09:00:00 log/name`; folders begin with a d.
+        # Lines look like `-rw-r--r-- 1,234 2026/05/21 09:00:00 log/name`. Folders start with d.
         columns = (line.split(maxsplit=4) for line in lines if line.startswith("-"))
         files = (each for each in columns if len(each) == 5)
         return {each[4]: int("".join(filter(str.isdigit, each[1]))) for each in files}
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
-        # What is damaged here must not take the place of a whole file there.
+        """Upload the files that are intact locally, yielding each path."""
+        # A corrupted local file must not replace an intact remote one.
         here = [path for path in paths if is_whole(root / path)]
         yield from _copied(here, f"{root}/", self._there(""))
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
-        # A file is named when it begins to come.
+        """Download files, yielding the paths that arrived."""
+        # rsync prints a name when its transfer starts, so wait for the end.
         came = list(_copied(paths, self._there(""), f"{root}/"))
         yield from (path for path in came if (root / path).is_file())
 
@@ -61,7 +63,7 @@ class SshTransport:
 
 
 def _copied(paths: Sequence[str], source: str, target: str) -> Iterator[str]:
-    """Each path once: as it is copied, or at the end where it was there already."""
+    """Copy files, yielding each path as it is copied, or at the end if it already existed."""
     left = dict.fromkeys(paths)
     if not left:
         return
@@ -73,7 +75,7 @@ def _copied(paths: Sequence[str], source: str, target: str) -> Iterator[str]:
 
 
 def _rsync(*arguments: str, given: Iterable[str] = (), missing_ok: bool = False) -> Iterator[str]:
-    """The lines that it prints; raises RemoteError where it fails."""
+    """Run rsync and yield its output lines, raising RemoteError if it fails."""
     command = ["rsync", f"--rsh={SSH}", f"--timeout={SILENT_S}", *arguments]
     with TemporaryFile("w+") as names, TemporaryFile("w+") as said:
         names.writelines(f"{name}\n" for name in given)
@@ -97,7 +99,7 @@ def _rsync(*arguments: str, given: Iterable[str] = (), missing_ok: bool = False)
 
 
 def _failure(status: int, said: str) -> RemoteError | TargetFull:
-    """The first line says what is the matter; those after it what rsync made of that."""
+    """Convert an rsync failure to an error. The first line of stderr gives the cause."""
     lines = [line for line in said.splitlines() if line.strip()]
     why = lines[0].removeprefix("rsync: ").rstrip(".!") if lines else f"rsync ended with {status}"
     if "IDENTIFICATION HAS CHANGED" in said:

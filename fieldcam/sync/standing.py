@@ -1,4 +1,4 @@
-"""How far home the pictures of a data folder are."""
+"""The sync status of a data folder's captures."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -20,56 +20,56 @@ from fieldcam.values import EntryId
 
 @dataclass(frozen=True, slots=True)
 class TargetStanding:
-    """Of one target."""
+    """The sync status of one remote."""
 
     target: str
     place: str
-    """Of a folder its id, which tells two sticks apart that are plugged in by turns."""
+    """A folder's ID, which distinguishes drives that share a mount point."""
     reached_at: datetime | None
     shares_disk: bool
-    """Whether it is lost with the disk of the data folder."""
+    """Whether it is on the same disk as the data folder."""
     waiting: int
-    """Pictures that are here, and that it does not have."""
+    """The number of local captures that the remote lacks."""
     sent: int
-    """Pictures that lie there, and that no office has confirmed."""
+    """The number of captures on the remote that no office has confirmed."""
     confirmed: int
-    """Pictures that an office has, by its receipt."""
+    """The number of captures confirmed by an office's receipt."""
     refused: tuple[str, ...]
-    """What an office did not take in, and why."""
+    """The reasons why an office rejected logs."""
     lacking: int
-    """Image files that do not lie there though their rows do."""
+    """The number of image files that the remote lacks although it has their rows."""
     let_go: int
-    """The same of such as are kept at an office, and not here any more."""
+    """The number of such files that are offloaded, so that they cannot be pushed again."""
 
 
 @dataclass(frozen=True, slots=True)
 class HomeStanding:
-    """Of all pictures of a data folder."""
+    """The sync status of a data folder across all remotes."""
 
     device: EntryId
-    """By which an office knows this machine."""
+    """The ID by which an office knows this machine."""
     pictures: int
     confirmed: int
-    """By at least one office."""
+    """The number of captures confirmed by at least one office."""
     waiting: int
-    """Pictures that lie on no other disk."""
+    """The number of captures that exist on no other disk."""
     absent: int
-    """Pictures that were taken in without their images, which no place has so far."""
+    """The number of captures whose rows were pulled but whose images no remote has."""
     targets: tuple[TargetStanding, ...]
-    """The one that was reached last first."""
+    """The remotes, most recently reached first."""
 
 
 class Confirming(NamedTuple):
-    """An office that has a picture."""
+    """An office that has confirmed a capture."""
 
     office: str
-    """The name of its machine."""
+    """The office's host name."""
     disk: str | None
-    """As `disk_of_office` has it."""
+    """The value from `identify_office_disk`."""
 
 
 def home_standing(database: Database, data: Path) -> HomeStanding:
-    """By what was remembered when each target was last reached; none is asked now."""
+    """Compute the sync status from the saved states, without contacting any remote."""
     pictures, elsewhere = stored_pictures(database), images_elsewhere(data).keys()
     own, disk = this_device(database), disk_of(data)
     files = {path.name for path in Objects(data).names()}
@@ -119,9 +119,9 @@ def home_standing(database: Database, data: Path) -> HomeStanding:
 def confirmed_by(
     memory: TargetMemory, pictures: Iterable[StoredPicture], own: EntryId
 ) -> dict[EntryId, set[Confirming]]:
-    """The offices that have a picture, by the receipts that they left there.
+    """Return the offices that have confirmed each capture, according to their receipts.
 
-    Of machines that count as one device, a number counts once an office has it of each.
+    For a cloned device, a sequence number is confirmed once the office has it from every clone.
     """
     taken: dict[str, set[str]] = {}
     for path, receipt in memory.receipts.items():
@@ -138,7 +138,7 @@ def confirmed_by(
 
 
 def _as_counted_here(paths: Iterable[str], own: EntryId) -> frozenset[str]:
-    """Logs of machines that count as one device, by the devices that their rows may have here."""
+    """Expand the logs of cloned devices to all device IDs that their rows may have locally."""
     return frozenset(
         replace(log, device=device).path
         for log in filter(None, map(LogName.parse, paths))
@@ -150,7 +150,7 @@ def _as_counted_here(paths: Iterable[str], own: EntryId) -> frozenset[str]:
 def in_logs(
     pictures: Iterable[StoredPicture], paths: frozenset[str], without: frozenset[str]
 ) -> set[StoredPicture]:
-    """Those whose rows are in these logs, and whose files are none of these objects."""
+    """Return the captures that are in these logs and have no file in `without`."""
     there = RowNumbers.of(paths)
     return {
         each

@@ -18,7 +18,12 @@ _FILE = f"{MEMORY_FOLDER}/suspects.txt"
 
 
 def note_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
-    """In place of earlier ones; a folder that takes no writing gives no receipts either."""
+    """Record the files that `fieldcam verify` found changed, replacing the earlier list.
+
+    An office hashes files on arrival and afterward checks only their sizes, because hashing a
+    season takes minutes. Suspect files are hashed every time, so that they are no longer confirmed
+    and are fetched again. Write errors are ignored, since a read-only folder issues no receipts.
+    """
     changed = [each.name for each in problems if each.fault is FileFault.CHANGED]
     if changed and took_in_files(data):
         with suppress(StorageError):
@@ -26,7 +31,7 @@ def note_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
 
 
 def suspects(data: Path) -> frozenset[str]:
-    """Their names; some may have been mended since."""
+    """Return the names of the suspect files. Some may have been repaired since."""
     try:
         return frozenset((data / _FILE).read_text("utf-8", "replace").split())
     except OSError:

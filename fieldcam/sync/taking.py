@@ -1,8 +1,8 @@
-"""Takes a tree into a data folder: rows that are new here, then the files that they name.
+"""Pulling from a remote: first the new rows, then the files that they reference.
 
-An office does it with its inbox, a laptop with what others sent. Rows come first, since a
-picture without a row would be taken for what a crash left; until its files have come a picture
-counts as missing.
+An office pulls from its inbox, and a laptop pulls what others pushed. Rows come first because an
+image without a row would look like an orphan from a crash. Until its files arrive, a capture counts
+as missing.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -33,9 +33,9 @@ from fieldcam.sync.transport import Transport
 from fieldcam.values import DataKind, EntryId
 
 AT_ONCE = 20
-"""Logs that are fetched together: up to 60 MB."""
+"""The number of logs fetched together, which takes up to 60 MB."""
 MAX_ASKED = 5
-"""Logs that are read to learn what kind of pictures a tree holds."""
+"""The number of logs read to detect a remote's kind of data."""
 UNNAMED = "the office does not know this device"
 NO_FILE = "it is a link, or cannot be read as a file"
 MISNAMED = "its name is none that fieldcam gives"
@@ -44,38 +44,38 @@ TOO_LARGE = "it is larger than fieldcam writes one"
 
 @dataclass(slots=True)
 class Taken:
-    """What came of one look into a tree."""
+    """The outcome of one pull."""
 
     new: int = 0
-    """Rows that came."""
+    """The number of new rows."""
     devices: frozenset[EntryId] = frozenset()
-    """Of whose rows the tree has files."""
+    """The devices that have logs on the remote."""
     looked_into: dict[LogName, Arrived] = field(default_factory=dict)
-    """What became of the rows of each log, in the end."""
+    """The final outcome of each log that was read."""
     refused: dict[LogName, str] = field(default_factory=dict)
-    """Why other logs were not taken in."""
+    """The reason for each rejected log."""
     strange: frozenset[str] = frozenset()
-    """Paths of files whose names no tree has."""
+    """The paths of files with invalid names."""
     files: int = 0
-    """Images that came."""
+    """The number of images downloaded."""
     damaged: set[str] = field(default_factory=set)
-    """Names of objects whose content in the tree is another one."""
+    """The objects that are corrupted on the remote."""
     unanswered: str = ""
-    """Why an office could leave no receipt there."""
+    """The reason why an office could not write its receipts."""
 
     @property
     def contradicting(self) -> int:
-        """Rows that said something else than known ones, which stay."""
+        """The number of rows skipped because they conflict with existing ones."""
         return sum(each.rows[Arrival.CONTRADICTS] for each in self.looked_into.values())
 
     @property
     def partly(self) -> dict[LogName, str]:
-        """Which rows of logs were left out, and why."""
+        """A description of the skipped rows of each partly ingested log."""
         return {log: each.left_out for log, each in self.looked_into.items() if each.left_out}
 
 
 def take(store: Store, transport: Transport, admits: Callable[[EntryId], bool]) -> Taken:
-    """All that is new in the tree, of the devices that are admitted."""
+    """Pull everything new from the devices that `admits` accepts."""
     found = Taken()
     with _arriving(store) as folder:
         _take_rows(store, transport, _new_logs(store, transport, found, admits), folder, found)
@@ -85,7 +85,7 @@ def take(store: Store, transport: Transport, admits: Callable[[EntryId], bool]) 
 
 @contextmanager
 def _arriving(store: Store) -> Iterator[Path]:
-    """Where files lie that have not been looked at; a transfer that was cut goes on from them."""
+    """Lock and yield the staging folder, from which an interrupted transfer resumes."""
     folder = store.folder.path / ARRIVING
     make_folder(folder)
     lock = FolderLock(folder)
@@ -104,7 +104,7 @@ def _arriving(store: Store) -> Iterator[Path]:
 
 
 def kind_of_tree(transport: Transport) -> DataKind | None:
-    """Of its pictures, by the first log that can be read; None where there is none."""
+    """Return a remote's kind of data from its first readable log, or None if it has none."""
     names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
     with TemporaryDirectory() as name:
         for path in transport.get([log.path for log in names[:MAX_ASKED]], Path(name)):
@@ -114,13 +114,13 @@ def kind_of_tree(transport: Transport) -> DataKind | None:
 
 
 def missing_objects(database: Database, data: Path) -> tuple[StoredObject, ...]:
-    """Files that rows rest on and that are not here, or known to be damaged; once for each row."""
+    """Return the referenced files that are missing or known to be corrupted, once per row."""
     objects, doubted = Objects(data), suspects(data)
 
     def looks_whole(each: StoredObject) -> bool:
         return each.name not in doubted and 0 < plain_bytes(objects.path(each.name)) == each.bytes
 
-    # The content decides: a row may be wrong about a whole file.
+    # The hash decides, because a row may have the wrong size for an intact file.
     return tuple(
         each
         for each in stored_objects(database)
@@ -145,7 +145,7 @@ def _new_logs(
 def _take_rows(
     store: Store, transport: Transport, names: Sequence[LogName], folder: Path, found: Taken
 ) -> None:
-    """Each file as it comes; then those whose rows rest on others, as long as more come."""
+    """Ingest each log as it arrives, then retry the deferred ones while there is progress."""
     waiting = []
     for first in range(0, len(names), AT_ONCE):
         asked = names[first : first + AT_ONCE]
@@ -159,7 +159,7 @@ def _take_rows(
 
 
 def _add(store: Store, names: Iterable[LogName], folder: Path, found: Taken) -> list[LogName]:
-    """Take in the rows that can stand; gives the files of which some rest on missing ones."""
+    """Ingest logs, and return those that have rows with missing references."""
     waiting = []
     for name in names:
         try:
@@ -185,7 +185,7 @@ def _read(store: Store, name: LogName, folder: Path) -> RowBatch:
 
 
 def _take_files(store: Store, transport: Transport, folder: Path, found: Taken) -> None:
-    """Each is looked at before it gets its place: whatever lies there is confirmed as whole."""
+    """Download objects and verify each before moving it, since stored files get confirmed."""
     arriving, data = Objects(folder), store.folder.path
     wanted = _whole_by_size(store, transport, found)
     folders = {(data / path).parent for path in wanted}
@@ -206,9 +206,9 @@ def _take_files(store: Store, transport: Transport, folder: Path, found: Taken) 
 
 
 def _whole_by_size(store: Store, transport: Transport, found: Taken) -> list[str]:
-    """Paths of the files that lack here and are as long there as a row says.
+    """Return the paths of the missing objects whose remote size matches their row.
 
-    The others are damaged, or would fill this disk.
+    The others are corrupted or could fill the disk.
     """
     data, said = store.folder.path, dict[str, set[int]]()
     elsewhere = images_elsewhere(data)

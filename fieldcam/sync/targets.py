@@ -1,4 +1,8 @@
-"""What a target's text means: an object store, a host that ssh reaches, or a folder."""
+"""Remotes: parsing their addresses, and identifying their folders and disks.
+
+A remote is an object store, an SSH host or a folder. An unplugged drive may leave an empty mount
+point on the local disk, so folders are identified by an ID file.
+"""
 
 import re
 from pathlib import Path
@@ -12,23 +16,23 @@ from fieldcam.user_folders import expanded
 
 _OBJECT_STORE = "s3://"
 _HOST = re.compile(r"(?:[\w.-]+@)?(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:]+\]):(?!//)[^:]*", re.ASCII)
-"""As rsync and scp know it; nothing that begins with a dash, which would be an option."""
+"""The syntax of rsync and scp. A leading dash is rejected because it would be an option."""
 _ADDRESS = re.compile(r"[A-Za-z][\w+.-]*://.*", re.ASCII)
 _PASSWORD = re.compile(r"[\w+.-]+://[^/]*:.*@")
 _END = re.compile(r"(?<=[^:/])/+$")
-"""`office:inbox/` is `office:inbox`."""
+"""Makes `office:inbox/` equal to `office:inbox`."""
 _KINDS = "Give a folder, HOST:FOLDER for ssh, or s3://BUCKET/FOLDER."
 _MEDIA = tuple(map(Path, ("/media", "/run/media", "/mnt")))
-"""Where sticks and network disks are attached."""
+"""The usual mount points of removable and network drives."""
 
 
 def open_target(name: str) -> Transport:
-    """Of a name that `full_name` gave; raises RemoteUnreachable where a stick is not there."""
+    """Open a normalized address, raising RemoteUnreachableError if its drive is not mounted."""
     return SshTransport(name) if _HOST.fullmatch(name) else open_inbox(name)
 
 
 def open_inbox(name: str) -> Inbox:
-    """The same for an office, which answers in it."""
+    """Open a normalized address as an office's inbox, which cannot be an SSH host."""
     if name.startswith(_OBJECT_STORE):
         return ObjectStoreTransport(name)
     if _HOST.fullmatch(name):
@@ -41,7 +45,7 @@ def open_inbox(name: str) -> Inbox:
 
 
 def full_name(text: str) -> str:
-    """The same from whichever folder it is asked for; raises BadInput where it can be no target."""
+    """Return an address that is independent of the working folder, or raise InputError."""
     if not text.strip():
         raise BadInput("The target has no name.", _KINDS)
     if _PASSWORD.match(text):
@@ -60,7 +64,7 @@ def full_name(text: str) -> str:
 
 
 def existing_name(text: str) -> str:
-    """The same for a folder that is read from; raises BadInput where there is none."""
+    """Normalize an address to read from, raising InputError if its folder does not exist."""
     name = full_name(text)
     if isinstance(open_target(name), FolderTransport) and not Path(name).is_dir():
         raise BadInput(f"{name} is not there.", "Give the folder that the laptops sync to.")
@@ -68,12 +72,12 @@ def existing_name(text: str) -> str:
 
 
 def is_attached(folder: Path) -> bool:
-    """Whether a stick or a network disk is mounted there."""
+    """Return whether a folder is on a mounted removable or network drive."""
     return any(each.is_mount() and _is_for_media(each) for each in (folder, *folder.parents))
 
 
 def _check_attached(folder: Path) -> None:
-    """Without the stick its folder would be made on this machine's own disk, or in its memory."""
+    """Raise if a drive is not mounted, so that its folder is not created on the local disk."""
     if not folder.exists() and _is_for_media(folder) and not is_attached(folder):
         raise RemoteUnreachable(f"{folder} is not there.", "Plug the stick in, or mount the disk.")
 

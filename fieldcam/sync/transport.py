@@ -1,4 +1,4 @@
-"""What a place must be able to do to hold a tree."""
+"""The transport interface, and its implementation for local and mounted folders."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -6,40 +6,41 @@ from typing import Protocol
 
 
 class Transport(Protocol):
-    """Paths are those of `names`, relative to the tree and to the folder `root` alike.
+    """Access to the file tree on a remote.
 
-    Every method raises a FieldcamError where the place cannot be reached, or takes no more.
+    Paths follow `layout` and are relative both to the remote and to `root`. All methods raise a
+    FieldcamError if the remote is unreachable or full.
     """
 
     def list(self, *folders: str) -> dict[str, int]:
-        """The bytes of each file at any depth below folders of the tree, which may not be there.
+        """Return the size of each file under these folders, which need not exist.
 
-        What is no plain file has none.
+        Anything other than a regular file has size 0.
         """
         ...
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
-        """Copy files there; each path is given back once, when its file is there and whole.
+        """Upload files, yielding each path once when it is intact on the remote.
 
-        What is there already is left alone. Files that are damaged here are passed over.
+        Existing files are kept, and files that are corrupted locally are skipped.
         """
         ...
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
-        """Copy files from there; each path is given back once its file has come.
+        """Download files, yielding each path when it has arrived.
 
-        What is not there is passed over. The content is for the caller to check.
+        Missing files are skipped. The caller must verify the content.
         """
         ...
 
 
 class Inbox(Transport, Protocol):
-    """A tree that an office answers in."""
+    """A remote to which an office can write receipts."""
 
     def write(self, path: str, content: bytes) -> None:
-        """One file, in place of what was there under its name."""
+        """Write one file, replacing any existing one."""
         ...
 
     def set_aside(self, path: str) -> None:
-        """Let a damaged file be there no more under its name, so that it can be sent again."""
+        """Move a corrupted file out of the way, so that it can be pushed again."""
         ...

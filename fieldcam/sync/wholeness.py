@@ -8,7 +8,7 @@ from fieldcam.sync.names import content_of
 
 
 def is_whole(path: Path) -> bool:
-    """Read from its disk now; links, and what is no file, are not."""
+    """Return whether a path is a regular file whose content on disk matches its name."""
     try:
         return stat.S_ISREG(path.lstat().st_mode) and digest_on_disk(path) == content_of(path.name)
     except OSError:

@@ -1,7 +1,9 @@
-"""The mirror's tables and views, made of those of SQLite, so that both say the same.
+"""A one-way PostgreSQL mirror of the database, for SQL queries across many crews.
 
-Numbers and texts keep their kinds; what holds JSON becomes `jsonb`. Texts sort by their bytes,
-as they do in SQLite, which settles who has the last word.
+The mirror's tables and views are derived from SQLite's. Numbers and text keep their types, and JSON
+becomes `jsonb`. Text sorts bytewise as in SQLite, so both agree on which row is the latest.
+
+Rows are immutable and identified by ID, so mirroring is idempotent. Each run is one transaction.
 """
 
 import re
@@ -18,7 +20,7 @@ from fieldcam.store.rows.kinds import KIND_OF
 from fieldcam.store.views import views
 
 LONG = ("document",)
-"""Masks, clouds and disparity of a reading, some 100 KB: they come only where they are wanted."""
+"""A result's masks, clouds and disparity take about 100 KB and are sent only on request."""
 _TYPES = {"TEXT": 'text COLLATE "C"', "INTEGER": "bigint", "REAL": "double precision"}
 
 
@@ -33,37 +35,37 @@ class MirrorColumn:
 
 @dataclass(frozen=True, slots=True)
 class MirrorTable:
-    """A table that is mirrored; each has its `id` as key."""
+    """A mirrored table. Its primary key is `id`."""
 
     name: str
     columns: tuple[MirrorColumn, ...]
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Of the columns that always come."""
+        """The names of the columns that are always sent."""
         return tuple(column.name for column in self.columns if column.name not in LONG)
 
 
 @dataclass(frozen=True, slots=True)
 class MirrorForm:
-    """All that a mirror is made of."""
+    """The schema of a mirror."""
 
     version: int
-    """Of the database that it mirrors."""
+    """The schema version of the source database."""
     tables: tuple[MirrorTable, ...]
-    """`entry`, which says of each row who wrote it and when, comes last."""
+    """The tables. `entry`, which holds each row's author and time, comes last."""
     indexes: tuple[str, ...]
     views: dict[str, str]
-    """What makes each view, by its name, in the order in which they need one another."""
+    """The CREATE statement of each view by name, in dependency order."""
 
     @property
     def digest(self) -> str:
-        """Another one where anything of it is another."""
+        """A hash of the whole schema."""
         return sha256(repr(self).encode()).hexdigest()[:16]
 
 
 def form_of(database: Database) -> MirrorForm:
-    """Of a database that has this version's form."""
+    """Derive the mirror's schema from an up-to-date database."""
     tables = tuple(_table(database, name) for name in (*KIND_OF, "entry"))
     wanted = {table.name for table in tables}
     found = rows(database, "SELECT tbl_name, sql FROM sqlite_schema WHERE type = 'index'")
@@ -102,7 +104,7 @@ def _views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
 
 
 def _translated(made: str, required: set[str]) -> str:
-    """SQLite's IS compares NULLs too; where there are none, `=` finds rows by an index."""
+    """Translate SQLite's null-safe IS, using `=` for NOT NULL columns so that indexes apply."""
 
     def same(found: re.Match[str]) -> str:
         one, column, other = found.groups()
@@ -145,4 +147,4 @@ CROSS JOIN LATERAL (
 ) AS size
 """
 _OWN = {"current_fruitlet": _FRUITLET.strip()}
-"""Views of which PostgreSQL has its own words: those that look into JSON."""
+"""The views that read JSON, which need PostgreSQL's own syntax."""

@@ -24,7 +24,7 @@ from fieldcam.store.mirror.form import MirrorForm, MirrorTable, form_of
 from fieldcam.values import DataKind
 
 SCHEMA = "fieldcam"
-"""Where the mirror lies in its database, away from tables of others."""
+"""The PostgreSQL schema that separates the mirror from other tables."""
 CONNECT_S = 10
 _WITHOUT_PASSWORD = "Leave it out: PostgreSQL looks it up in ~/.pgpass, which only you can read."
 _WITH_PASSWORD = (
@@ -36,20 +36,20 @@ Connection = psycopg.Connection[tuple[Any, ...]]
 
 @dataclass(frozen=True, slots=True)
 class Mirrored:
-    """What a run has come to."""
+    """The outcome of a mirror run."""
 
     rows: int
-    """All that the mirror holds now."""
+    """The total number of rows in the mirror."""
     new: int
-    """Of these, that came with this run."""
+    """The number of rows added by this run."""
 
 
 def place_of(address: str) -> str:
-    """What to call the other end; raises BadInput before a password gets any further."""
+    """Return a label for the server, raising InputError if the address has a password."""
     try:
         parts = conninfo_to_dict(address)
     except psycopg.ProgrammingError:
-        # What is wrong with it is told with the address itself, which may hold a password.
+        # The original error quotes the address, which may contain a password.
         raise BadInput(
             "This is no address of PostgreSQL.", "Such as postgresql://reader@office/orchard."
         ) from None
@@ -63,12 +63,17 @@ def place_of(address: str) -> str:
 
 
 def mirror(source: Database, kind: DataKind, address: str, *, documents: bool = False) -> Mirrored:
-    """Bring the rows that PostgreSQL does not have yet; `kind` is that of their captures.
+    """Copy the rows that PostgreSQL does not have yet.
 
-    With `documents` the readings' masks, clouds and disparity too, also of rows that are there.
+    Args:
+        source: The SQLite database.
+        kind: The kind of data in `source`.
+        address: The PostgreSQL connection string.
+        documents: Whether to copy masks, clouds and disparity too, including for existing rows.
 
-    Raises BadInput for an address that is none or holds a password, and RemoteError where
-    PostgreSQL does not answer or refuses.
+    Raises:
+        InputError: If the address is invalid or contains a password.
+        RemoteError: If PostgreSQL is unreachable or refuses.
     """
     with _connected(address) as connection, connection.transaction():
         form = form_of(source)
@@ -78,7 +83,7 @@ def mirror(source: Database, kind: DataKind, address: str, *, documents: bool = 
         if documents:
             _bring_documents(connection, source)
         if changed:
-            # Only now, since an index is made faster than it is kept while rows come.
+            # Building indexes afterward is faster than updating them during the load.
             _finish(connection, form, kind)
         (count,) = _one(connection, "SELECT count(*) FROM entry")
     return Mirrored(count, new)
@@ -86,7 +91,7 @@ def mirror(source: Database, kind: DataKind, address: str, *, documents: bool = 
 
 @contextmanager
 def _connected(address: str) -> Iterator[Connection]:
-    """A connection; errors are told without what the address may hold."""
+    """Open a connection, keeping the address out of error messages."""
     where = place_of(address)
     try:
         connection = psycopg.connect(
@@ -110,13 +115,13 @@ def _connected(address: str) -> Iterator[Connection]:
 
 
 def _reason(error: psycopg.Error) -> str:
-    """What the server, or the library, says, without where that was."""
+    """Return the server's or library's message without the connection details."""
     said = error.diag.message_primary or str(error).strip().splitlines()[0]
     return f"{_BEFORE_REASON.sub('', said).rstrip('.')}."
 
 
 def _prepare(connection: Connection, form: MirrorForm, kind: DataKind) -> bool:
-    """Make tables where they are missing, or of an earlier version; whether that was so."""
+    """Create or upgrade the tables, and return whether the schema changed."""
     name = sql.Identifier(SCHEMA)
     connection.execute(sql.SQL("CREATE SCHEMA IF NOT EXISTS {}").format(name))
     connection.execute(sql.SQL("SET LOCAL search_path TO {}").format(name))
@@ -161,7 +166,7 @@ def _upgrade(connection: Connection) -> None:
 
 
 def _finish(connection: Connection, form: MirrorForm, kind: DataKind) -> None:
-    """Make indexes and views, and say what the mirror is now."""
+    """Create the indexes and views, and record the schema version."""
     for each in (*form.indexes, *form.views.values()):
         connection.execute(each.encode())
     said = sql.Literal(f"{form.version} {kind} {form.digest}")
@@ -170,7 +175,7 @@ def _finish(connection: Connection, form: MirrorForm, kind: DataKind) -> None:
 
 
 def _make(connection: Connection, table: MirrorTable) -> None:
-    """With the columns that it lacks."""
+    """Create a table if necessary and add its missing columns."""
     name = sql.Identifier(table.name)
     connection.execute(
         sql.SQL('CREATE TABLE IF NOT EXISTS {} (id text COLLATE "C" PRIMARY KEY)').format(name)
@@ -184,7 +189,7 @@ def _make(connection: Connection, table: MirrorTable) -> None:
 
 
 def _known(connection: Connection) -> dict[str, int]:
-    """By device, up to which number its rows are there without a gap."""
+    """Return the last mirrored sequence number of each device that has no gaps."""
     found = connection.execute("SELECT device, count(*), max(seq) FROM entry GROUP BY device")
     return {device: last for device, count, last in found if count == last}
 
@@ -192,16 +197,16 @@ def _known(connection: Connection) -> dict[str, int]:
 def _bring(
     connection: Connection, source: Database, form: MirrorForm, known: Mapping[str, int]
 ) -> int:
-    """Send whatever may be new; what is there is passed over. Gives the number of new rows."""
+    """Send all rows that may be new, and return how many were."""
     new = 0
     with _snapshot(source):
-        for table in form.tables:  # the last one, `entry`, has a row for each row of the others
+        for table in form.tables:  # The last table, `entry`, has one row per row of the others.
             new = _send(connection, table, _later(source, table, known))
     return new
 
 
 def _bring_documents(connection: Connection, source: Database) -> None:
-    """Of all readings in the mirror that have none."""
+    """Send the documents of all mirrored results that lack one."""
     lacking = {key for (key,) in connection.execute("SELECT id FROM result WHERE document IS NULL")}
     connection.execute("CREATE TEMPORARY TABLE incoming_document (id text, document text)")
     with (
@@ -221,7 +226,7 @@ def _bring_documents(connection: Connection, source: Database) -> None:
 
 @contextmanager
 def _snapshot(source: Database) -> Iterator[None]:
-    """All tables as they are at one moment, whoever writes meanwhile."""
+    """Read all tables from one consistent snapshot."""
     with storage_errors(database_path(source)):
         source.execute("BEGIN")
         try:
@@ -233,7 +238,7 @@ def _snapshot(source: Database) -> Iterator[None]:
 def _later(
     source: Database, table: MirrorTable, known: Mapping[str, int]
 ) -> Iterator[tuple[Any, ...]]:
-    """Rows of devices that are not known up to there."""
+    """Yield the rows after each device's last mirrored sequence number."""
     columns = ", ".join(f"own.{name}" for name in table.names)
     yield from source.execute(
         f"SELECT {columns} FROM {table.name} AS own JOIN entry ON entry.id = own.id"
@@ -262,18 +267,17 @@ def _send(connection: Connection, table: MirrorTable, found: Iterator[tuple[Any,
             )
         )
         new = cursor.rowcount
-        # Views look for the last word by indexes, which the server takes only once it knows
-        # how many rows there are.
+        # The views rely on indexes, which the planner uses only once it has statistics.
         cursor.execute(sql.SQL("ANALYZE {}").format(name))
     return new
 
 
 def _sendable(value: object) -> object:
-    """PostgreSQL keeps no text with a zero byte."""
+    """Replace NUL characters, which PostgreSQL text cannot hold."""
     return value.replace("\0", "\N{REPLACEMENT CHARACTER}") if isinstance(value, str) else value
 
 
 def _one(connection: Connection, query: LiteralString, *parameters: object) -> tuple[Any, ...]:
     found = connection.execute(query, parameters).fetchone()
-    assert found is not None  # it asks for a number or a text, which there always is
+    assert found is not None  # Scalar queries always return a row.
     return found

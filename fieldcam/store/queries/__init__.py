@@ -1,1 +1,1 @@
-"""What is read out of the database, for session and screens."""
+"""Database queries for the session, screens and reports."""

@@ -1,4 +1,4 @@
-"""What is known about the blocks: their size, visits, settings, sprays and trees."""
+"""Queries for blocks and their visits, settings, sprays and trees."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -34,7 +34,7 @@ SAME_BLOCK = " AND ".join(
 
 
 def blocks(database: Database) -> tuple[BlockSummary, ...]:
-    """All blocks, by name; where several have one, what tells them apart follows each."""
+    """Return all blocks by name, with distinguishing details appended to duplicate names."""
     return _told_apart(_stored_blocks(database))
 
 
@@ -68,9 +68,10 @@ def _stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
 
 
 def block_named(database: Database, name: str) -> BlockSummary | None:
-    """The block of this name, alone or followed by some of its facts: "Hollow, Gala, 2026".
+    """Find a block by name, optionally followed by details, as in "Hollow, Gala, 2026".
 
-    Raises BadInput where several blocks fit.
+    Raises:
+        InputError: If several blocks match.
     """
     name, known = normalize_name(name), _stored_blocks(database)
     fitting = {block.id for block in known if block.name == name}
@@ -107,7 +108,7 @@ def choose_block(database: Database, name: str | None, min_visits: int = 0) -> B
 
 
 def block_name(database: Database, key: EntryId) -> str:
-    """As `blocks` has it."""
+    """Return a block's name as shown by `list_blocks`."""
     for block in blocks(database):
         if block.id == key:
             return block.name
@@ -140,7 +141,7 @@ def _facts(block: BlockSummary) -> tuple[str, str, str]:
 
 
 def newest_blocks(database: Database) -> tuple[EntryId, ...]:
-    """All blocks, that which was made, or got a visit, last first; by an import too."""
+    """Return all block IDs, most recently created or visited first. Imports count too."""
     found = rows(
         database,
         "SELECT coalesce(visit.block, active_entry.id) AS block"
@@ -151,7 +152,7 @@ def newest_blocks(database: Database) -> tuple[EntryId, ...]:
 
 
 def visits(database: Database, block: EntryId) -> tuple[VisitSummary, ...]:
-    """The visits of a block, the earliest day first."""
+    """Return a block's visits in date order."""
     return rows_as(
         database,
         VisitSummary,
@@ -165,7 +166,7 @@ def visits(database: Database, block: EntryId) -> tuple[VisitSummary, ...]:
 
 
 def day_corrections(database: Database, block: EntryId) -> dict[EntryId, DayCorrection]:
-    """The last word on each visit whose day was corrected."""
+    """Return the current date correction of each corrected visit."""
     found = rows(
         database,
         "SELECT visit.id, visit.day, operator.name AS operator, item.reason"
@@ -185,7 +186,7 @@ def day_corrections(database: Database, block: EntryId) -> dict[EntryId, DayCorr
 def settings(
     database: Database, block: EntryId, tree: EntryId | None = None
 ) -> dict[Setting, float]:
-    """The numbers that hold for a tree: its own, else the block's; 0 is none."""
+    """Return the block's settings, overridden by the tree's. Zero values count as unset."""
     found = rows(
         database,
         "SELECT name, value FROM current_block_setting WHERE block = ? AND (tree IS NULL OR"
@@ -197,23 +198,23 @@ def settings(
 
 
 def tag_size_mm(database: Database, block: EntryId) -> float:
-    """Side of the black square of the block's cards."""
+    """Return the side length of the black square on the block's tags."""
     return settings(database, block).get(Setting.TAG_SIZE_MM, TAG_SIZE_MM)
 
 
 def is_without_tags(database: Database, block: EntryId) -> bool:
-    """Whether nobody tagged it."""
+    """Return whether the block has no tags."""
     return bool(settings(database, block).get(Setting.WITHOUT_TAGS))
 
 
 def sprays(database: Database, block: EntryId) -> tuple[SprayRecord, ...]:
-    """The sprays of a block, the earliest first."""
+    """Return a block's sprays in date order."""
     sql = "SELECT * FROM current_spray WHERE block = ? ORDER BY sprayed_on, logical_time"
     return rows_as(database, SprayRecord, sql, block)
 
 
 def trees(database: Database, block: EntryId) -> dict[EntryId, str]:
-    """Labels of a block's trees, in the order they were made."""
+    """Return the labels of a block's trees by ID, in order of creation."""
     sql = "SELECT id, label FROM current_tree WHERE block = ? ORDER BY logical_time"
     return {row["id"]: row["label"] for row in rows(database, sql, block)}
 
@@ -243,7 +244,7 @@ def cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster
 
 
 def tree_of_tags(database: Database, block: EntryId) -> dict[int, str]:
-    """Labels of the trees in which the block's tags hang, where that is known."""
+    """Return the tree label of each tag whose tree is known."""
     sql = (
         "SELECT cluster.tag_id, tree.label FROM current_cluster AS cluster"
         " JOIN tree ON tree.id = cluster.tree WHERE cluster.block = ?"
@@ -252,9 +253,9 @@ def tree_of_tags(database: Database, block: EntryId) -> dict[int, str]:
 
 
 def positions_of_trees(database: Database, block: EntryId) -> dict[str, list[Position]]:
-    """Where its pictures were taken, by the label of the tree in which the tag of each hangs.
+    """Return the GPS positions of a block's accepted captures by tree label.
 
-    Pictures that were thrown away may show another cluster than they were taken for.
+    Other captures are excluded because they may show the wrong cluster.
     """
     sql = (
         "SELECT tree.label, position.* FROM position"

@@ -17,7 +17,7 @@ from fieldcam.values import EntryId
 
 @dataclass(frozen=True, slots=True)
 class NamedFruitlet:
-    """A fruitlet of a picture's last reading that has a name."""
+    """A fruitlet in a capture's current result that has been given a name."""
 
     tag_id: int
     day: date
@@ -26,14 +26,14 @@ class NamedFruitlet:
     fruitlet: int
     fruit: str
     diameter_mm: float | None
-    """By camera; None where it was seen and not sized."""
+    """The camera's measurement, or None if the fruitlet was detected but not sized."""
     sd_mm: float | None = None
-    """Standard deviation of the diameter; None where it is unknown."""
+    """The standard deviation of the diameter, or None if unknown."""
 
 
 @dataclass(frozen=True, slots=True)
 class MeasuredTwice:
-    """One fruit on one day, by caliper and by camera."""
+    """The caliper and camera diameters of one fruit on one day."""
 
     tag_id: int
     day: date
@@ -43,13 +43,13 @@ class MeasuredTwice:
 
 
 def caliper_sizes(database: Database, block: EntryId) -> tuple[CaliperSize, ...]:
-    """The last word on each fruit and day, by cluster and day."""
+    """Return the current caliper size of each fruit and day, ordered by cluster and day."""
     sql = "SELECT * FROM current_caliper_size WHERE block = ? ORDER BY tag_id, day, fruit"
     return rows_as(database, CaliperSize, sql, block)
 
 
 def typed_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, CaliperSize]:
-    """What was typed at the pictures of a visit while this was its day, by its row."""
+    """Return the sizes entered for a visit's clusters under this date, by row ID."""
     found = rows(
         database,
         "SELECT size.* FROM current_caliper_size AS size JOIN visit ON visit.block = size.block"
@@ -62,9 +62,9 @@ def typed_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, 
 
 
 def named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, ...]:
-    """Those of pictures that are not to be taken again, by cluster and day.
+    """Return the named fruitlets of accepted or undecided captures, by cluster and day.
 
-    A fruitlet that was struck out since has no name any more.
+    Detections marked as not being fruitlets are excluded.
     """
     found = rows(
         database,
@@ -86,7 +86,7 @@ def named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, 
 
 
 def names_in(database: Database, reading: EntryId) -> dict[int, str]:
-    """Names of one reading's fruitlets, by their ids."""
+    """Return the names of a result's fruitlets by fruitlet ID."""
     sql = "SELECT fruitlet, fruit FROM current_fruitlet_name WHERE result = ?"
     return {row["fruitlet"]: row["fruit"] for row in rows(database, sql, reading)}
 
@@ -94,7 +94,7 @@ def names_in(database: Database, reading: EntryId) -> dict[int, str]:
 def measured_twice(
     sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
 ) -> tuple[MeasuredTwice, ...]:
-    """Matched by name alone; of several pictures of a day the better-known size counts."""
+    """Pair caliper and camera sizes by name, using the more precise of several views."""
     camera: dict[tuple[int, date, str], list[NamedFruitlet]] = {}
     for seen in named:
         camera.setdefault((seen.tag_id, seen.day, seen.fruit), []).append(seen)

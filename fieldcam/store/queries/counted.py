@@ -1,4 +1,4 @@
-"""The pictures that growth is computed from, and what the operator said about them."""
+"""Queries for the captures, annotations and caliper sizes that growth is computed from."""
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -15,7 +15,7 @@ from fieldcam.store.rows.row import from_columns
 from fieldcam.values import Answer, EntryId, MarkKind, MatchWord, Place
 
 MAX_VIEWS = 2
-"""Pictures of a cluster that count on one visit."""
+"""The number of captures per cluster and visit that are used."""
 _TARGET_AREA = (
     "SELECT coalesce(sum(json_extract(size.value, '$.area_px')), 0)"
     " FROM result, json_each(result.sizes) AS size"
@@ -35,42 +35,44 @@ _ADDED = (
 
 @dataclass(frozen=True, slots=True)
 class CountedPicture:
-    """An accepted picture with a reading."""
+    """An accepted, analyzed capture."""
 
     capture: EntryId
     result: EntryId
     cluster: int | None
-    """The target cluster, where the operator corrected it."""
+    """The target cluster, if the operator corrected it."""
     living: int
     area_px: int
-    """Of all visible pixels of the target's living fruitlets; 0 where an early version read it."""
+    """The visible area of the target's living fruitlets, or 0 in results of early versions."""
     struck_out: frozenset[int]
-    """Fruitlets of the reading that are none."""
+    """The detections marked as not being fruitlets."""
     fallen: frozenset[int]
-    """Fruitlets of the reading that the operator saw fall since."""
+    """The fruitlets marked as fallen."""
 
 
 @dataclass(frozen=True, slots=True)
 class CountedVisit:
-    """A cluster on one visit on which something was accepted or marked."""
+    """A cluster on a visit with an accepted capture or a mark."""
 
     tag_id: int
     day: date
     pictures: tuple[CountedPicture, ...]
-    """At most two, those with the greatest segmented area of the target cluster (paper, "Robot
-    Experiment"), in the order they were taken."""
+    """Up to two captures with the largest segmented target area, in capture order.
+
+    See "Robot Experiment" in the paper.
+    """
     fallen: int
-    """Fruitlets since the visit before, besides those that a picture shows."""
+    """The number fallen since the previous visit, excluding those marked in a capture."""
     hidden: int
-    """Fruitlets that hang there where no picture shows them, those added by hand too."""
+    """The number present but not visible in any capture, including those added by hand."""
     told: tuple[tuple[Place, Answer], ...] = ()
-    """Which of the fallen and hidden are which, as an earlier picture shows them."""
+    """The fallen and hidden fruitlets that were identified in an earlier capture."""
 
 
 def counted_visits(
     database: Database, block: EntryId, tag_id: int | None = None
 ) -> tuple[CountedVisit, ...]:
-    """Of one cluster or of all, by tag and then by day."""
+    """Return the visits of one cluster or all clusters, ordered by tag and day."""
     pictures: dict[tuple[int, str], list[CountedPicture]] = {}
     added: dict[EntryId, int] = {}
     for row in _accepted(database, block, tag_id):
@@ -88,7 +90,7 @@ def counted_visits(
 def missing_words(
     database: Database, visit: EntryId, tag_id: int | None = None
 ) -> tuple[MissingWord, ...]:
-    """What stands of one visit, the oldest first; of one cluster or of all."""
+    """Return a visit's active annotations of missing fruitlets, oldest first."""
     sql = (
         "SELECT * FROM current_missing_fruitlet WHERE visit = ? AND coalesce(tag_id = ?, 1) ORDER"
         " BY logical_time"
@@ -97,9 +99,9 @@ def missing_words(
 
 
 def unread_clusters(database: Database, block: EntryId) -> dict[date, int]:
-    """How many clusters of a day have pictures without a reading, by rising days.
+    """Count the clusters with unanalyzed captures for each day, in date order.
 
-    Pictures whose tag nobody knows before they are read count as one cluster each.
+    Each capture with an unknown tag counts as one cluster.
     """
     found = rows(
         database,
@@ -114,10 +116,9 @@ def unread_clusters(database: Database, block: EntryId) -> dict[date, int]:
 
 
 def undecided_clusters(database: Database, block: EntryId) -> dict[date, int]:
-    """How many clusters of a day have pictures that were read and wait for a
-    decision, and none that was accepted; by rising days.
+    """Count the clusters with undecided but no accepted captures for each day, in date order.
 
-    Pictures that show no tag count as one cluster each.
+    Only analyzed captures are considered. Each one without a tag counts as one cluster.
     """
     found = rows(
         database,
@@ -134,7 +135,7 @@ def undecided_clusters(database: Database, block: EntryId) -> dict[date, int]:
 
 
 def match_words(database: Database, readings: Iterable[EntryId]) -> tuple[MatchWord, ...]:
-    """What stands about pairs of these readings, the oldest first."""
+    """Return the active match annotations between these results, oldest first."""
     sql = (
         "WITH here AS (SELECT value FROM json_each(?))"
         " SELECT * FROM current_fruitlet_match"
@@ -145,7 +146,7 @@ def match_words(database: Database, readings: Iterable[EntryId]) -> tuple[MatchW
 
 
 def words_by_name(database: Database, readings: Sequence[EntryId]) -> tuple[MatchWord, ...]:
-    """Fruitlets that got one name in several of these readings, which are in order, are one."""
+    """Return the matches implied by equal fruit names in a time-ordered list of results."""
     sql = (
         "WITH here AS (SELECT key AS place, value FROM json_each(?))"
         " SELECT result, fruitlet, fruit FROM current_fruitlet_name"
@@ -187,7 +188,7 @@ def _accepted(database: Database, block: EntryId, tag_id: int | None) -> list[di
 def _cluster_marks(
     database: Database, block: EntryId, tag_id: int | None
 ) -> dict[tuple[int, str], dict[str, int]]:
-    """How many fruitlets no picture of a visit shows, by kind of mark."""
+    """Count the fruitlets marked on a whole cluster, by tag, day and kind of mark."""
     sql = (
         "SELECT mark.tag_id, visit.day, mark.mark, sum(mark.count) AS fruitlets"
         " FROM current_fruitlet_mark AS mark JOIN current_visit AS visit ON visit.id = mark.visit"
@@ -203,7 +204,7 @@ def _cluster_marks(
 def _told(
     database: Database, block: EntryId, tag_id: int | None
 ) -> dict[tuple[int, str], list[tuple[Place, Answer]]]:
-    """By tag and day."""
+    """Return the answers about missing fruitlets by tag and day."""
     found: dict[tuple[int, str], list[tuple[Place, Answer]]] = {}
     for visit in visits(database, block):
         for word in missing_words(database, visit.id, tag_id):
@@ -220,8 +221,8 @@ def _visit(
     added: Mapping[EntryId, int],
     told: Sequence[tuple[Place, Answer]],
 ) -> CountedVisit:
-    """`added` are the fruitlets added by hand, by reading."""
-    # Of several that show as much the later ones count.
+    """Build a cluster visit. `added` is the number of fruitlets added by hand per result."""
+    # Later captures win ties.
     most_first = sorted(reversed(pictures), key=lambda p: (-p.area_px, -p.living))
     best = most_first[:MAX_VIEWS]
     kept = tuple(picture for picture in pictures if picture in best)

@@ -1,4 +1,4 @@
-"""What datasette shows beside a database's tables: what they are, and questions with answers."""
+"""Datasette metadata: table descriptions and canned queries."""
 
 import json
 from importlib.resources import files
@@ -7,7 +7,7 @@ import yaml
 
 
 def metadata(database: str) -> str:
-    """A metadata file for the database of this name, which is its file's without the ending."""
+    """Return the metadata JSON for a database, named by its file name without the suffix."""
     text = (files("fieldcam.store.queries") / "datasette.yml").read_text(encoding="utf-8")
     shown = yaml.safe_load(text)
     title = {name: shown.pop(name) for name in ("title", "description_html")}

@@ -1,4 +1,4 @@
-"""What the rows say of the devices that wrote them, for what goes between machines."""
+"""Queries about devices and their rows, for syncing."""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -13,7 +13,7 @@ from fieldcam.values import EntryId
 
 @dataclass(frozen=True, slots=True)
 class StoredPicture:
-    """Where a picture's row is counted, and its files."""
+    """A capture's device, sequence number and files."""
 
     id: EntryId
     device: EntryId
@@ -25,16 +25,18 @@ class StoredPicture:
 
     @property
     def files(self) -> tuple[str, str]:
+        """The names of the left and right image files."""
         return self.left_file, self.right_file
 
     @property
     def bytes(self) -> int:
+        """The total size of both images."""
         return self.left_bytes + self.right_bytes
 
 
 @dataclass(frozen=True, slots=True)
 class StoredObject:
-    """A file that a row rests on, and where that row is counted."""
+    """An object file with the device and sequence number of the row that references it."""
 
     name: str
     bytes: int
@@ -44,27 +46,27 @@ class StoredObject:
 
 @dataclass(frozen=True, slots=True)
 class DeviceRows:
-    """What there is of one device."""
+    """A summary of one device's rows."""
 
     pictures: int
     last_at: datetime | None
-    """By its own clock."""
+    """The time of the last row, by the device's own clock."""
 
 
 def this_device(database: Database) -> EntryId:
-    """The one that writes here."""
+    """Return the ID of the device that writes to this database."""
     found = rows(database, "SELECT device FROM local_device ORDER BY rowid DESC LIMIT 1")
     return str(found[0]["device"])
 
 
 def device_names(database: Database) -> dict[EntryId, str]:
-    """What the office calls the devices whose rows it takes in."""
+    """Return the names that the office has given to devices."""
     found = rows(database, "SELECT device, name FROM current_device_name")
     return {row["device"]: row["name"] for row in found}
 
 
 def device_rows(database: Database, device: EntryId) -> DeviceRows:
-    """Counted, whichever way they came."""
+    """Summarize a device's rows, regardless of how they arrived."""
     sql = (
         "SELECT count(*) FILTER (WHERE kind = 'capture') AS pictures, max(at_utc) AS last_at"
         " FROM entry WHERE device = ?"
@@ -73,12 +75,12 @@ def device_rows(database: Database, device: EntryId) -> DeviceRows:
 
 
 def taken_logs(database: Database) -> frozenset[str]:
-    """Paths of the files of rows that were taken in."""
+    """Return the paths of the log files that were ingested."""
     return frozenset(row["path"] for row in rows(database, "SELECT path FROM ingested_log"))
 
 
 def last_numbers(database: Database) -> dict[EntryId, int]:
-    """How far the rows of each device count; those of others were taken in."""
+    """Return the highest sequence number of each device."""
     found = rows(database, "SELECT device, max(seq) AS last FROM entry GROUP BY device")
     return {row["device"]: row["last"] for row in found}
 
@@ -86,9 +88,10 @@ def last_numbers(database: Database) -> dict[EntryId, int]:
 def rows_between(
     database: Database, device: EntryId, after: int, last: int, most: int, readings: int
 ) -> list[LoggedRow]:
-    """What a device wrote after one number and up to another, the oldest first.
+    """Return a device's rows with `after` < seq <= `last`, oldest first.
 
-    No more than so many; readings are long, so fewer of them.
+    At most `most` rows are returned, and at most `max_results` of them are results, which are
+    large.
     """
     columns = ", ".join(name for name in LoggedRow.__struct_fields__ if name != "row")
     sql = (
@@ -110,7 +113,7 @@ def rows_between(
 
 
 def stored_pictures(database: Database) -> tuple[StoredPicture, ...]:
-    """All of them."""
+    """Return all captures in journal order."""
     sql = (
         "SELECT id, device, seq, left_file, right_file, left_bytes, right_bytes"
         " FROM capture JOIN entry USING (id) ORDER BY logical_time"
@@ -119,7 +122,7 @@ def stored_pictures(database: Database) -> tuple[StoredPicture, ...]:
 
 
 def stored_objects(database: Database) -> tuple[StoredObject, ...]:
-    """All files that rows rest on, once for each row."""
+    """Return all referenced object files, once per referencing row."""
     sql = (
         "SELECT left_file AS name, left_bytes AS bytes, device, seq"
         " FROM capture JOIN entry USING (id)"

@@ -11,7 +11,7 @@ from fieldcam.values import ClusterTime, EntryId, VisitTimes, is_pause
 
 
 def visit_times(database: Database, visit: EntryId) -> VisitTimes:
-    """Seconds per cluster of a visit so far."""
+    """Compute the time per cluster of a visit from its shutter and decision timestamps."""
     accepted = _accepted(database, visit)
     first_shutter = _first_shutters(database, visit)
     clusters = []
@@ -31,7 +31,7 @@ def visit_times(database: Database, visit: EntryId) -> VisitTimes:
 
 
 def _accepted(database: Database, visit: EntryId) -> dict[int, Moment]:
-    """When each cluster was accepted first, in that order."""
+    """Return the time of each cluster's first acceptance, in that order."""
     found = rows(
         database,
         "SELECT capture.tag_id, entry.* FROM current_capture AS capture"
@@ -44,7 +44,7 @@ def _accepted(database: Database, visit: EntryId) -> dict[int, Moment]:
 
 
 def _first_shutters(database: Database, visit: EntryId) -> dict[int, Moment]:
-    """The shutter's own time where it was kept, else the time of saving."""
+    """Return each cluster's first shutter time, falling back to the time of saving."""
     found = rows(
         database,
         "SELECT capture.tag_id, entry.* FROM current_capture AS capture"

@@ -1,4 +1,4 @@
-"""A cluster over the days: every picture with its reading and marks, and what was said of it."""
+"""Queries for a cluster's history: its captures, results, marks and annotations."""
 
 import json
 from collections.abc import Sequence
@@ -44,7 +44,7 @@ _CAPTURES = (
 
 
 def cluster_history(database: Database, block: EntryId, tag_id: int) -> tuple[CaptureRecord, ...]:
-    """All pictures of a cluster, the earliest day first."""
+    """Return all captures of a cluster in date order."""
     sql = (
         f"{_CAPTURES} WHERE visit.block = ? AND capture.tag_id = ?"
         " AND capture.id IN (SELECT capture FROM tag_candidate WHERE tag_id = ?)"
@@ -54,19 +54,19 @@ def cluster_history(database: Database, block: EntryId, tag_id: int) -> tuple[Ca
 
 
 def visit_captures(database: Database, visit: EntryId) -> tuple[CaptureRecord, ...]:
-    """All pictures of a visit, in the order they were taken."""
+    """Return all captures of a visit in capture order."""
     sql = f"{_CAPTURES} WHERE capture.visit = ? ORDER BY logical_time"
     return tuple(_record(database, row) for row in rows(database, sql, visit))
 
 
 def capture_record(database: Database, capture: EntryId) -> CaptureRecord | None:
-    """One picture."""
+    """Return one capture's record, or None if it does not exist."""
     found = rows(database, f"{_CAPTURES} WHERE capture.id = ?", capture)
     return _record(database, found[0]) if found else None
 
 
 def photographed_tags(database: Database, block: EntryId) -> tuple[int, ...]:
-    """All clusters of a block of which there are pictures, rising."""
+    """Return the sorted tags of a block's clusters that have captures."""
     sql = (
         "SELECT DISTINCT capture.tag_id FROM current_capture AS capture"
         " JOIN visit ON visit.id = capture.visit WHERE visit.block = ?"
@@ -77,7 +77,7 @@ def photographed_tags(database: Database, block: EntryId) -> tuple[int, ...]:
 
 
 def cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterMark, ...]:
-    """Marks on a cluster as a whole, the earliest first."""
+    """Return the marks on a cluster as a whole, oldest first."""
     sql = (
         "SELECT mark.* FROM current_fruitlet_mark AS mark JOIN visit ON visit.id = mark.visit"
         " WHERE visit.block = ? AND mark.tag_id = ? ORDER BY mark.logical_time"
@@ -86,13 +86,13 @@ def cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple[Clus
 
 
 def captured_in(database: Database, reading: EntryId) -> EntryId | None:
-    """The capture that a reading is of."""
+    """Return the ID of the capture that a result belongs to."""
     found = rows(database, "SELECT capture FROM result WHERE id = ?", reading)
     return found[0]["capture"] if found else None
 
 
 def unseen_fruitlets(database: Database, visit: EntryId) -> dict[MarkKind, int]:
-    """How many fruitlets no picture of a visit shows, by what was said of them."""
+    """Count a visit's fruitlets that no capture shows, by kind of mark."""
     sql = (
         "SELECT mark, sum(count) AS fruitlets FROM current_fruitlet_mark WHERE visit = ? GROUP"
         " BY mark"
@@ -101,14 +101,14 @@ def unseen_fruitlets(database: Database, visit: EntryId) -> dict[MarkKind, int]:
 
 
 def corrected_target(database: Database, reading: EntryId) -> int | None:
-    """The cluster of a reading that the operator said is the target; None: as it was read."""
+    """Return the target cluster that the operator chose in a result, or None if unchanged."""
     sql = "SELECT cluster FROM current_target_correction WHERE result = ?"
     found = rows(database, sql, reading)
     return found[0]["cluster"] if found else None
 
 
 def notes_on(database: Database, subject: EntryId) -> tuple[str, ...]:
-    """Notes about a row, the oldest first."""
+    """Return the notes on a row, oldest first."""
     sql = "SELECT text FROM current_note WHERE subject = ? ORDER BY logical_time"
     return tuple(row["text"] for row in rows(database, sql, subject))
 
@@ -137,7 +137,7 @@ def _summary(database: Database, row: dict[str, Any]) -> ReadingSummary:
 def _fruitlets(
     database: Database, capture: EntryId, marks: Sequence[dict[str, Any]]
 ) -> tuple[FruitletSeen, ...]:
-    # A cluster has one king: the last word.
+    # A cluster has only one king, so the latest mark wins.
     kings = [mark for mark in marks if mark["mark"] == MarkKind.KING]
     said: dict[int, list[str]] = {}
     for mark in marks:
@@ -152,13 +152,13 @@ def _fruitlets(
 
 
 def said(database: Database, block: EntryId, tag_id: int) -> tuple[StandingWord, ...]:
-    """All that stands, the oldest first."""
+    """Return all active annotations of a cluster, oldest first."""
     records = cluster_history(database, block, tag_id)
     captures = [record.id for record in records]
     readings = {record.result.id: record.result for record in records if record.result}
 
     def letter(reading: EntryId, fruitlet: int) -> str:
-        """Of a picture that was read again since, by its number in the reading before."""
+        """Return a fruitlet's letter, derived from its ID if the result was superseded."""
         known = readings.get(reading)
         return letter_of(fruitlet) if known is None else known.letter(fruitlet)
 
@@ -179,7 +179,7 @@ def said(database: Database, block: EntryId, tag_id: int) -> tuple[StandingWord,
 
 
 def other_notes(database: Database, block: EntryId) -> tuple[StandingWord, ...]:
-    """Notes on a block's visits, and on pictures whose cluster is not known, by their day."""
+    """Return the notes on a block's visits and on captures of unknown clusters, by day."""
     sql = (
         "SELECT note.text, visit.day, capture.id AS about, active_entry.at_utc,"
         " active_entry.utc_offset_min, active_entry.reason, operator.name AS operator"
@@ -196,7 +196,7 @@ def other_notes(database: Database, block: EntryId) -> tuple[StandingWord, ...]:
 
 
 def capture_rows(database: Database, block: EntryId) -> list[dict[str, Any]]:
-    """All pictures of a block as they were taken, by day, with how their reading went."""
+    """Return the rows of all of a block's captures by day, with their analysis outcomes."""
     sql = (
         "SELECT capture.*, capture.id AS capture, capture.tag_id AS cluster, visit.day AS date,"
         " operator.name AS operator, result.tag_read,"
@@ -225,7 +225,7 @@ def _word(database: Database, row: dict[str, Any], text: str, kind: str) -> Stan
 
 
 def _day(database: Database, word: dict[str, Any]) -> date | None:
-    """Its own, else that of its visit or picture."""
+    """Return an annotation's own day, or else that of its visit or capture."""
     sql = (
         "SELECT coalesce(?, (SELECT day FROM current_visit"
         " WHERE id = coalesce(?, (SELECT visit FROM current_capture WHERE id = ?)))) AS day"

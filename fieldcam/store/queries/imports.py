@@ -12,29 +12,29 @@ from fieldcam.values import EntryId
 
 @dataclass(frozen=True, slots=True)
 class KnownPair:
-    """A capture whose two files are these."""
+    """An existing capture with the same two files as a pair being imported."""
 
     capture: EntryId
     block: EntryId | None
     block_name: str
     day: date | None
     tag_expected: int | None
-    """None: taken up from files that a crash had left without a row."""
+    """None if the capture was recovered from orphaned files after a crash."""
     discarded: bool
     analysed: bool
 
     @property
     def stands(self) -> bool:
-        """Whether it counts for a cluster; what was only taken up after a crash does not."""
+        """Whether it counts for a cluster, which discarded and recovered captures do not."""
         return self.tag_expected is not None and not self.discarded
 
     def is_of(self, block: EntryId, day: date, tag_id: int) -> bool:
-        """Whether it counts for this cluster on this day."""
+        """Return whether the capture belongs to this cluster and day."""
         return (self.block, self.day, self.tag_expected) == (block, day, tag_id)
 
 
 def known_pairs(database: Database, left: str, right: str) -> tuple[KnownPair, ...]:
-    """All captures of these two files, the oldest first."""
+    """Return all captures of these two files, oldest first."""
     return rows_as(
         database,
         KnownPair,
@@ -50,24 +50,24 @@ def known_pairs(database: Database, left: str, right: str) -> tuple[KnownPair, .
 
 
 def has_calibration(database: Database, file: str) -> bool:
-    """Whether a row says that this file under `objects/` is a calibration."""
+    """Return whether this object file is registered as a calibration."""
     sql = "SELECT 1 FROM object_file WHERE file = ? AND role = ?"
     return bool(rows(database, sql, file, ObjectRole.CALIBRATION))
 
 
 def has_cluster(database: Database, block: EntryId, tag_id: int) -> bool:
-    """Whether the block is known to have this tag."""
+    """Return whether the block has this tag."""
     sql = "SELECT 1 FROM current_cluster WHERE block = ? AND tag_id = ?"
     return bool(rows(database, sql, block, tag_id))
 
 
 def is_untouched(database: Database, visit: EntryId) -> bool:
-    """Whether nothing happened on a visit yet."""
+    """Return whether a visit has no captures or events yet."""
     sql = "SELECT 1 FROM capture WHERE visit = ? UNION SELECT 1 FROM event WHERE visit = ?"
     return not rows(database, sql, visit, visit)
 
 
 def failed_alike(database: Database, capture: EntryId, cause: str, message: str) -> bool:
-    """Whether the analysis of a capture is known to fail in this way."""
+    """Return whether the same analysis failure is already recorded for a capture."""
     sql = "SELECT 1 FROM analysis_failure WHERE capture = ? AND cause = ? AND message = ?"
     return bool(rows(database, sql, capture, cause, message))

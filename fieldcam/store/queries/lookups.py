@@ -1,4 +1,4 @@
-"""Single rows by their id."""
+"""Lookups of single rows and captures, for analysis, imports and status displays."""
 
 from contextlib import closing
 from pathlib import Path
@@ -12,7 +12,7 @@ from fieldcam.values import EntryId, Setting
 
 
 def row_of(database: Database, table: str, key: EntryId) -> dict[str, Any]:
-    """The row with this id."""
+    """Return the row with this ID, raising StorageError if it does not exist."""
     found = rows(database, f"SELECT * FROM {table} WHERE id = ?", key)
     if not found:
         raise StorageError(f"There is no {table} {key} in the database.")
@@ -20,7 +20,7 @@ def row_of(database: Database, table: str, key: EntryId) -> dict[str, Any]:
 
 
 def cards_of(database_path: Path, capture: EntryId) -> float | None:
-    """Side of a tag's black square in mm in the capture's block, where that is set up."""
+    """Return the tag size in mm that is set for a capture's block, or None if unset."""
     sql = (
         "SELECT value FROM current_block_setting AS own JOIN visit ON visit.block = own.block"
         " JOIN capture ON capture.visit = visit.id"
@@ -32,6 +32,6 @@ def cards_of(database_path: Path, capture: EntryId) -> float | None:
 
 
 def capture_facts(database_path: Path, key: EntryId) -> dict[str, Any]:
-    """A capture's row, through a connection of its own."""
+    """Fetch a capture's row through a new read-only connection."""
     with closing(connect_read_only(database_path)) as database:
         return row_of(database, "capture", key)

@@ -14,16 +14,16 @@ from fieldcam.values import EntryId
 
 @dataclass(frozen=True, slots=True)
 class StoredReading:
-    """One reading of a picture."""
+    """One stored result of a capture."""
 
     id: EntryId
     capture: EntryId
     stands: bool
-    """It was not undone; of a picture's readings that stand the last one counts."""
+    """Whether it is active. A capture's last active result is its current one."""
 
 
 def readings_of(database: Database, captures: Iterable[EntryId]) -> tuple[StoredReading, ...]:
-    """All that these pictures have, the oldest first."""
+    """Return all results of these captures, oldest first."""
     return rows_as(
         database,
         StoredReading,
@@ -37,10 +37,10 @@ def readings_of(database: Database, captures: Iterable[EntryId]) -> tuple[Stored
 
 
 def may_be_read_elsewhere(database: Database, capture: EntryId, device: EntryId) -> bool:
-    """Whether the reading that its walk or import gave may still come from another place.
+    """Return whether a capture's original result may still arrive through sync.
 
-    So it is where another device took the picture, or its row was lost, as long as all
-    readings here are such as were made since.
+    This applies if another device took the capture or its row was rebuilt, as long as all its local
+    results were created afterward.
     """
     sql = (
         "SELECT 1 FROM entry WHERE id = ? AND (device <> ? OR reason = ?) AND NOT EXISTS ("
@@ -51,7 +51,7 @@ def may_be_read_elsewhere(database: Database, capture: EntryId, device: EntryId)
 
 
 def words_on(database: Database, readings: Iterable[EntryId]) -> Iterator[Row]:
-    """What stands, the oldest of each kind first."""
+    """Yield the active annotations on these results, oldest first within each kind."""
     for kind, columns in ON_READINGS.items():
         named = " OR ".join(f"{column} IN here" for column in columns)
         yield from rows_as(
@@ -64,5 +64,5 @@ def words_on(database: Database, readings: Iterable[EntryId]) -> Iterator[Row]:
 
 
 def readings_named(word: Row) -> Iterator[EntryId]:
-    """One, or two that are compared."""
+    """Return the one or two results that an annotation references."""
     return (getattr(word, column) for column in ON_READINGS[type(word)])

@@ -1,4 +1,4 @@
-"""What stored readings were made by, and which pictures have one of a kind."""
+"""Queries for stored results, the configurations that produced them and their annotations."""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -15,18 +15,18 @@ from fieldcam.values import EntryId, Settings, cluster_name
 
 @dataclass(frozen=True, slots=True)
 class Recipe:
-    """What makes a reading: pictures that were read by the same one can be compared."""
+    """An analysis configuration. Results with the same configuration are comparable."""
 
     models: Mapping[str, str]
-    """SHA-256 of each network's file, by its role."""
+    """The SHA-256 of each network by role."""
     settings: Settings
-    """Whole images apart: they are only for looking into a picture."""
+    """The whole-image setting is ignored, because it is only for inspection."""
     software_version: str = __version__
 
 
 @dataclass(frozen=True, slots=True)
 class ReadPicture:
-    """A stored picture with two of its readings, which may be the same."""
+    """A capture with its current result and a selected one, which may be the same."""
 
     id: EntryId
     visit: EntryId | None
@@ -34,13 +34,13 @@ class ReadPicture:
     tag_id: int | None
     view: int
     result: EntryId | None
-    """The one that counts now."""
+    """The current result."""
     made: EntryId | None
-    """The newest one of those that were asked for, whether it counts or not."""
+    """The newest result that matches the query, whether active or not."""
 
     @property
     def name(self) -> str:
-        """Such as `tag 17 on 19 May 2026, view 1`."""
+        """A label such as `tag 17 on 19 May 2026, view 1`."""
         what = "a picture of no tag" if self.tag_id is None else cluster_name(self.tag_id)
         when = "" if self.day is None else f" on {self.day:%d %b %Y}"
         return f"{what}{when}, view {self.view}"
@@ -49,7 +49,10 @@ class ReadPicture:
 def pictures_by(
     database: Database, recipe: Recipe, block: EntryId | None = None
 ) -> tuple[ReadPicture, ...]:
-    """Of a block or of all, the oldest first; discarded ones apart."""
+    """Return captures with their results for a configuration, oldest first.
+
+    Discarded captures are excluded. Without `block`, all blocks are included.
+    """
     made = (
         "result.software_version = ? AND result.method = ? AND result.stereo = ?"
         " AND json_extract(result.models, '$.segmentation') = ?"
@@ -71,7 +74,7 @@ def pictures_by(
 def pictures_as_first_read(
     database: Database, block: EntryId | None = None
 ) -> tuple[ReadPicture, ...]:
-    """The same with the readings that walks and imports gave, whatever made them."""
+    """Return captures with the results from their walk or import, in any configuration."""
     return _pictures(database, block, "entry.reason IS NOT ?", EntryReason.COMPARISON)
 
 
@@ -96,19 +99,19 @@ def _pictures(
 
 @dataclass(frozen=True, slots=True)
 class ReadingTotals:
-    """What a set of readings says, all together."""
+    """Totals over a set of results."""
 
     accept: int
     confirm: int
     retake: int
     sized: int
-    """Fruitlets of the tagged clusters with a diameter."""
+    """The number of target fruitlets that have a diameter."""
     mean_mm: float | None
-    """Of their diameters."""
+    """Their mean diameter."""
 
 
 def totals(database: Database, readings: Iterable[EntryId]) -> ReadingTotals:
-    """As the analysis gave them, without the operator's words."""
+    """Compute totals over results, ignoring the operator's annotations."""
     (found,) = rows_as(
         database,
         ReadingTotals,
@@ -126,9 +129,10 @@ def totals(database: Database, readings: Iterable[EntryId]) -> ReadingTotals:
 
 
 def read_otherwise(database: Database, block: EntryId) -> int:
-    """Of a block's accepted pictures, those read by other networks or methods than most.
+    """Count a block's accepted captures that were not analyzed in its most common way.
 
-    Readings that no network made, such as those of the made-up season, are not compared.
+    Networks and methods are compared. Results made without a network, such as the demo season's,
+    are ignored.
     """
     kinds = rows(
         database,

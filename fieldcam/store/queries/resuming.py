@@ -15,37 +15,37 @@ from fieldcam.values import EntryId, SavedCapture, WalkRoute
 from fieldcam.words import normalize_name
 
 _LAST = 1 << 62
-"""Larger than any turn."""
+"""Larger than any logical time."""
 
 
 @dataclass(frozen=True, slots=True)
 class Resumption:
-    """A visit that was not ended."""
+    """The state of a visit that has not ended."""
 
     block: EntryId
     visit: EntryId
     day: date
     tag_id: int | None
-    """Where the operator stands: at the last picture until it is decided on."""
+    """The current cluster, which is that of the last capture until it is decided."""
     tree: EntryId | None
-    """The tree that is walked; new clusters are learned into it."""
+    """The current tree, to which new clusters are assigned."""
     undecided: tuple[EntryId, ...]
-    """Captures that wait for the operator's decision, the oldest first."""
+    """The captures that await a decision, oldest first."""
 
 
 @dataclass(frozen=True, slots=True)
 class Waiting:
-    """A picture that was saved and has no reading."""
+    """A saved capture that has no result."""
 
     saved: SavedCapture
     visit: EntryId | None
     tag_expected: int | None
     failures: int
-    """How often its analysis failed."""
+    """The number of failed analysis attempts."""
 
 
 def resume(database: Database, visit: EntryId | None = None) -> Resumption | None:
-    """The visit that was walked last and not ended, or the named one."""
+    """Return the state of the given visit, or of the latest visit that has not ended."""
     where = "visit.id = ?" if visit else f"? IS NULL AND NOT EXISTS ({_ENDED})"
     sql = (
         "SELECT visit.* FROM current_visit AS visit JOIN entry USING (id)"
@@ -87,20 +87,20 @@ _FAILED = "EXISTS (SELECT 1 FROM analysis_failure WHERE capture = current_captur
 
 
 def count_unread(database: Database, visit: EntryId) -> int:
-    """How many pictures of a visit wait for their analysis; those on which it failed do not."""
+    """Count a visit's captures that await analysis, excluding failed ones."""
     sql = f"SELECT count(*) AS pictures {_UNREAD} AND visit = ? AND NOT {_FAILED}"
     return int(rows(database, sql, visit)[0]["pictures"])
 
 
 def count_failed(database: Database, visit: EntryId) -> int:
-    """How many pictures of a visit could not be read and are not to be taken again."""
+    """Count a visit's captures whose analysis failed and that were not retaken."""
     found = rows(database, f"SELECT id {_UNREAD} AND visit = ? AND {_FAILED}", visit)
     failed = {row["id"] for row in found}
     return len(failed - retaken_captures(database, visit)) if failed else 0
 
 
 def waiting_for_analysis(database: Database) -> tuple[Waiting, ...]:
-    """Saved pictures without a reading, the oldest first; discarded ones apart."""
+    """Return the captures without a result, oldest first, excluding discarded ones."""
     failures = "(SELECT count(*) FROM analysis_failure WHERE capture = current_capture.id)"
     found = rows(database, f"SELECT *, {failures} AS failures {_UNREAD} ORDER BY logical_time")
     path = database_path(database)
@@ -116,16 +116,13 @@ def waiting_for_analysis(database: Database) -> tuple[Waiting, ...]:
 
 
 def saved_capture(database: Database, capture: EntryId) -> SavedCapture | None:
-    """A stored pair as the analysis takes it."""
+    """Return a capture's file paths for analysis, or None if it does not exist."""
     found = rows(database, "SELECT * FROM capture WHERE id = ?", capture)
     return saved_files(database_path(database), found[0]) if found else None
 
 
 def capture_without_tag(database: Database, visit: EntryId) -> EntryId | None:
-    """The visit's last picture, where nothing says yet which tag it shows.
-
-    Going to another tag or tree leaves it behind.
-    """
+    """Return the visit's last capture if its tag is unknown and the operator has not moved on."""
     sql = (
         "SELECT id, tag_id FROM current_capture WHERE visit = ? AND action IS NOT 'discard' AND"
         " logical_time > (SELECT coalesce(max(logical_time), 0) FROM event JOIN active_entry"
@@ -137,7 +134,7 @@ def capture_without_tag(database: Database, visit: EntryId) -> EntryId | None:
 
 
 def tree_when_taken(database: Database, visit: EntryId, capture: EntryId) -> EntryId | None:
-    """The tree that was walked when a picture was asked for."""
+    """Return the tree that was current when a capture was requested."""
     fired = rows(
         database,
         f"SELECT tree FROM event WHERE capture = ? AND event = '{EventKind.SHUTTER}'"
@@ -152,9 +149,9 @@ def tree_when_taken(database: Database, visit: EntryId, capture: EntryId) -> Ent
 
 
 def standing_at(database: Database, route: WalkRoute) -> tuple[int | None, EntryId | None]:
-    """The tag and the tree where the operator stands on this visit.
+    """Return the operator's current tag and tree on a visit.
 
-    That of the later of the last picture and the last turn to another tag or tree.
+    They come from the last capture or the last move to another tag or tree, whichever is later.
     """
     last = _last_place(database, route.visit)
     if last is not None and last["action"] in (None, "retake"):
@@ -168,7 +165,7 @@ def standing_at(database: Database, route: WalkRoute) -> tuple[int | None, Entry
 
 
 def _last_place(database: Database, visit: EntryId, before: int = _LAST) -> dict[str, Any] | None:
-    """Of the turns to another tag or tree and the pictures of known tags, the last one."""
+    """Return the latest move or capture with a known tag."""
     sql = (
         "SELECT tag_id, tree, NULL AS action, logical_time FROM event JOIN active_entry USING (id)"
         f" WHERE visit = ?1 AND event = '{EventKind.WENT_TO}' AND logical_time < ?2"
@@ -180,7 +177,7 @@ def _last_place(database: Database, visit: EntryId, before: int = _LAST) -> dict
 
 
 def _tree_at(route: WalkRoute, place: dict[str, Any]) -> EntryId | None:
-    """The tree that a turn names, else the one in which its tag, or that of a picture, hangs."""
+    """Return the tree that a move names, or else the tree of the move's or capture's tag."""
     stop = None if place["tag_id"] is None else route.stop(place["tag_id"])
     return place.get("tree") or (None if stop is None else stop.tree)
 
@@ -193,13 +190,13 @@ _SIGNED_IN = (
 
 
 def operators(database: Database) -> tuple[str, ...]:
-    """Their names, each once, in the order of the alphabet."""
+    """Return the distinct operator names in alphabetical order."""
     found = rows(database, f"SELECT DISTINCT name FROM ({_SIGNED_IN})")
     return tuple(sorted({normalize_name(row["name"]) for row in found}))
 
 
 def last_operator(database: Database, device: EntryId) -> str | None:
-    """Who signed in last at this device."""
+    """Return the operator who last signed in on this device."""
     sql = f"SELECT name FROM ({_SIGNED_IN}) WHERE device = ? ORDER BY logical_time DESC LIMIT 1"
     found = rows(database, sql, device)
     return normalize_name(found[0]["name"]) if found else None

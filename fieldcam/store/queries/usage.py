@@ -6,11 +6,11 @@ from fieldcam.store.connection import rows, rows_as
 from fieldcam.values import EntryId, LastCamera
 
 NEWEST = 20
-"""Pictures whose mean is taken."""
+"""The number of recent captures to average."""
 
 
 def bytes_per_capture(database: Database) -> float | None:
-    """What the last pictures took on the disk, readings included; None before the first."""
+    """Return the mean disk usage of recent captures with results, or None if there are none."""
     sql = (
         "SELECT avg(bytes) AS mean FROM (SELECT left_bytes + right_bytes"
         " + coalesce((SELECT max(length(document)) FROM result WHERE capture = capture.id), 0)"
@@ -21,7 +21,7 @@ def bytes_per_capture(database: Database) -> float | None:
 
 
 def last_camera(database: Database) -> LastCamera | None:
-    """None where no picture came from a camera that says its serial numbers."""
+    """Return the last camera that reported serial numbers, or None if there is none."""
     sql = (
         "SELECT left_serial, right_serial, taken_at FROM capture JOIN entry USING (id)"
         " WHERE left_serial <> '' ORDER BY logical_time DESC LIMIT 1"
@@ -30,13 +30,13 @@ def last_camera(database: Database) -> LastCamera | None:
 
 
 def standing_readings(database: Database) -> tuple[EntryId, ...]:
-    """All that were not undone, the newest first."""
+    """Return the IDs of all active results, newest first."""
     sql = "SELECT id FROM result JOIN active_entry USING (id) ORDER BY logical_time DESC"
     return tuple(row["id"] for row in rows(database, sql))
 
 
 def newest_readings(database: Database, count: int) -> tuple[EntryId, ...]:
-    """The last readings in which a tag was read, the newest first."""
+    """Return the IDs of the latest results with a decoded tag, newest first."""
     sql = (
         "SELECT result.id FROM result JOIN entry USING (id) WHERE tag_read IS NOT NULL"
         " ORDER BY logical_time DESC LIMIT ?"

@@ -1,4 +1,4 @@
-"""The route of a visit: what is done, what comes next, what to expect there."""
+"""Queries for a walk: its route, progress, timing and the state needed to resume it."""
 
 import json
 from hashlib import sha256
@@ -21,11 +21,11 @@ from fieldcam.values import (
 )
 
 DEVICES = 100_000
-"""So many ranges of numbers for clusters without a tag: hardly two laptops have the same."""
+"""The number of ID ranges for untagged clusters, so that laptops rarely share one."""
 
 
 def walk_route(database: Database, visit: EntryId) -> WalkRoute:
-    """The route of a visit with the state of each cluster."""
+    """Return a visit's route with the state of each cluster."""
     block = row_of(database, "visit", visit)["block"]
     captures = _captures_by_tag(database, visit)
     skipped = _skipped_turns(database, visit)
@@ -41,7 +41,7 @@ def walk_route(database: Database, visit: EntryId) -> WalkRoute:
 
 
 def new_number(database: Database, block: EntryId, device: EntryId) -> int:
-    """For a cluster without a tag: one that no other cluster of the block has, on any device."""
+    """Return an ID for an untagged cluster that is unique in the block across devices."""
     first = (1 + int(sha256(device.encode()).hexdigest(), 16) % DEVICES) * UNTAGGED_FROM
     found = rows(
         database,
@@ -55,14 +55,14 @@ def new_number(database: Database, block: EntryId, device: EntryId) -> int:
 
 
 def is_planned(database: Database, block: EntryId) -> bool:
-    """Whether the order in which a block is walked was given."""
+    """Return whether the block has a planned route."""
     return bool(rows(database, "SELECT 1 FROM current_route WHERE block = ?", block))
 
 
 def expectation(database: Database, visit: EntryId, tag_id: int) -> Expectation:
-    """What is known about a cluster from the last day on which it was accepted.
+    """Return the expectation for a cluster from the last day on which it was accepted.
 
-    Fruitlets that were hidden then are alive, so they are expected now.
+    Fruitlets that were hidden on that day are included, because they were alive.
     """
     here = row_of(database, "current_visit", visit)
     found = rows(
@@ -110,7 +110,7 @@ def _hidden(database: Database, visit: EntryId, tag_id: int) -> int:
 
 
 def _places(database: Database, block: EntryId) -> list[dict[str, Any]]:
-    """Tag, tree and label in walking order: the planned route, then what was learned since."""
+    """Return tags, trees and labels in walking order: planned ones, then those learned later."""
     clusters = rows(
         database,
         "SELECT cluster.tag_id, cluster.tree, tree.label, cluster.logical_time FROM"
@@ -136,7 +136,7 @@ def _in_no_tree(tag_id: int) -> dict[str, Any]:
 
 
 def _after_its_tree(places: list[dict[str, Any]], tree: EntryId | None) -> int:
-    """Where a tag that was learned later is walked: with its tree, or at the end."""
+    """Return the index for a newly learned tag: after its tree's other tags, or at the end."""
     same = [index for index, place in enumerate(places) if place["tree"] == tree]
     return same[-1] + 1 if same else len(places)
 
@@ -165,7 +165,7 @@ def _skipped_turns(database: Database, visit: EntryId) -> dict[int, int]:
 
 
 def _state(taken: list[dict[str, Any]], skipped_turn: int) -> ClusterState:
-    """The last word: skipping after a picture counts, and a picture after skipping."""
+    """Return a cluster's state from its last capture or skip, whichever is later."""
     if not taken or skipped_turn > taken[-1]["logical_time"]:
         return ClusterState.SKIPPED if skipped_turn else ClusterState.TODO
     last = taken[-1]

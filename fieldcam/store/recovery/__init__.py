@@ -1,1 +1,1 @@
-"""A data folder after a crash, a full disk or damage: found out, and mended."""
+"""Detection and repair of damage to a data folder from crashes, full disks and corruption."""

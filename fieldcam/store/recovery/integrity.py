@@ -1,4 +1,8 @@
-"""Whether the database and the image files are what was written."""
+"""Integrity checks of the database and object files, and of their consistency.
+
+A database that was copied without its write-ahead log after a crash lacks some or all of its rows.
+This is detected before anything is written, because continuing would hide the loss permanently.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -13,7 +17,7 @@ from fieldcam.store.objects import Objects
 from fieldcam.values import EntryId
 
 NEWEST = 10
-"""Captures whose files are hashed at every start: a crash can have hurt only the last ones."""
+"""The number of recent captures hashed at startup. A crash can affect only the last ones."""
 _FILES = (
     "SELECT capture.id, left_file AS name, left_bytes AS bytes, logical_time"
     " FROM capture JOIN entry USING (id)"
@@ -25,43 +29,43 @@ _FILES = (
 
 
 class FileFault(StrEnum):
-    """What is wrong with a file."""
+    """The kind of problem with a file."""
 
     MISSING = "missing"
     CHANGED = "changed"
-    """Its content is not what its name says."""
+    """The content does not match the hash."""
     EXTRA = "extra"
-    """No row names it."""
+    """No row references the file."""
 
 
 @dataclass(frozen=True, slots=True)
 class FileProblem:
-    """A file that is not what its row says."""
+    """A file that does not match its row."""
 
     entry: EntryId | None
-    """The capture, or the row of a loose file; None: no row names the file."""
+    """The ID of the capture or object row, or None if no row references the file."""
     name: str
     fault: FileFault
     belongs_to: str = "no picture"
-    """In the operator's words, such as a picture's tag and day."""
+    """A label for the operator, such as a capture's tag and day."""
 
 
 def quick_check(database: Database) -> None:
-    """Raise StorageDamaged when a page of the database is damaged."""
+    """Raise CorruptDatabaseError if a database page is corrupted."""
     _pragma_check(database, "quick_check(1)")
 
 
 def full_check(database: Database) -> None:
-    """As `quick_check`, with all indexes and references; slow on a large database."""
+    """Check all pages, indexes and foreign keys. This is slow on a large database."""
     _pragma_check(database, "integrity_check(1)")
     if rows(database, "PRAGMA foreign_key_check"):
         raise damaged(database_path(database))
 
 
 def check_files(database: Database, objects: Objects) -> tuple[FileProblem, ...]:
-    """Presence and size of every file, and the content of the newest.
+    """Check the presence and size of all files, and the hashes of the newest.
 
-    What was let go since others hold it is no problem, here and below.
+    None of the file checks report offloaded images.
     """
     files = rows(database, _FILES)
     newest = {file["id"] for file in files[: 2 * NEWEST]}
@@ -69,16 +73,16 @@ def check_files(database: Database, objects: Objects) -> tuple[FileProblem, ...]
 
 
 def rehash(database: Database, objects: Objects) -> tuple[FileProblem, ...]:
-    """Reads every file; about 2 s for 1,000 pairs from a fast disk."""
+    """Verify the hash of every file. Takes about 2 s per 1,000 pairs on a fast disk."""
     files = rows(database, _FILES)
     hashed = {file["id"] for file in files}
     return with_owners(database, _problems(objects, files, hashed))
 
 
 def rehash_old(database: Database, objects: Objects) -> Iterator[FileProblem | None]:
-    """Each file whose content `check_files` did not look at, one by one; None: it is good.
+    """Verify the files that `check_files` does not hash, yielding None for each intact one.
 
-    The oldest comes last, so that what was damaged since the last season is found first.
+    Newer files come first, so that recent corruption is found early.
     """
     for file in rows(database, _FILES)[2 * NEWEST :]:
         found = with_owners(database, _problems(objects, [file], hashed={file["id"]}))
@@ -86,7 +90,7 @@ def rehash_old(database: Database, objects: Objects) -> Iterator[FileProblem | N
 
 
 def named_files(database: Database) -> dict[str, EntryId]:
-    """Each file that a row names, with one of those rows."""
+    """Return each referenced file's name with the ID of a row that references it."""
     return {str(file["name"]): str(file["id"]) for file in rows(database, _FILES)}
 
 
@@ -106,14 +110,14 @@ def _problems(
 
 
 def with_owners(database: Database, problems: Iterable[FileProblem]) -> tuple[FileProblem, ...]:
-    """With what each file belongs to, which is looked up only where there is a problem."""
+    """Fill in `belongs_to`, querying the database only if there are problems."""
     found = tuple(problems)
     known = owners(database) if found else {}
     return tuple(replace(each, belongs_to=known.get(each.entry, each.belongs_to)) for each in found)
 
 
 def owners(database: Database) -> dict[EntryId | None, str]:
-    """What the files of each row belong to, in the operator's words."""
+    """Return a label for each row that references files."""
     sql = "SELECT id, role FROM object_file"
     others = {row["id"]: f"a {row['role'].replace('_', ' ')}" for row in rows(database, sql)}
     sql = (
@@ -130,7 +134,7 @@ def _picture(tag_id: int | None, day: str) -> str:
 
 
 def _pragma_check(database: Database, pragma: str) -> None:
-    # Whether the pages are sound: what a row says is checked by its seal.
+    # Check only the pages. Row contents are verified by their checksums.
     database.execute("PRAGMA ignore_check_constraints=ON")
     try:
         answer = rows(database, f"PRAGMA {pragma}")

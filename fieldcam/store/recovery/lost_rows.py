@@ -23,12 +23,12 @@ from fieldcam.store.private_copy import untouched
 from fieldcam.words import number_of
 
 MAX_LEFT = 4
-"""Images without a row that crashes leave behind: two pairs."""
+"""The number of orphaned images that crashes can plausibly leave: two pairs."""
 IMAGES_OF = "SELECT left_file AS name FROM capture UNION SELECT right_file FROM capture"
 
 
 MAX_LOST = 2
-"""Pictures without their files, of which nothing is asked."""
+"""The number of recent captures that may lack their files without raising an error."""
 _NEWEST = (
     "SELECT left_file FROM capture JOIN entry USING (id)"
     " WHERE device IN (SELECT device FROM local_device) ORDER BY logical_time DESC LIMIT 10"
@@ -36,15 +36,15 @@ _NEWEST = (
 
 
 def check_rows(path: Path) -> None:
-    """Raises RowsLost where many pictures of the data folder at `path` have no row.
+    """Raise MissingRowsError if many images in a data folder have no row.
 
-    With the log beside it the database is whole: what has no row then, crashes left behind.
+    If the WAL is present, the database is complete and any orphans come from crashes.
     """
     objects, file = Objects(path), database_in(path)
     check_file(file)
     images = {found.name for found in objects.names() if _is_image(found)}
     images |= images_elsewhere(path).keys()
-    # On a disk that takes no writing SQLite opens no file with a log; a copy shows its rows.
+    # SQLite cannot open a database with a WAL on a read-only disk. A copy is used later.
     if not images or (_has_log(file) and not os.access(path, os.W_OK)):
         return
     known = _known(file)
@@ -60,9 +60,9 @@ def check_rows(path: Path) -> None:
 
 
 def check_images(path: Path) -> None:
-    """Raises ImagesLost where most of this machine's newest pictures are nowhere.
+    """Raise MissingImagesError if most of this machine's newest images are missing.
 
-    So it is while the folder is still being copied, its database before its pictures.
+    This happens while a folder is being copied and the database arrives first.
     """
     file, objects = database_in(path), Objects(path)
     if not file.is_file():
@@ -80,7 +80,7 @@ def check_images(path: Path) -> None:
 
 
 def check_file(database: Path) -> None:
-    """Raises StorageError where something else has the database's name."""
+    """Raise StorageError if the database path is a folder."""
     if database.is_dir():
         raise StorageError(
             f"{database} is a folder, and the database should be there.",
@@ -117,9 +117,9 @@ def _is_image(path: Path) -> bool:
 
 
 def _of_pairs(objects: Objects, names: set[str]) -> set[str]:
-    """Those that are of captures: facts name them, or others are as large, as of one camera.
+    """Return the images that a sidecar references or that have the same size as another.
 
-    Single images are what a full disk left.
+    Single images are leftovers from a full disk.
     """
     named = {
         name
@@ -133,20 +133,20 @@ def _of_pairs(objects: Objects, names: set[str]) -> set[str]:
 
 
 def _more_intact(objects: Objects, names: set[str], few: int) -> bool:
-    """Whether more than so many are whole; the others are left alone at each start."""
+    """Return whether more than `few` images are intact. Startup ignores corrupted ones."""
     elsewhere = images_elsewhere(objects.folder)
     whole = (name for name in sorted(names) if name in elsewhere or objects.is_intact(name))
     return len(list(islice(whole, few + 1))) > few
 
 
 def _known(file: Path) -> set[str] | None:
-    """Images that a row names; None where there are no tables at all."""
+    """Return the referenced images, or None if the database has no tables."""
     if not file.is_file():
         return None
     with closing(connect_untouched(file)) as database:
         tables = set(database.table_names())
         if "capture" not in tables:
-            # Another program's file is refused by its own sentence.
+            # Another application's database is rejected later with its own error.
             return None if not tables else set(_all_images(file))
         return {row["name"] for row in _named(database)}
 

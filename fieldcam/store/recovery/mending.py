@@ -1,6 +1,7 @@
-"""Puts a data folder in order whose database is damaged, lost, or not that of its pictures.
+"""Repair of a data folder whose database is corrupted, lost or incomplete.
 
-Nothing is thrown away: the old database is kept beside the new one.
+Readable rows are salvaged, and the remaining captures are rebuilt from their sidecars. The old
+database is always kept next to the new one.
 """
 
 import os
@@ -30,40 +31,41 @@ from fieldcam.values import DataKind
 
 @dataclass(frozen=True, slots=True)
 class Mended:
-    """What of a damaged database is in the new one."""
+    """The counts from rebuilding a corrupted database."""
 
     salvaged: int
-    """Rows taken over."""
+    """The number of rows copied."""
     lost: int
-    """Rows that were seen and could not be."""
+    """The number of rows that were found but could not be copied."""
     rebuilt: int
-    """Pictures whose rows were made again of the facts beside them."""
+    """The number of captures rebuilt from their sidecars."""
 
 
 @dataclass(frozen=True, slots=True)
 class Recovered:
-    """What became of a data folder."""
+    """The outcome of recovering a data folder."""
 
     kept_as: str | None
-    """The old database's name now; None where it was left as it is, or there was none."""
+    """The name of the old database's backup, or None if no backup was made."""
     mended: Mended | None
-    """None where the database was not damaged."""
+    """None if the database was not corrupted."""
     report: StartupReport
     files: tuple[FileProblem, ...]
-    """Every file that is missing or changed, old ones too."""
+    """All missing or changed files, including old ones."""
 
     @property
     def pictures(self) -> int:
-        """That had no row, and have one now."""
+        """The number of captures that got a new row."""
         rebuilt = 0 if self.mended is None else self.mended.rebuilt
         return rebuilt + len(self.report.taken_up.captures)
 
 
 def recover(path: Path) -> Recovered:
-    """Make a damaged database anew, and rows of pictures that have none.
+    """Rebuild a corrupted database, and create rows for captures that have none.
 
-    Raises StorageBusy while another fieldcam has the folder open, and StorageError where
-    there is nothing to recover.
+    Raises:
+        StorageBusyError: If another fieldcam process has the folder open.
+        StorageError: If there is nothing to recover.
     """
     kind = kind_of(path) or _kind_of_pictures(path)
     with _alone(path):
@@ -74,7 +76,7 @@ def recover(path: Path) -> Recovered:
 
 
 def _kind_of_pictures(path: Path) -> DataKind:
-    """Of a folder without its marker: what its pictures say."""
+    """Infer the kind of a folder that has no marker from its sidecars."""
     if next(Objects(path).names(), None) is None:
         raise StorageError(f"There is no data folder at {path}.", "Name another with --data.")
     simulated = any(facts.capture.simulated for facts in all_facts(Objects(path)))
@@ -92,7 +94,7 @@ def _alone(path: Path) -> Iterator[None]:
 
 
 def _mended(path: Path, kind: DataKind) -> tuple[Mended | None, str | None]:
-    """What was done to the database, and what the old one is called now."""
+    """Repair the database if needed. Return the counts and the name of the backup."""
     file = database_in(path)
     check_file(file)
     if not file.is_file():
@@ -109,7 +111,7 @@ def _mended(path: Path, kind: DataKind) -> tuple[Mended | None, str | None]:
 
 
 def _made_anew(path: Path, kind: DataKind) -> tuple[Mended, str]:
-    """The new database takes the old one's place only once it is whole."""
+    """Build a new database, and replace the old one only once it is complete."""
     file = database_in(path)
     try:
         with TemporaryDirectory(dir=path, prefix=".recovery-") as name:
@@ -121,7 +123,7 @@ def _made_anew(path: Path, kind: DataKind) -> tuple[Mended, str]:
             _sync(folder / DATABASE_NAME)
             kept_as = _kept(file)
             for part in (log_of(file), log_index_of(file)):
-                # The old log would be taken for the new file's.
+                # SQLite would apply the old WAL to the new file.
                 part.unlink(missing_ok=True)
             (folder / DATABASE_NAME).replace(file)
             fsync_folder(path)
@@ -135,13 +137,13 @@ def _filled(store: Store, old: Path, folder: Path) -> Mended:
         salvage = Salvage(source, store.database)
         salvage.take_all()
         rebuilt = rebuild(store, all_facts(store.objects))
-        # What rested on the rows that were made again.
+        # Retry the rows that reference rebuilt ones.
         salvage.take(salvage.left)
     return Mended(salvage.taken, len(salvage.left), len(rebuilt))
 
 
 def _kept(file: Path) -> str:
-    """Copy a database and its log to a name of their own, and give that."""
+    """Copy a database and its WAL to an unused name, and return that name."""
     number = 1
     while (copy := file.with_name(f"{file.name}.old-{number}")).exists():
         number += 1

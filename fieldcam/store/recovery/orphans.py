@@ -1,7 +1,8 @@
-"""Files without a row, as a crash between the image files and the row leaves them.
+"""Adoption of orphaned files, which a crash between writing images and their row leaves.
 
-They are taken up, never deleted. The left eye is written first and the right one
-directly after it, so two files of one size, one after the other, are a pair.
+Orphans are never deleted. Captures are rebuilt from sidecars where possible. Otherwise two
+consecutive files of equal size form a pair, because the right image is written directly after the
+left one.
 """
 
 from collections.abc import Iterable, Iterator
@@ -19,11 +20,11 @@ from fieldcam.store.store import Store
 from fieldcam.values import DataKind, EntryId, PixelFormat
 
 PAIR_WITHIN_S = 2.0
-"""Longest time between the two files of a pair."""
+"""The maximum time between the two files of a pair."""
 
 
 def sweep(folder: Path) -> int:
-    """Delete what writers that died left under temporary names; how many."""
+    """Delete the temporary files of crashed writers, and return how many there were."""
     left_over = list(folder.glob(f"objects/*/{PARTS}"))
     for path in left_over:
         path.unlink(missing_ok=True)
@@ -31,12 +32,12 @@ def sweep(folder: Path) -> int:
 
 
 def took_in_files(folder: Path) -> bool:
-    """Whether some may be of other machines: those come in any order, and without facts."""
+    """Return whether files were ever pulled. These arrive in any order, without sidecars."""
     return (folder / ARRIVING / "objects").is_dir()
 
 
 def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:
-    """Take up pairs of files; those without a known pixel format stay loose."""
+    """Create captures from pairs of orphans, skipping those of unknown pixel format."""
     adopted: list[EntryId] = []
     for left, right in _pairs(orphans):
         pixel_format = _pixel_format(store, left)
@@ -60,7 +61,7 @@ def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:
 
 
 def keep_loose(store: Store, orphans: Iterable[Path]) -> tuple[str, ...]:
-    """Give a row to files of which no capture can be made; the images among them."""
+    """Register orphans that form no capture, and return the names of the images among them."""
     images = []
     for path in orphans:
         calibration = path.suffix == CALIBRATION_SUFFIX
@@ -72,7 +73,7 @@ def keep_loose(store: Store, orphans: Iterable[Path]) -> tuple[str, ...]:
 
 
 def orphans(store: Store) -> tuple[Path, ...]:
-    """Files under `objects/` that no row names, in the order they were written."""
+    """Return the object files that no row references, in the order they were written."""
     sql = (
         "SELECT left_file AS name FROM capture UNION SELECT right_file FROM capture"
         " UNION SELECT file FROM object_file"
@@ -103,7 +104,7 @@ def _belong_together(left: Path, right: Path) -> bool:
 
 
 def _pixel_format(store: Store, left: Path) -> str | None:
-    """A PGM does not say which colour filter lay before it; the last such picture does."""
+    """Infer the pixel format. A PGM omits its Bayer pattern, so use the last similar capture's."""
     if left.suffix == ".ppm":
         return PixelFormat.RGB8
     found = rows(
@@ -117,7 +118,7 @@ def _pixel_format(store: Store, left: Path) -> str | None:
 
 
 def _capture(store: Store, left: str, right: str, facts: dict[str, Any]) -> Capture:
-    """Belongs to the visit of its day, where there is one: as the same clock said, uncorrected."""
+    """Build a capture, assigned to the visit with the same uncorrected date if there is one."""
     day = datetime.fromisoformat(facts["taken_at"]).date()
     visits = rows(
         store.database,

@@ -24,7 +24,10 @@ from fieldcam.values import EntryId
 
 
 def rebuild(store: Store, found: Iterable[CaptureFacts]) -> tuple[EntryId, ...]:
-    """Captures of facts that had no row; both images must be there, or let go."""
+    """Create the missing capture rows from sidecars, keeping their original IDs.
+
+    Both images must be present or offloaded.
+    """
     made = []
     for facts in found:
         if not _is_known(store, "capture", facts.id) and _has_images(store, facts.capture):
@@ -65,7 +68,7 @@ def _visit(store: Store, key: EntryId | None, visit: Visit) -> EntryId:
 
 
 def _kept(store: Store, key: EntryId, row: Row, where: str, *parameters: str | int) -> EntryId:
-    """The row of this id, else the one that is alike, else a new one under this id."""
+    """Return the row with this ID, else an equivalent row, else create it with this ID."""
     if _is_known(store, row.table, key):
         return key
     sql = f"SELECT id FROM {row.table} JOIN active_entry USING (id) WHERE {where} LIMIT 1"

@@ -23,25 +23,29 @@ from fieldcam.store.upgrade import find_table_name, upgrade_row
 COMMAND = "sqlite3"
 DEADLINE_S = 600.0
 _REPLACED = "\ufffd"
-"""Stands for bytes that are no text."""
+"""The replacement character for invalid UTF-8."""
 Row = dict[str, Any]
 
 
 def readable_copy(damaged: Path, folder: Path) -> Database:
-    """A copy in `folder` of what can be read of a database; the file itself is left alone."""
+    """Open a copy of a corrupted database in `folder`, without touching the original.
+
+    SQLite's `.recover`, which reads the pages directly, is used if the `sqlite3` command is
+    installed.
+    """
     copy = folder / damaged.name
     for path in (damaged, log_of(damaged)):
         if path.exists():
             shutil.copyfile(path, folder / path.name)
     recovered = _recovered(copy, folder / "recovered.db")
     connection = sqlite3.connect(recovered or copy, isolation_level=None)
-    # A text that damage made none is told by its row's checks, not by a refusal to read.
+    # Decode corrupted text leniently. The row checks reject it later.
     connection.text_factory = lambda content: content.decode("utf-8", errors="replace")
     return Database(connection)
 
 
 def _recovered(copy: Path, target: Path) -> Path | None:
-    """What `.recover` makes of it; None where that is not installed, or fails."""
+    """Run `.recover` and return the new file, or None if it is unavailable or fails."""
     command = shutil.which(COMMAND)
     if command is None:
         return None
@@ -63,20 +67,24 @@ def _recovered(copy: Path, target: Path) -> Path | None:
 
 @dataclass(slots=True)
 class Salvage:
-    """Takes rows over from one database into another; used by one thread."""
+    """A single-threaded copier of intact rows from one database to another.
+
+    Rows keep their ID, author, time and reason. They are copied in journal order, so that
+    referenced rows come first.
+    """
 
     source: Database
     target: Database
     taken: int = 0
     left: list[Row] = field(default_factory=list)
-    """Entries that could not be taken over: they, or what they rest on, are damaged."""
+    """The entries that are corrupted or reference corrupted rows."""
 
     def take_all(self) -> None:
-        """Every row that is whole."""
+        """Copy all intact rows."""
         self.take(sorted(_entries(self.source), key=lambda entry: entry["logical_time"]))
 
     def take(self, entries: Iterable[Row]) -> None:
-        """Those that are whole and rest on nothing that is missing."""
+        """Copy the entries that are intact and whose references exist."""
         self.left = []
         kinds = set(self.target.table_names())
         self.target.execute("BEGIN IMMEDIATE")
@@ -106,7 +114,7 @@ class Salvage:
         return True
 
     def _name_device(self, entry: Row) -> None:
-        """A device whose own row is lost stands there without a name."""
+        """Create an unnamed device row if the original is lost."""
         device = entry["device"]
         if entry["id"] == device or self._has("device", device):
             return
@@ -133,7 +141,7 @@ class Salvage:
 
 
 def _entries(source: Database) -> Iterator[Row]:
-    """From both ends, up to where a page cannot be read."""
+    """Read entries from both ends of the table until a page is unreadable."""
     seen = set()
     for order in ("ASC", "DESC"):
         with suppress(sqlite3.DatabaseError):
@@ -148,7 +156,7 @@ def _entries(source: Database) -> Iterator[Row]:
 
 
 def _row(source: Database, entry: Row) -> Row | None:
-    """The row that an entry is about; None where it is damaged."""
+    """Return an entry's row, or None if it is corrupted."""
     sql = f"SELECT * FROM {find_table_name(source, entry['kind'])} WHERE id = ?"
     with suppress(sqlite3.DatabaseError):
         found = next(iter(source.query(sql, [entry["id"]])), None)

@@ -1,4 +1,4 @@
-"""What is checked when the app starts, and what a screen says about it."""
+"""The check of a data folder at startup, and the messages about its findings."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -40,57 +40,57 @@ TO_DO = "Copy them back from another copy of this data folder; sizes that were r
 
 @dataclass(frozen=True, slots=True)
 class TakenUp:
-    """What a crash had left behind."""
+    """The outcome of cleaning up after a crash."""
 
     swept: int = 0
-    """Temporary files, deleted."""
+    """The number of temporary files deleted."""
     captures: tuple[EntryId, ...] = ()
-    """Pairs of files that had no row."""
+    """The captures created from orphaned pairs."""
     loose: tuple[str, ...] = ()
-    """Single files that had no row."""
+    """The orphaned single images."""
     broken: tuple[FileProblem, ...] = ()
-    """Files without a row whose content is not what their name says; left alone."""
+    """The orphans that do not match their hash. They are left in place."""
     left: int = 0
-    """Files that wait for a start with room on the disk."""
+    """The number of orphans postponed because the disk is full."""
     of_others: bool = False
-    """Whether the loose ones may have been taken in, so that their rows lie elsewhere."""
+    """Whether the loose images may have been pulled, so that a remote has their rows."""
 
 
 @dataclass(frozen=True, slots=True)
 class StartupReport:
-    """The state of a data folder; a damaged database raises StorageDamaged instead."""
+    """The state of a data folder. A corrupted database raises an error instead."""
 
     taken_up: TakenUp
     in_use: bool
-    """Another program writes here, so what a crash left was not looked for."""
+    """Whether another process has the folder open, in which case cleanup was skipped."""
     problems: tuple[FileProblem, ...]
-    """Files that are missing or changed."""
+    """The files that are missing or changed."""
     identity: Identity
-    """The device that writes here, and whether it had to be a new one."""
+    """The device that writes here, and whether it had to be replaced."""
     clock_behind: timedelta | None
-    """How far the clock is before the newest row, where it is."""
+    """How far the clock is behind the newest row, or None if it is not."""
     damaged: tuple[DamagedReading, ...]
-    """Readings that were left out now."""
+    """The results that this check revoked."""
     reserve: bool
-    """Whether room is set aside for the last rows before the disk is full."""
+    """Whether the reserve file exists."""
     no_room: str
-    """Why no picture can be begun; empty where one can."""
+    """The reason why no capture can start, or empty if there is enough space."""
 
     @property
     def sentences(self) -> tuple[str, ...]:
-        """One for each thing that the operator should know; none when all is well."""
+        """The messages for the operator, which are empty if all is well."""
         taken = len(self.taken_up.captures)
         said = f"Pictures taken up that a crash had left without a row: {taken}."
         return (said, *self.beside_pictures) if taken else self.beside_pictures
 
     @property
     def beside_pictures(self) -> tuple[str, ...]:
-        """The same, but for the pictures that were taken up."""
+        """The messages except the one about recovered captures."""
         return tuple(_sentences(self))
 
 
 def startup_check(store: Store, clock: Clock = now) -> StartupReport:
-    """Check the database and the files, and take up what a crash left behind."""
+    """Check the database and files, and clean up after a crash."""
     quick_check(store.database)
     with store.lock.alone() as alone:
         taken_up = _take_up(store) if alone else TakenUp()
@@ -107,9 +107,9 @@ def startup_check(store: Store, clock: Clock = now) -> StartupReport:
 
 
 def leave_out_damaged(store: Store) -> tuple[DamagedReading, ...]:
-    """Readings that are damaged, which count no more once this returns."""
+    """Find, revoke and return the corrupted results."""
     found = damaged_readings(store.database)
-    # On a full disk they are left out where they are met.
+    # On a full disk, they are revoked later when they are read.
     with suppress(StorageFull):
         store.together(leave_out, store.database, store.identity.device, found)
     return found
@@ -131,7 +131,7 @@ def _take_up(store: Store) -> TakenUp:
             left_over = set(orphans(store))
             loose = keep_loose(store, (path for path in intact if path in left_over))
         except StorageFull:
-            # What was taken up before is known next time; the rest can wait.
+            # Progress so far is saved. The rest waits for the next start.
             return TakenUp(swept, broken=tuple(broken), left=len(orphans(store)) - len(broken))
     except OSError as error:
         raise storage_error(Path(error.filename or store.folder.path), error) from error
@@ -139,7 +139,7 @@ def _take_up(store: Store) -> TakenUp:
 
 
 def _let_go_without_row(store: Store) -> bool:
-    """Whether the database that is here now never knew pictures whose images were let go."""
+    """Return whether some offloaded images are unknown to the current database."""
     elsewhere = images_elsewhere(store.folder.path).keys()
     return bool(elsewhere) and not elsewhere <= named_files(store.database).keys()
 
@@ -194,7 +194,7 @@ def _sentences(report: StartupReport) -> Iterator[str]:
 
 
 def _of(problems: Sequence[FileProblem]) -> str:
-    """Whose files these are; the first few."""
+    """List the first few captures that these files belong to."""
     owners = list(dict.fromkeys(problem.belongs_to for problem in problems))
     more = f" and {len(owners) - MAX_NAMED} more" if len(owners) > MAX_NAMED else ""
     return f"of {', '.join(owners[:MAX_NAMED])}{more}"

@@ -1,6 +1,6 @@
-"""Everything that is stored, read again and compared; nothing is written.
+"""Read-only verification of all stored files and rows.
 
-Files are listed before the rows are read, so that a picture that is being saved has its row.
+Files are listed before rows are read, so that a capture being saved is not reported as an orphan.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -34,32 +34,33 @@ from fieldcam.store.seals import damaged_readings
 from fieldcam.words import number_of
 
 Shown = Callable[[Sequence[Path]], Iterable[Path]]
-"""The same files; whoever waits may be shown how many of them are done."""
+"""A wrapper that iterates over files and may show progress."""
 
 
 @dataclass(frozen=True, slots=True)
 class Verified:
-    """What was looked at, and all that is not as it was written."""
+    """The counts and findings of a verification."""
 
     files: int
     rows: int
-    """0: the database could not be read."""
+    """The number of rows, or 0 if the database could not be read."""
     problems: tuple[FileProblem, ...]
     sentences: tuple[str, ...]
-    """One for each fault of the database itself, its rows and readings."""
+    """One message per problem in the database, its rows or its results."""
     elsewhere: int = 0
-    """Images that were let go here, since an office and another disk hold them."""
+    """The number of offloaded images."""
 
     @property
     def is_sound(self) -> bool:
-        """All is as it was written."""
+        """Whether no problems were found."""
         return not self.problems and not self.sentences
 
 
 def verify(path: Path, shown: Shown = iter) -> Verified:
-    """Hash every file of a data folder, and hold the database against them.
+    """Hash every file of a data folder and compare the files with the database.
 
-    Raises StorageError where there is no data folder, or none that this version can read.
+    Raises:
+        StorageError: If there is no data folder that this version can read.
     """
     known_data_folder(path)
     objects = Objects(path)
@@ -88,7 +89,7 @@ def verify(path: Path, shown: Shown = iter) -> Verified:
 
 
 def _is_kept(file: Path) -> bool:
-    """Not what a writer has under a temporary name."""
+    """Return whether a path is a file and not a temporary one."""
     return file.is_file() and not file.name.startswith(".")
 
 
@@ -112,16 +113,16 @@ def _of_files(
 
 
 def _facts(objects: Objects, intact: set[str]) -> Iterator[tuple[str, CaptureFacts]]:
-    """With the names of their files."""
+    """Yield each intact sidecar with its file name."""
     for name in sorted(name for name in intact if name.endswith(FACTS_SUFFIX)):
-        with suppress(ValueError):  # of a newer version
+        with suppress(ValueError):  # Written by a newer version.
             yield name, load_facts(objects.path(name).read_bytes())
 
 
 def _of_facts(database: Database, facts: Mapping[str, CaptureFacts]) -> Iterator[FileProblem]:
-    """Each capture of this machine has some, since a version that is known by the first ones.
+    """Yield sidecars without a capture, and local captures without a sidecar.
 
-    Those that were found without a row have none.
+    Captures that predate the first sidecar or were adopted as orphans need none.
     """
     captures = rows(
         database,
@@ -152,7 +153,7 @@ def _of_rows(database: Database) -> Iterator[str]:
 
 
 def _of_captures(database: Database, facts: Iterable[CaptureFacts]) -> Iterator[str]:
-    """Rows that were made again of facts may belong to another visit than these say."""
+    """Compare capture rows with their sidecars, except for links that a rebuild may change."""
     written = {each.id: replace(each.capture, visit=None, retake_of=None) for each in facts}
     changed = []
     for row in rows(database, "SELECT * FROM capture"):

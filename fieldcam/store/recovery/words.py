@@ -7,7 +7,7 @@ from fieldcam.words import number_of
 
 
 def recovery_lines(found: Recovered) -> Iterator[str]:
-    """A sentence for each thing, what the start-up check found included."""
+    """Yield the messages about a recovery, including the findings of the startup check."""
     if found.kept_as is not None:
         yield f"The database as it was is kept as {found.kept_as}."
     if found.mended is not None:

@@ -1,1 +1,1 @@
-"""What each row of the database says."""
+"""The row types of the database, one dataclass per table."""

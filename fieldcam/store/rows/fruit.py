@@ -1,4 +1,4 @@
-"""Rows about single fruit: sizes by caliper, names, and who is who in two pictures."""
+"""Rows about individual fruit: caliper sizes, names and matches between captures."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ _ONE_TO_ONE = (
     " OR other.one_result = own.other_result AND other.other_result = own.one_result"
     " AND (other.one_fruitlet = own.other_fruitlet OR other.other_fruitlet = own.one_fruitlet)"
 )
-"""Whichever of two readings is named first."""
+"""The key of a match, regardless of the order of its two results."""
 
 
 @dataclass(frozen=True, slots=True)
 class CaliperSize(Row):
-    """A fruit of a cluster was measured on a day; the last such row counts."""
+    """A caliper measurement of a fruit on a day. The latest row wins."""
 
     table: ClassVar[str] = "caliper_size"
     named: ClassVar[str] = "the caliper size"
@@ -31,20 +31,21 @@ class CaliperSize(Row):
     tag_id: int
     day: date
     fruit: str
-    """Its name in the cluster, such as `fl3`."""
+    """The fruit's name within its cluster, such as `fl3`."""
     diameter_mm: float
     source: str | None = None
-    """The file that it came from; None: typed at the tag."""
+    """The source file, or None if the size was entered in the field."""
 
     def told(self, letter: Letters) -> str:
+        """Describe the measurement."""
         return f"{self.fruit} has {self.diameter_mm:.2f} mm by caliper on {self.day:%d %b}"
 
 
 @dataclass(frozen=True, slots=True)
 class CaliperIdentity(Row):
-    """This fruitlet of this reading is the fruit of this name; the last word counts.
+    """The fruit name given to a fruitlet in a result. The latest row wins.
 
-    A name that is given to another fruitlet of the reading is taken from the first.
+    Giving a name to another fruitlet of the same result removes it from the first.
     """
 
     table: ClassVar[str] = "fruitlet_name"
@@ -56,12 +57,13 @@ class CaliperIdentity(Row):
     fruit: str
 
     def told(self, letter: Letters) -> str:
+        """Describe the naming."""
         return f"fruitlet {letter(self.result, self.fruitlet)} is called {self.fruit}"
 
 
 @dataclass(frozen=True, slots=True)
 class AssociationWord(Row):
-    """A fruitlet of one reading is this one of another, or is not in it; the last word counts."""
+    """A manual match of a fruitlet to one in another result, or to none. The latest wins."""
 
     table: ClassVar[str] = "fruitlet_match"
     named: ClassVar[str] = "the match"
@@ -71,25 +73,26 @@ class AssociationWord(Row):
     one_fruitlet: int
     other_result: EntryId
     other_fruitlet: int | None = None
-    """None: the other reading does not show it."""
+    """None if the other result does not show the fruitlet."""
 
     @classmethod
     def of(cls, word: MatchWord) -> AssociationWord:
-        """The row that keeps this word."""
+        """Build the row for a match annotation."""
         if word.other is not None:
             return cls(word.one.reading, word.one.fruitlet, word.other.reading, word.other.fruitlet)
-        assert word.not_in is not None  # a word names the other fruitlet or where there is none
+        assert word.not_in is not None  # An annotation sets either `other` or `not_in`.
         return cls(word.one.reading, word.one.fruitlet, word.not_in)
 
     @property
     def word(self) -> MatchWord:
-        """Without the ways of a table."""
+        """The row as a domain value."""
         one = Place(self.one_result, self.one_fruitlet)
         if self.other_fruitlet is None:
             return MatchWord(one, None, self.other_result)
         return MatchWord(one, Place(self.other_result, self.other_fruitlet))
 
     def told(self, letter: Letters) -> str:
+        """Describe the match."""
         there = self.other_result, self.other_fruitlet
         partner = "not in" if there[1] is None else f"{letter(there[0], there[1])} of"
         return f"fruitlet {letter(self.one_result, self.one_fruitlet)} is {partner} another picture"
@@ -97,9 +100,9 @@ class AssociationWord(Row):
 
 @dataclass(frozen=True, slots=True)
 class MissingWord(Row):
-    """Why a visit's pictures do not show a fruitlet that an earlier picture shows.
+    """The reason why a fruitlet from an earlier capture is missing on a visit.
 
-    Which fruitlet it is; that one is missing is a mark on the cluster, written with it.
+    This row identifies the fruitlet. A mark on the cluster, written with it, holds the count.
     """
 
     table: ClassVar[str] = "missing_fruitlet"
@@ -107,6 +110,6 @@ class MissingWord(Row):
     visit: EntryId
     tag_id: int
     result: EntryId
-    """That of the earlier picture."""
+    """The result of the earlier capture."""
     fruitlet: int
     answer: Answer

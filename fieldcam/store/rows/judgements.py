@@ -1,4 +1,4 @@
-"""Rows about what the operator decides: decisions, marks, corrections, notes, undoing."""
+"""Rows for the operator's decisions, marks, corrections, notes and undos."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from fieldcam.values import Action, Answer, EntryId, MarkKind
 
 @dataclass(frozen=True, slots=True)
 class Decision(Row):
-    """The operator's word on a capture; the last one that was not undone counts."""
+    """The operator's decision on a capture. The latest active row wins."""
 
     table: ClassVar[str] = "decision"
     named: ClassVar[str] = "the decision"
@@ -21,15 +21,16 @@ class Decision(Row):
     capture: EntryId
     action: Action
     answer: Answer | None = None
-    """To CONFIRM's question, where it was asked."""
+    """The answer to a CONFIRM question, if there was one."""
 
     def told(self, letter: Letters) -> str:
+        """Describe the decision."""
         return self.action.done + ("" if self.answer is None else f", fewer as {self.answer}")
 
 
 @dataclass(frozen=True, slots=True)
 class Skip(Row):
-    """A cluster is left out on this visit."""
+    """A cluster that is skipped on a visit."""
 
     table: ClassVar[str] = "skip"
     named: ClassVar[str] = "the skipping"
@@ -38,12 +39,13 @@ class Skip(Row):
     tag_id: int
 
     def told(self, letter: Letters) -> str:
+        """Describe the skip."""
         return "skipped"
 
 
 @dataclass(frozen=True, slots=True)
 class FruitletMark(Row):
-    """A mark on a reading's fruitlet, or on a cluster at a visit; `on_*` make them."""
+    """A mark on a result's fruitlet or on a cluster. Create it with the `on_*` methods."""
 
     table: ClassVar[str] = "fruitlet_mark"
     named: ClassVar[str] = "the mark"
@@ -51,18 +53,19 @@ class FruitletMark(Row):
     mark: MarkKind
     result: EntryId | None = None
     fruitlet: int | None = None
-    """Its id in the reading; None on a reading: one that the reading does not have."""
+    """The fruitlet's ID in the result, or None if the result did not detect it."""
     visit: EntryId | None = None
     tag_id: int | None = None
     count: int = 1
-    """How many fruitlets, where they are not told apart."""
+    """The number of fruitlets, if they are not identified individually."""
     x_px: float | None = None
-    """In the rectified left image."""
+    """The position in the rectified left image."""
     y_px: float | None = None
     diameter_mm: float | None = None
-    """Of a fruitlet measured by hand."""
+    """The diameter, if it was measured by hand."""
 
     def told(self, letter: Letters) -> str:
+        """Describe the mark."""
         if self.diameter_mm is not None:
             return f"{self.mark.told} with {self.diameter_mm:.2f} mm"
         if self.fruitlet is None:
@@ -71,20 +74,20 @@ class FruitletMark(Row):
 
     @classmethod
     def on_fruitlet(cls, mark: MarkKind, reading: EntryId, fruitlet: int) -> FruitletMark:
-        """A mark on one fruitlet of a reading."""
+        """Create a mark on one fruitlet of a result."""
         return cls(mark, result=reading, fruitlet=fruitlet)
 
     @classmethod
     def on_cluster(
         cls, mark: MarkKind, visit: EntryId, tag_id: int, count: int = 1
     ) -> FruitletMark:
-        """A mark on fruitlets that no reading of this visit shows."""
+        """Create a mark on fruitlets that no result of this visit shows."""
         return cls(mark, visit=visit, tag_id=tag_id, count=count)
 
 
 @dataclass(frozen=True, slots=True)
 class TagCorrection(Row):
-    """A capture shows this tag, whatever was read or expected."""
+    """A manually set tag of a capture, which overrides the decoded and expected ones."""
 
     table: ClassVar[str] = "tag_correction"
     named: ClassVar[str] = "the tag's correction"
@@ -94,12 +97,13 @@ class TagCorrection(Row):
     tag_id: int
 
     def told(self, letter: Letters) -> str:
+        """Describe the correction."""
         return f"is of tag {self.tag_id}"
 
 
 @dataclass(frozen=True, slots=True)
 class TargetCorrection(Row):
-    """The tagged cluster of a reading is this one (`Fruitlet.cluster`)."""
+    """A manual choice of a result's target cluster (`Fruitlet.cluster`)."""
 
     table: ClassVar[str] = "target_correction"
     named: ClassVar[str] = "the choice of the target"
@@ -109,12 +113,13 @@ class TargetCorrection(Row):
     cluster: int
 
     def told(self, letter: Letters) -> str:
+        """Describe the correction."""
         return f"cluster {self.cluster + 1} is the target"
 
 
 @dataclass(frozen=True, slots=True)
 class Note(Row):
-    """Free text about any other row: a capture, a cluster, a visit, a block."""
+    """Free text about another row, such as a capture, cluster, visit or block."""
 
     table: ClassVar[str] = "note"
     named: ClassVar[str] = "the note"
@@ -123,12 +128,13 @@ class Note(Row):
     subject: EntryId | None = None
 
     def told(self, letter: Letters) -> str:
+        """Describe the note."""
         return f"note: {self.text}"
 
 
 @dataclass(frozen=True, slots=True)
 class Undo(Row):
-    """`target` counts no more, or again; never names another Undo."""
+    """The revocation or reactivation of `target`, which is never another Undo."""
 
     table: ClassVar[str] = "undo"
     target: EntryId

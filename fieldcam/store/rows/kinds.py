@@ -1,4 +1,4 @@
-"""All kinds of rows, as their classes say them."""
+"""The registry of all row types."""
 
 from dataclasses import fields
 
@@ -13,18 +13,21 @@ KINDS: tuple[type[Row], ...] = tuple(
     if isinstance(kind, type) and issubclass(kind, Row) and kind is not Row
 )
 KIND_OF = {kind.table: kind for kind in KINDS}
-"""By their tables."""
+"""The row types by table name."""
 WORDS: dict[type[Row], OfCluster] = {
     kind: kind.about for kind in KINDS if isinstance(kind.about, OfCluster)
 }
-"""Kinds that say something of a cluster, and what they are about."""
+"""The row types that annotate a cluster, with their subjects."""
 ON_READINGS: dict[type[Row], tuple[str, ...]] = {
     kind: named
     for kind in KINDS
     if (named := tuple(f.name for f in fields(kind) if f.name.endswith("result")))
 }
-"""Kinds that name a reading, and in which columns; they go along when another takes its place."""
+"""The row types that reference a result, with the referencing columns.
+
+They are carried over when a result is replaced.
+"""
 SET_UP: dict[type[Row], OfBlock] = {
     kind: kind.about for kind in KINDS if isinstance(kind.about, OfBlock)
 }
-"""Kinds that say how a block is set up."""
+"""The row types that configure a block."""

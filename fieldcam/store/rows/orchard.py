@@ -1,4 +1,4 @@
-"""Rows about what is walked: operators, blocks, trees, clusters, routes, sprays."""
+"""Rows for devices, operators, blocks, trees, clusters, routes and sprays."""
 
 from dataclasses import dataclass
 from datetime import date
@@ -11,17 +11,17 @@ from fieldcam.values import EntryId, Setting
 
 @dataclass(frozen=True, slots=True)
 class Device(Row):
-    """One installation of fieldcam; its rows are counted together."""
+    """An installation of fieldcam, which has its own sequence of rows."""
 
     table: ClassVar[str] = "device"
     machine: str
-    """Hash of the machine's id, so that a cloned disk is noticed."""
+    """A hash of the machine ID, used to detect a cloned disk."""
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class DeviceName(Row):
-    """What an office calls a device, whose rows it takes in from then on."""
+    """The name that an office gives a device, which also admits the device's rows."""
 
     table: ClassVar[str] = "device_name"
     key: ClassVar[str] = same("device")
@@ -31,7 +31,7 @@ class DeviceName(Row):
 
 @dataclass(frozen=True, slots=True)
 class Operator(Row):
-    """Someone who walks."""
+    """A person who walks the orchard."""
 
     table: ClassVar[str] = "operator"
     name: str
@@ -46,12 +46,12 @@ class Block(Row):
     orchard: str = ""
     variety: str = ""
     season: int = 0
-    """The calendar year; 0 where unknown."""
+    """The calendar year, or 0 if unknown."""
 
 
 @dataclass(frozen=True, slots=True)
 class BlockFacts(Row):
-    """Corrects what the block's own row says; its name stays."""
+    """A correction of a block's orchard, variety and season."""
 
     table: ClassVar[str] = "block_correction"
     named: ClassVar[str] = "the block's facts"
@@ -76,7 +76,7 @@ class Tree(Row):
 
 @dataclass(frozen=True, slots=True)
 class Cluster(Row):
-    """Tag `tag_id` of the block hangs in this tree; the last such row counts."""
+    """The assignment of a block's tag to a tree. The latest row wins."""
 
     table: ClassVar[str] = "cluster"
     named: ClassVar[str] = "the place on the route"
@@ -89,7 +89,7 @@ class Cluster(Row):
 
 @dataclass(frozen=True, slots=True)
 class Route(Row):
-    """The order in which a block is to be walked; clusters learned later follow it."""
+    """The planned walking order of a block. Clusters learned later are added to it."""
 
     table: ClassVar[str] = "route"
     named: ClassVar[str] = "the route"
@@ -101,7 +101,7 @@ class Route(Row):
 
 @dataclass(frozen=True, slots=True)
 class BlockSetting(Row):
-    """A number for a block, or for one tree; 0 takes back what was said before."""
+    """A numeric setting of a block or tree. A value of 0 clears it."""
 
     table: ClassVar[str] = "block_setting"
     named: ClassVar[str] = "the number"
@@ -124,4 +124,4 @@ class Spray(Row):
     sprayed_on: date
     product: str
     rate: str = ""
-    """As the operator wrote it, with its unit."""
+    """The rate as entered, including its unit."""

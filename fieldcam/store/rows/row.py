@@ -1,9 +1,10 @@
-"""What every row of the database has in common, and how it is written and read.
+"""The base class of rows, and conversion between rows and columns.
 
-A row is a frozen dataclass whose fields are the columns of its table. Its id and
-its who, when and why are added when it is appended. All that is particular to a kind
-of rows is said on its class: how undoing names it, what it is about, and of which rows
-only the last one counts.
+A row is a frozen dataclass whose fields are its table's columns. Its ID, author, time and reason
+are added when it is appended. Class attributes declare the rest: the label for undo messages, the
+subject, and the key under which later rows supersede earlier ones.
+
+Subjects are SQL expressions in which the row has the alias `word`.
 """
 
 import json
@@ -22,25 +23,25 @@ from fieldcam.values import EntryId
 
 _Made = TypeVar("_Made")
 Letters = Callable[[EntryId, int], str]
-"""What screens call a fruitlet of a reading."""
+"""A function that returns the display letter of a fruitlet in a result."""
 _ColumnReader = Callable[[Any], object]
-"""Makes of a column's value what the field is."""
+"""A function that converts a column value to its field's type."""
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """Base of all rows."""
+    """The base class of all rows."""
 
     table: ClassVar[str]
     named: ClassVar[str] = ""
-    """What the operator is told was undone; empty: such a row cannot be undone."""
+    """The label in undo messages, or empty if the row cannot be undone."""
     about: ClassVar[OfCluster | OfBlock | None] = None
-    """None: undone only with a row that was written together with it."""
+    """The subject. With None, the row is undone only together with the rest of its command."""
     key: ClassVar[str] = ""
-    """When two rows, `said` and `other`, say the same thing anew: the last one counts."""
+    """The SQL condition under which the rows `said` and `other` supersede each other."""
 
     def told(self, letter: Letters) -> str:
-        """What it says, for the list of all that was said of a cluster."""
+        """Describe the row for a cluster's list of annotations."""
         return self.named
 
 
@@ -56,46 +57,46 @@ class EntryReason(StrEnum):
 
 
 FIRST_TURN = 0
-"""Of a row that gives way to all others which say the same thing, whenever these come."""
+"""The logical time of a row that any other row with the same key supersedes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Draft:
-    """A row whose id others need before it is written, or which happened earlier."""
+    """A row with a preassigned ID and, optionally, an earlier time."""
 
     row: Row
     id: EntryId
     at: Moment | None = None
-    """None: the moment of writing."""
+    """None means the time of writing."""
     logical_time: int | None = None
-    """None: after all rows that are known here, so that it has the last word."""
+    """None means after all known rows, so that this row wins."""
 
 
 def new_id() -> EntryId:
-    """A fresh row id."""
+    """Return a new row ID."""
     return str(uuid4())
 
 
 def same(*names: str) -> str:
-    """The key of rows that agree in these columns."""
+    """Return the key condition for rows that agree in these columns."""
     return " AND ".join(f"other.{name} IS own.{name}" for name in names)
 
 
 def columns(row: Row) -> dict[str, Any]:
-    """The row's fields as values that SQLite knows."""
+    """Convert a row's fields to SQLite values."""
     return {
         field.name: _stored(getattr(row, field.name))
         for field in fields(row)
-        if hasattr(row, field.name)  # one that is made of the others comes last
+        if hasattr(row, field.name)  # A derived field is not set yet during `__post_init__`.
     }
 
 
 def from_columns(kind: type[_Made], values: Mapping[str, Any]) -> _Made:
-    """A row, or any other dataclass, of the columns that its fields name.
+    """Build a row or any other dataclass from the columns named by its fields.
 
-    Texts become what the fields are: enums, dates and, of JSON, tuples.
+    Text is converted to the field's type: an enum, a date or, from JSON, a tuple.
     """
-    plain: type = kind  # which is hashable, as mypy sees it
+    plain: type = kind  # mypy needs this to treat the class as hashable.
     names, readers = _form(plain)
     made = {name: values[name] for name in names}
     for name, read in readers:
@@ -105,7 +106,7 @@ def from_columns(kind: type[_Made], values: Mapping[str, Any]) -> _Made:
 
 @cache
 def _form(kind: type) -> tuple[tuple[str, ...], tuple[tuple[str, _ColumnReader], ...]]:
-    """The columns, and what those are read by that are not taken as they are."""
+    """Return a dataclass's column names, and converters for the columns that need one."""
     hints = get_type_hints(kind)
     names = tuple(field.name for field in fields(kind) if field.init)
     readers = ((name, _reader(hints[name])) for name in names)
@@ -125,7 +126,7 @@ def _stored(value: object) -> object:
 
 
 def _reader(hint: object) -> _ColumnReader:
-    """What makes of a value that `_stored` gave one of this type; anything else it leaves."""
+    """Return the inverse of `_to_column` for a type. It leaves other values unchanged."""
     kind = get_args(hint)[0] if NoneType in get_args(hint) else hint
     if get_origin(kind) in (tuple, frozenset, dict):
         return partial(_unpacked, kind)
@@ -141,7 +142,7 @@ def _as_it_is(value: object) -> object:
 
 
 def _unpacked(kind: object, value: object) -> object:
-    """A tuple, set or mapping out of its JSON."""
+    """Parse a tuple, set or mapping from JSON."""
     found = json.loads(value) if isinstance(value, str) else value
     made = get_origin(kind)
     if isinstance(found, list) and made in (tuple, frozenset):

@@ -10,17 +10,17 @@ _READINGS = f"(SELECT id FROM result WHERE capture IN {_PICTURES})"
 
 @dataclass(frozen=True, slots=True)
 class OfCluster:
-    """A word on a cluster: U on Walk takes it back, and the Cluster screen lists it."""
+    """The subject of a cluster annotation, which Walk can undo and Cluster lists."""
 
     tag: str
-    """The number of the cluster's tag; NULL where it is not known any more."""
+    """SQL for the cluster's tag, which is NULL if it is no longer known."""
     here: str
-    """Whether it is about the cluster `here`, of which captures, block and tag_id are given."""
+    """The SQL condition that the row is about the cluster `here` (captures, block, tag_id)."""
     picture: str = "NULL"
-    """The capture; NULL: the cluster on that visit."""
+    """SQL for the capture, or NULL if the row is about the cluster on a visit."""
 
     def __or__(self, other: OfCluster) -> OfCluster:
-        """About the one or the other, whichever a row names; the picture is that of the first."""
+        """Combine two subjects, of which a row sets one. The capture is that of the first."""
         return OfCluster(
             f"coalesce({other.tag}, {self.tag})", f"{self.here} OR {other.here}", self.picture
         )
@@ -28,13 +28,13 @@ class OfCluster:
 
 @dataclass(frozen=True, slots=True)
 class OfBlock:
-    """A change of how a block is set up, which U on Set-up takes back."""
+    """The subject of a block setup change, which the Set-up screen can undo."""
 
     block: str = "item.block"
 
 
 def of_capture(column: str = "capture") -> OfCluster:
-    """`column` names the picture."""
+    """Return the subject of rows whose `column` references a capture."""
     return OfCluster(
         f"(SELECT tag_id FROM current_capture WHERE id = item.{column})",
         f"item.{column} IN {_PICTURES}",
@@ -43,7 +43,7 @@ def of_capture(column: str = "capture") -> OfCluster:
 
 
 def of_reading(column: str = "result") -> OfCluster:
-    """`column` names a reading of the picture."""
+    """Return the subject of rows whose `column` references a result."""
     return OfCluster(
         f"(SELECT tag_id FROM current_capture WHERE result = item.{column})",
         f"item.{column} IN {_READINGS}",

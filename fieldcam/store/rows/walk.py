@@ -1,4 +1,4 @@
-"""Rows about what happens on a walk: visits, captures, readings, events."""
+"""Rows for visits, captures, analysis results and events."""
 
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, fields
@@ -13,20 +13,20 @@ from fieldcam.values import EntryId, Position
 
 
 class EventKind(StrEnum):
-    """Something whose time is worth keeping."""
+    """The kind of a timestamped event."""
 
     SHUTTER = "shutter"
     WENT_TO = "went_to"
-    """The operator turned to another tag or tree than the route's next."""
+    """The operator moved to a tag or tree other than the next one on the route."""
     VISIT_ENDED = "visit_ended"
     VISIT_OPENED = "visit_opened"
-    """The app was opened on it, or came back to it from another block."""
+    """The app opened the visit, or returned to it from another block."""
     SIGNED_IN = "signed_in"
-    """Whoever wrote the row is at the app from then on."""
+    """The row's author is the operator from then on."""
 
 
 class ObjectRole(StrEnum):
-    """Why a file is kept that no capture names."""
+    """The role of an object file that is not one of a capture's images."""
 
     LOOSE_IMAGE = "loose_image"
     CALIBRATION = "calibration"
@@ -43,7 +43,7 @@ class Visit(Row):
 
 @dataclass(frozen=True, slots=True)
 class VisitDay(Row):
-    """Corrects the day of a visit; the last such row counts."""
+    """A correction of a visit's date. The latest row wins."""
 
     table: ClassVar[str] = "visit_correction"
     named: ClassVar[str] = "the visit's day"
@@ -55,22 +55,22 @@ class VisitDay(Row):
 
 @dataclass(frozen=True, slots=True)
 class Capture(Row):
-    """A pair of image files; see RawPair for the camera's facts."""
+    """A stereo pair of image files. See `RawPair` for the camera metadata."""
 
     table: ClassVar[str] = "capture"
     visit: EntryId | None
     tag_expected: int | None
     view: int
-    """1 for the first picture of a cluster on a visit."""
+    """The view number, starting at 1 for each cluster and visit."""
     retake_of: EntryId | None
     left_file: str
-    """SHA-256 and ending; the file lies under `objects/`."""
+    """The SHA-256 and suffix of the file under `objects/`."""
     right_file: str
     left_bytes: int
     right_bytes: int
     pixel_format: str
     taken_at: str
-    """ISO 8601 with offset, of the host."""
+    """The host's time in ISO 8601 with an offset."""
     left_timestamp_ns: int
     right_timestamp_ns: int
     left_serial: str
@@ -78,14 +78,14 @@ class Capture(Row):
     trigger_ordinal: int
     simulated: bool
     source: str | None = None
-    """Where an imported pair came from."""
+    """The original path of an imported pair."""
     calibration: str | None = None
-    """SHA-256 and ending of the file it came with; None: that of the camera in use."""
+    """The object name of its calibration, or None for the camera's current one."""
 
 
 @dataclass(frozen=True, slots=True)
 class PicturePosition(Row):
-    """Where a picture was taken; see Position."""
+    """The GPS position of a capture. See `Position`."""
 
     table: ClassVar[str] = "position"
     capture: EntryId
@@ -96,13 +96,13 @@ class PicturePosition(Row):
 
     @classmethod
     def of(cls, capture: EntryId, position: Position) -> Self:
-        """The row that keeps it."""
+        """Build the row for a capture's position."""
         return cls(capture, **asdict(position))
 
 
 @dataclass(frozen=True, slots=True)
 class ObjectFile(Row):
-    """A file under `objects/` that no capture names."""
+    """A file under `objects/` that is not one of a capture's images."""
 
     table: ClassVar[str] = "object_file"
     file: str
@@ -112,20 +112,20 @@ class ObjectFile(Row):
 
 @dataclass(frozen=True, slots=True)
 class Reading(Row):
-    """What the analysis said about a capture; the columns repeat parts of the document."""
+    """The analysis result of a capture. The other columns repeat parts of the document."""
 
     table: ClassVar[str] = "result"
     key: ClassVar[str] = same("capture")
     capture: EntryId
     document: str
-    """A ClusterReading, as codec.readings writes it."""
+    """The serialized `AnalysisResult`."""
     schema_version: int
     tag_read: int | None
     status: str
     reasons: tuple[str, ...]
     """Reason codes."""
     target_count: int
-    """Fruitlets of the tagged cluster, sized or not."""
+    """The number of fruitlets in the target cluster, sized or not."""
     sizes: tuple[dict[str, Any], ...]
     """For each fruitlet: id, in_target, cluster, diameter_mm or None, x_px, y_px."""
     models: dict[str, str]
@@ -133,9 +133,9 @@ class Reading(Row):
     stereo: str
     software_version: str
     duration_ms: float
-    """From saved to reading."""
+    """The time from saving the capture to having the result."""
     sha256: str = field(init=False)
-    """Of all other columns."""
+    """The checksum of all other columns."""
 
     def __post_init__(self) -> None:
         values = columns(self)
@@ -146,7 +146,7 @@ SEALED_COLUMNS = tuple(each.name for each in fields(Reading) if each.name != "sh
 
 
 def seal(values: Iterable[object]) -> str:
-    """SHA-256 of a row's values, as written or as bytes where they are texts."""
+    """Compute the SHA-256 of a row's values. Text may be given as str or bytes."""
     found = sha256()
     for value in values:
         found.update(_as_bytes(value))
@@ -164,7 +164,7 @@ def _as_bytes(value: object) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class AnalysisFailure(Row):
-    """The analysis gave no reading of a capture."""
+    """A failed attempt to analyze a capture."""
 
     table: ClassVar[str] = "analysis_failure"
     capture: EntryId
@@ -175,7 +175,7 @@ class AnalysisFailure(Row):
 
 @dataclass(frozen=True, slots=True)
 class Event(Row):
-    """Something happened; when is in the row's entry."""
+    """An event. Its time is in the row's journal entry."""
 
     table: ClassVar[str] = "event"
     event: EventKind
