@@ -1,1 +1,1 @@
-"""Runs vision on saved pairs."""
+"""The analysis worker process, its supervisor, and batch execution."""

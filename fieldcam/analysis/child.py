@@ -1,8 +1,7 @@
-"""The analysis process: `python -m fieldcam.analysis.child PARENT_PID`.
+"""The entry point of the worker process: `python -m fieldcam.worker.main PARENT_PID`.
 
-Requests come on standard input and replies leave on standard output. Both are
-moved to descriptors of their own first, so that whatever a native library
-prints goes to the log instead.
+Requests arrive on standard input and replies go to standard output. Both are first moved to other
+descriptors, so that output from native libraries goes to the log.
 """
 
 from __future__ import annotations
@@ -27,16 +26,16 @@ if TYPE_CHECKING:
     from fieldcam.values.status import Setup
 
 NICENESS = 10
-"""Both networks' threads keep two cores busy: a key's answer goes before them."""
+"""The networks keep two cores busy, and the UI's response to a key must take priority."""
 _MEMORY_BYTES = 4 << 30
-"""Four times what a whole-image run takes: only a runaway meets it."""
+"""Four times the memory of a whole-image run, so only a runaway process reaches it."""
 
 
 def serve(open_work: Callable[[Setup], Work], parent_pid: int) -> None:
-    """Answer until the app closes its end, or dies."""
+    """Handle requests until the app closes the pipe or dies."""
     die_with(parent_pid)
     behave()
-    # Only now, since they take long enough for the app to die meanwhile.
+    # Import these only now, because the app could die while they load.
     from fieldcam.analysis.service import Service
 
     requests, replies = _own_pipes()
@@ -48,7 +47,7 @@ def serve(open_work: Callable[[Setup], Work], parent_pid: int) -> None:
 
 
 def behave() -> None:
-    """Leave the terminal and the memory of others alone."""
+    """Ignore Ctrl+C, lower the priority and limit the memory of this process."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     os.nice(NICENESS)
     faulthandler.enable()
@@ -57,12 +56,12 @@ def behave() -> None:
     if limit == resource.RLIM_INFINITY or limit > _MEMORY_BYTES:
         resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY_BYTES, limit))
     with suppress(OSError):
-        # Where memory runs out all the same, the kernel should take this process first.
+        # If memory still runs out, the kernel should kill this process first.
         Path("/proc/self/oom_score_adj").write_text("800")
 
 
 def _own_pipes() -> tuple[int, int]:
-    """The pipes' new descriptors; standard input is empty now, output is the log."""
+    """Move the pipes to new descriptors, leaving stdin empty and stdout going to the log."""
     requests, replies = os.dup(0), os.dup(1)
     nothing = os.open(os.devnull, os.O_RDONLY)
     os.dup2(nothing, 0)
@@ -72,7 +71,7 @@ def _own_pipes() -> tuple[int, int]:
 
 
 def _read(requests: int, waiting: SimpleQueue[Request]) -> None:
-    """Hand on what the app asks; leave at once when it is gone, whatever is in work."""
+    """Queue the app's requests, and exit immediately when the app is gone."""
     from fieldcam.analysis.messages import requests_in
 
     with os.fdopen(requests, "rb") as stream:

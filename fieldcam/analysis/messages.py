@@ -1,8 +1,8 @@
-"""What the app asks of its analysis process and what that answers, as bytes on two pipes.
+"""The request and reply protocol between the app and its worker process.
 
-Each request gets one reply before the next is sent. Requests are pickled: they come from
-the app itself. A reply may come from a process that is no longer sane, so it is JSON of a
-declared form, after four bytes of length; a reading in it is the text that is stored.
+Each request gets one reply before the next is sent. Requests are pickled because they come from the
+app itself. Replies may come from a corrupted process, so they are JSON with a declared schema,
+preceded by a four-byte length. A result in a reply is the exact text that is stored.
 """
 
 import pickle
@@ -28,19 +28,19 @@ from fieldcam.values.status import Setup
 
 _LENGTH = struct.Struct(">I")
 MAX_BYTES = 64 << 20
-"""A reading takes about one megabyte; whatever announces more than this is none."""
+"""A result takes about 1 MB, so a longer frame is invalid."""
 
 
 @dataclass(frozen=True, slots=True)
 class WarmUp:
-    """Load all that the first pair would otherwise wait for."""
+    """A request to load everything that the first pair would otherwise wait for."""
 
     setup: Setup
 
 
 @dataclass(frozen=True, slots=True)
 class Analyse:
-    """Read one saved pair."""
+    """A request to analyze a saved pair."""
 
     saved: SavedCapture
     expectation: Expectation
@@ -48,40 +48,41 @@ class Analyse:
 
 @dataclass(frozen=True, slots=True)
 class FindTags:
-    """Find the tags in a preview."""
+    """A request to detect the tags in a preview."""
 
     image: Path
-    """PGM or PPM of the left eye."""
+    """The left image as PGM or PPM."""
     shrunk: int
-    """Full-size pixels to one of its own."""
+    """The preview's downsampling factor."""
     calibration: Path | None = None
-    """Describes the camera, before the setup's one."""
+    """A calibration file that overrides the configured one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ping:
-    """Say that you are alive."""
+    """A health check."""
 
 
 Request = WarmUp | Analyse | FindTags | Ping
 Tags = tuple[TagPose, ...]
-"""Of a preview, in its own pixels."""
+"""The tags of a preview, in its own pixels."""
 Answer = ClusterReading | Tags | FieldcamError | None
-"""To Analyse, FindTags, any that could not be met, and WarmUp or Ping."""
+"""The outcomes of `Analyze`, of `FindTags`, of a failed request, and of `WarmUp` or `Ping`."""
 Reply = EncodedReading | Tags | FieldcamError | None
-"""An answer as the app gets it."""
+"""An answer as the app receives it."""
 
 
 class MessageInvalid(Exception):
-    """The process says something that is no reply."""
+    """The worker sent data that is not a valid reply."""
 
 
 def encode_request(request: Request) -> bytes:
+    """Serialize a request."""
     return pickle.dumps(request)
 
 
 def requests_in(stream: BinaryIO) -> Iterator[Request]:
-    """All that the app asks, as it comes, until it is gone."""
+    """Yield the app's requests until it closes the stream."""
     try:
         while True:
             yield pickle.load(stream)
@@ -90,7 +91,7 @@ def requests_in(stream: BinaryIO) -> Iterator[Request]:
 
 
 class _Form(msgspec.Struct, tag_field="is", frozen=True):
-    """A reply as JSON has it."""
+    """The JSON schema of a reply."""
 
 
 class _Done(_Form, tag="done", frozen=True):
@@ -115,7 +116,7 @@ _decode = msgspec.json.Decoder(_Done | _Read | _Seen | _Failed).decode
 
 
 def encode_reply(answer: Answer) -> bytes:
-    """Raises ValueError where a number is not finite."""
+    """Serialize a reply, raising ValueError if a number is not finite."""
     match answer:
         case None:
             form: _Form = _Done()
@@ -130,7 +131,7 @@ def encode_reply(answer: Answer) -> bytes:
 
 
 def decode_reply(document: bytes) -> Reply:
-    """Raises MessageInvalid for anything that is no reply."""
+    """Parse a reply, raising ProtocolError if it is invalid."""
     try:
         match _decode(document):
             case _Read(reading):
@@ -146,12 +147,12 @@ def decode_reply(document: bytes) -> Reply:
 
 
 def _sendable(sentence: str) -> str:
-    """File names are bytes, and what is no UTF-8 in them is none in JSON."""
+    """Replace the non-UTF-8 bytes of file names, which JSON cannot hold."""
     return sentence.encode(errors="replace").decode()
 
 
 def _error_class(name: str) -> type[FieldcamError]:
-    """Ours by its name; the nearest where it is not one of ours."""
+    """Return the fieldcam error class with this name, or AnalysisError if there is none."""
     found = getattr(errors, name, None)
     if isinstance(found, type) and issubclass(found, FieldcamError):
         return found
@@ -159,20 +160,20 @@ def _error_class(name: str) -> type[FieldcamError]:
 
 
 def frame(document: bytes) -> bytes:
-    """One document as it travels."""
+    """Prefix a document with its length."""
     if not 0 < len(document) <= MAX_BYTES:
         raise MessageInvalid(f"No reply has {len(document)} bytes.")
     return _LENGTH.pack(len(document)) + document
 
 
 class Frames:
-    """Puts documents together from bytes that come in pieces of any size."""
+    """A decoder of length-prefixed documents from chunks of any size."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
 
     def feed(self, piece: bytes) -> Iterator[bytes]:
-        """The documents that this piece completes; raises MessageInvalid for other streams."""
+        """Yield the documents that a chunk completes, or raise ProtocolError."""
         self._buffer += piece
         while (end := self._end()) <= len(self._buffer):
             document = bytes(self._buffer[_LENGTH.size : end])
@@ -180,7 +181,7 @@ class Frames:
             yield document
 
     def _end(self) -> int:
-        """How many bytes the first frame needs, as far as is known."""
+        """Return the number of bytes that the first frame is known to need."""
         if len(self._buffer) < _LENGTH.size:
             return _LENGTH.size + 1
         length: int = _LENGTH.unpack_from(self._buffer)[0]

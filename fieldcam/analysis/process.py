@@ -1,4 +1,4 @@
-"""The app's hold on one analysis process: start it, ask it, end it."""
+"""The app's handle on one worker process."""
 
 import os
 import select
@@ -25,47 +25,49 @@ KEPT = "The picture is kept."
 NO_ANSWER = "The analysis gave an answer that is none."
 _PIECE_BYTES = 1 << 20
 _LOG_BYTES = 1 << 20
-"""A longer log is begun anew."""
+"""A longer log is truncated."""
 _END_S = 0.9
-"""A process that the kernel holds longer than this after SIGKILL is left to it."""
+"""A process that has not exited this long after SIGKILL is abandoned."""
 
 
 class Wakeup:
-    """For the thread that waits for a process: there is work, or it is time to close."""
+    """An event that tells the supervisor thread about new work or shutdown."""
 
     def __init__(self) -> None:
         self._descriptor = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self.closing = threading.Event()
 
     def fileno(self) -> int:
+        """Return the descriptor to poll."""
         return self._descriptor
 
     def wake(self) -> None:
+        """Wake the waiting thread."""
         os.eventfd_write(self._descriptor, 1)
 
     def clear(self) -> None:
-        """Only for who was woken by it."""
+        """Reset the event. Call this only after being woken by it."""
         os.eventfd_read(self._descriptor)
 
     def close(self) -> None:
-        """Wake once more, for the end."""
+        """Signal shutdown and wake the waiting thread."""
         self.closing.set()
         self.wake()
 
     def dispose(self) -> None:
-        """Only when nobody is left to hear it."""
+        """Close the descriptor. No thread may still be waiting on it."""
         os.close(self._descriptor)
 
 
 class AnalysisProcess:
-    """One child.
+    """A running worker process.
 
-    Every method raises AnalysisFailed once it is lost, and those that wait AnalysisOff
-    when it is to end.
+    Every method raises AnalysisError once the process has died. Methods that wait raise
+    WorkerStoppedError on shutdown.
     """
 
     def __init__(self, command: Sequence[str], log: Path | None, wakeup: Wakeup) -> None:
-        """The id of this process is added to the command."""
+        """Start the process, appending this process's ID to the command."""
         try:
             with open_log(log) as output:
                 self._process = Popen(
@@ -78,14 +80,14 @@ class AnalysisProcess:
         self._requests, self._replies = _pipe(self._process.stdin), _pipe(self._process.stdout)
         self._frames = Frames()
         self.heard_s = monotonic()
-        """When it last gave a sign of life; its start is one."""
+        """The time of the last output from the process, or of its start."""
         self._wakeup = wakeup
         self._poll = select.poll()
         for source in (self._replies, wakeup):
             self._poll.register(source, select.POLLIN)
 
     def ask(self, request: Request, deadline_s: float) -> Reply:
-        """The reply; a process that gives none in time must be killed."""
+        """Send a request and return its reply. After a timeout, the process must be killed."""
         until_s = monotonic() + deadline_s
         self._send(request)
         while (left_s := until_s - monotonic()) > 0:
@@ -97,12 +99,12 @@ class AnalysisProcess:
         )
 
     def check(self) -> None:
-        """Find out now what would else be blamed on the next pair."""
+        """Raise now if the process has failed, so that the next pair is not blamed."""
         if self._hears(0):
             self._unasked()
 
     def rest(self, longest_s: float) -> bool:
-        """Wait to be woken; False when nobody did."""
+        """Wait for a wakeup, returning False on timeout."""
         until_s = monotonic() + longest_s
         self._woken = False
         while not self._woken and (left_s := until_s - monotonic()) > 0:
@@ -111,13 +113,14 @@ class AnalysisProcess:
         return self._woken
 
     def kill(self) -> None:
+        """Kill the process."""
         self._process.kill()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        """Kill it, since it holds nothing that could be lost."""
+        """Kill the process, which has no state to lose."""
         self._process.kill()
         with suppress(TimeoutExpired):
             self._process.wait(_END_S)
@@ -131,7 +134,7 @@ class AnalysisProcess:
             raise self._lost() from error
 
     def _receive(self) -> list[Reply]:
-        """The one reply that is complete now; none where more of it has to come."""
+        """Read available data and return the completed reply, if any, as a list."""
         piece = os.read(self._replies.fileno(), _PIECE_BYTES)
         if not piece:
             raise self._lost()
@@ -145,7 +148,7 @@ class AnalysisProcess:
         return replies
 
     def _hears(self, longest_s: float) -> bool:
-        """Whether the process has something to say; also returns when woken."""
+        """Wait for output or a wakeup, and return whether there is output."""
         ready = {descriptor for descriptor, _ in self._poll.poll(longest_s * 1000)}
         self._woken = self._wakeup.fileno() in ready
         if self._woken:
@@ -172,16 +175,17 @@ class AnalysisProcess:
 
 
 def _pipe(stream: IO[bytes] | None) -> IO[bytes]:
-    assert stream is not None  # both ends are pipes
+    assert stream is not None  # Both streams are pipes.
     return stream
 
 
 def ending(code: int) -> str:
+    """Describe a process's exit status or the signal that killed it."""
     return f"exit status {code}" if code >= 0 else str(signal.strsignal(-code)).lower()
 
 
 def open_log(path: Path | None) -> IO[bytes]:
-    """Where the process's own output goes; a log that cannot be written stops nothing."""
+    """Open the worker's log, falling back to the null device if it is not writable."""
     if path is not None:
         with suppress(OSError):
             path.parent.mkdir(parents=True, exist_ok=True)

@@ -20,16 +20,17 @@ Outcome = TypeVar("Outcome", EncodedReading, Tags)
 
 @dataclass(slots=True, eq=False)
 class Job(Generic[Asked, Outcome]):
-    """A request and the promise of its outcome."""
+    """A request and the future for its outcome."""
 
     request: Asked
     future: Future[Outcome] = field(default_factory=Future)
 
     def claim(self) -> bool:
-        """Whether it is still wanted; from then on it cannot be cancelled."""
+        """Mark the job as running, or return False if it was canceled."""
         return self.future.running() or self.future.set_running_or_notify_cancel()
 
     def settle(self, outcome: Outcome | FieldcamError) -> None:
+        """Complete the future with a result or an error, unless it was canceled."""
         if not self.claim():
             return
         if isinstance(outcome, FieldcamError):
@@ -43,9 +44,9 @@ PreviewJob = Job[FindTags, Tags]
 
 
 class WorkQueue:
-    """Saved pairs in their order, and one preview, since a newer one takes its place.
+    """A queue of saved pairs and the latest preview, with the worker's status.
 
-    Every method may be called from any thread; futures and the listener run unlocked.
+    All methods are thread-safe. Futures and the listener are invoked outside the lock.
     """
 
     def __init__(self, wakeup: Wakeup, listener: Listener, tries: int) -> None:
@@ -59,11 +60,12 @@ class WorkQueue:
 
     @property
     def status(self) -> AnalysisStatus:
+        """The worker's current status."""
         with self._lock:
             return self._status
 
     def submit(self, pair: PairJob, urgent: bool, again: bool) -> None:
-        """Let it wait, or fail it at once."""
+        """Queue a pair, or fail it immediately if it cannot run."""
         with self._lock:
             if again:
                 del self._crashes[_key(pair)]
@@ -75,7 +77,7 @@ class WorkQueue:
             pair.settle(refusal)
 
     def look(self, preview: PreviewJob) -> None:
-        """Let it wait in place of an older one, or fail it at once."""
+        """Queue a preview in place of the previous one, or fail it if the worker is stopped."""
         with self._lock:
             off, overtaken = self._off(), self._preview
             if off is None:
@@ -87,7 +89,7 @@ class WorkQueue:
             overtaken.future.cancel()
 
     def take(self) -> PairJob | None:
-        """The next pair that is still wanted, now in hand."""
+        """Make the next pair that was not canceled the current one, and return it."""
         with self._lock:
             while self._waiting and self._in_hand is None:
                 pair = self._waiting.popleft()
@@ -96,13 +98,13 @@ class WorkQueue:
             return self._in_hand
 
     def take_preview(self) -> PreviewJob | None:
-        """The one that waits."""
+        """Remove and return the pending preview."""
         with self._lock:
             taken, self._preview = self._preview, None
         return taken
 
     def answer(self, outcome: EncodedReading | FieldcamError) -> None:
-        """The outcome of the pair in hand."""
+        """Complete the current pair."""
         with self._lock:
             pair, self._in_hand = self._in_hand, None
             self._count()
@@ -110,7 +112,7 @@ class WorkQueue:
             pair.settle(outcome)
 
     def blame(self, error: AnalysisFailed) -> None:
-        """The process was lost on the pair in hand, which gets one more chance, or none."""
+        """Count a crash against the current pair, and retry or fail it."""
         with self._lock:
             pair = self._in_hand
             if pair is None:
@@ -124,25 +126,25 @@ class WorkQueue:
         self.answer(error)
 
     def enter(self, state: AnalysisState) -> None:
-        """Go into a state and tell the listener."""
+        """Change the state and notify the listener."""
         with self._lock:
             restarts = self._status.restarts + (state is AnalysisState.RESTARTING)
             self._status = replace(self._status, state=state, restarts=restarts)
         self._tell()
 
     def note(self, sentence: str) -> None:
-        """Remember what went wrong; told with the next change of state."""
+        """Record an error, which is reported with the next state change."""
         with self._lock:
             self._status = replace(self._status, last_error=sentence)
 
     def open(self) -> None:
-        """Take pairs and previews again, with a clean slate."""
+        """Accept jobs again, with the crash counts reset."""
         with self._lock:
             self._crashes.clear()
         self.enter(AnalysisState.STARTING)
 
     def shut(self, reason: AnalysisOff) -> None:
-        """Take no more; those not answered fail."""
+        """Stop accepting jobs and fail all pending ones."""
         with self._lock:
             pairs = [*filter(None, [self._in_hand]), *self._waiting]
             preview, self._preview = self._preview, None

@@ -21,7 +21,7 @@ from fieldcam.values.status import Setup
 
 
 class Work(Protocol):
-    """What is asked of the process."""
+    """The operations that a worker process performs."""
 
     def warm_up(self) -> None: ...
 
@@ -31,7 +31,7 @@ class Work(Protocol):
 
 
 class Service:
-    """Answers requests by what the work says."""
+    """A dispatcher of requests to a backend, inside the worker process."""
 
     def __init__(self, open_work: Callable[[Setup], Work]) -> None:
         self._open_work = open_work
@@ -39,12 +39,12 @@ class Service:
         self._work: Work | None = None
 
     def answer(self, request: Request) -> bytes:
-        """The reply's frame; no error leaves this but by it."""
+        """Return the reply frame for a request. Every exception becomes an error reply."""
         try:
             return frame(encode_reply(self._answer(request)))
         except FieldcamError as error:
             return frame(encode_reply(error))
-        except Exception as error:  # the process edge: nobody above can tell the operator
+        except Exception as error:  # This is the process boundary, so no caller could report it.
             traceback.print_exc()
             sentence = f"The analysis failed on this: {type(error).__name__}: {error}."
             hint = "The picture is kept. Please report this with the analysis log."
@@ -62,8 +62,8 @@ class Service:
         return None
 
     def _opened(self) -> Work:
-        """Opened again with each request until it once succeeds."""
+        """Return the backend, trying to open it on every request until that succeeds."""
         if self._work is None:
-            assert self._setup is not None  # the app warms it up first
+            assert self._setup is not None  # The app always sends `WarmUp` first.
             self._work = self._open_work(self._setup)
         return self._work

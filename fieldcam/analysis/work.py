@@ -1,4 +1,4 @@
-"""What the analysis process does; the app's own process never imports this."""
+"""The vision backend of the worker process, which the UI process never imports."""
 
 from __future__ import annotations
 
@@ -36,24 +36,25 @@ _SMALL = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
 
 
 class VisionWork:
-    """Reads saved pairs; networks and rectification maps are made once and kept."""
+    """A backend that analyzes saved pairs, caching networks and rectification maps."""
 
     def __init__(self, setup: Setup) -> None:
         self._setup = setup
 
     def warm_up(self) -> None:
-        """Both networks open with the first pair, so give them a small one."""
+        """Load both networks by analyzing a small blank pair."""
         grey = np.full((_SMALL.height_px, _SMALL.width_px, 3), 90, np.uint8)
         self._pipeline.analyse(StereoPair(grey, grey), _SMALL, settings=self._setup.settings)
         _ = self.analyst
 
     def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
+        """Analyze a saved pair."""
         return self.analyst.analyse(saved, expectation)
 
     def look(
         self, image: Path, shrunk: int, calibration: Path | None = None
     ) -> tuple[TagPose, ...]:
-        """The tags of a preview; of a raw camera's, its distortion is left as it is."""
+        """Detect the tags in a preview, without correcting lens distortion."""
         try:
             content = image.read_bytes()
         except OSError as error:
@@ -73,6 +74,7 @@ class VisionWork:
 
     @functools.cached_property
     def analyst(self) -> DirectAnalyst:
+        """The analyzer, created on first use."""
         return DirectAnalyst(self._pipeline, self._setup.camera, self._setup.settings)
 
 
@@ -81,7 +83,7 @@ def _described(camera: Calibration | Path | None, size_px: tuple[int, int]) -> C
 
 
 def _shrunk(camera: Calibration, times: int) -> Calibration:
-    """The camera whose pixels are every so many of this one's, from the first on."""
+    """Return the calibration of an image subsampled by `factor`, starting at pixel 0."""
     return replace(
         camera,
         width_px=camera.width_px // times,
@@ -93,18 +95,18 @@ def _shrunk(camera: Calibration, times: int) -> Calibration:
 
 
 class DirectAnalyst:
-    """Reads each pair back from the disk, so that what is analysed is what was saved."""
+    """An analyzer that reloads each pair from disk, so that it sees what was saved."""
 
     def __init__(
         self, pipeline: Pipeline, camera: Calibration | Path | None, settings: Settings
     ) -> None:
-        """`camera` took the pairs that come without a calibration of their own."""
+        """Use `camera` for pairs that have no calibration of their own."""
         self._pipeline = pipeline
         self._camera = None if camera is None else open_camera(camera)
         self._settings = settings
 
     def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
-        """The reading of one saved pair."""
+        """Analyze a saved pair."""
         tag_size_mm = cards_of(saved.record, saved.key)
         return self.read(read_back(saved), saved.calibration, tag_size_mm, expectation)
 
@@ -115,10 +117,10 @@ class DirectAnalyst:
         tag_size_mm: float | None,
         expectation: Expectation,
     ) -> ClusterReading:
-        """The reading of a pair that was read back from the disk, there or elsewhere.
+        """Analyze a pair that was loaded from disk on this or another machine.
 
-        `calibration` is the file that it came with, and the cards' size that of its block,
-        where it is set up.
+        `calibration` is the pair's own calibration file, if any. `tag_size_mm` is the block's tag
+        size, if it is set.
         """
         raw, facts = content.raw(decode_stored), content.facts
         files = {
@@ -150,6 +152,6 @@ class DirectAnalyst:
 
 
 def decode_stored(content: bytes, name: str) -> ImageU8:
-    """(H, W) or (H, W, 3), of any file that the store keeps: raw from a camera, or imported."""
+    """Decode a stored raw or imported image to (H, W) or (H, W, 3)."""
     decode = decode_raw if name.endswith(RAW_SUFFIXES) else decode_image
     return decode(content, name)

@@ -1,1 +1,1 @@
-"""One walk along the row, as a library: camera, store, analysis, verdict."""
+"""A live walk as a library, connecting the camera, store, analysis and verdict."""

@@ -10,21 +10,21 @@ LOW_PERCENT = 15
 
 @dataclass(frozen=True, slots=True)
 class Battery:
-    """One battery of the machine itself."""
+    """A battery of the machine itself."""
 
     percent: int
     status: str
-    """The kernel's word in lower case, such as `discharging`."""
+    """The kernel's status in lowercase, such as `discharging`."""
 
 
 def batteries(folder: Path = SUPPLIES) -> tuple[Battery, ...]:
-    """Those of mice and the like apart; none where the machine has none."""
+    """Return the machine's batteries, excluding those of peripherals."""
     found = (_battery(supply) for supply in sorted(folder.glob("*")))
     return tuple(battery for battery in found if battery is not None)
 
 
 def is_low(found: Sequence[Battery]) -> bool:
-    """Whether it has to be charged soon, and is not."""
+    """Return whether all batteries are low and discharging."""
     return bool(found) and all(
         battery.percent < LOW_PERCENT and battery.status == "discharging" for battery in found
     )
@@ -38,7 +38,7 @@ def _battery(supply: Path) -> Battery | None:
 
 
 def _word(path: Path) -> str:
-    """What a file says; nothing where it is missing or gone in the meantime."""
+    """Read a sysfs attribute in lowercase, or return an empty string if it is missing."""
     try:
         return path.read_text(encoding="ascii").strip().lower()
     except (OSError, UnicodeDecodeError):

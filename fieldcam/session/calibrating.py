@@ -1,7 +1,7 @@
-"""The calibration of the head in use: each of its pictures is stored with it.
+"""The calibration of the camera in use, which is stored with each capture.
 
-A picture that was taken before there was one waits, and is read with the first one that
-comes.
+A capture taken before the camera was calibrated waits, and is analyzed with the first calibration
+that appears.
 """
 
 from dataclasses import dataclass, replace
@@ -23,22 +23,22 @@ MISSING = (
 )
 
 Version = tuple[Path, int, int]
-"""A file's path, time of change in ns, and size."""
+"""A file's path, modification time in ns and size."""
 
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """What is known of the newest calibration."""
+    """The state of the newest calibration."""
 
     name: str | None = None
-    """Of the kept file; None where there is none that can be used."""
+    """The object name, or None if there is no usable calibration."""
     problem: str = ""
     serials: tuple[str, str] | None = None
-    """Of the left and the right eye that it is of, where it says so."""
+    """The serial numbers of the left and right cameras, if the file has them."""
 
 
 class OwnCalibration:
-    """The data folder's newest calibration, looked at anew for each picture; any thread may ask."""
+    """The data folder's newest calibration, checked again for each capture. Thread-safe."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -47,22 +47,22 @@ class OwnCalibration:
 
     @property
     def name(self) -> str | None:
-        """Of the kept file; None where there is none that can be used."""
+        """The object name, or None if there is no usable calibration."""
         return self._look().name
 
     @property
     def problem(self) -> str:
-        """Why pictures wait; empty where they need not."""
+        """The reason why captures cannot be analyzed, or empty if they can."""
         return self._look().problem
 
     @property
     def file(self) -> Path | None:
-        """The kept file, which never changes."""
+        """The stored, immutable calibration file."""
         name = self.name
         return None if name is None else self._store.objects.path(name)
 
     def doubt(self, serials: tuple[str, str]) -> str:
-        """Why it may not fit the head whose left and right eye these are; empty where it does."""
+        """Return a warning if the calibration is not for these left and right serial numbers."""
         own = self._look().serials
         if own is None or own == serials:
             return ""
@@ -74,7 +74,7 @@ class OwnCalibration:
         )
 
     def completed(self, saved: SavedCapture) -> SavedCapture | None:
-        """A picture that can be read: with its own calibration, else with this one."""
+        """Add this calibration to a capture that has none. Return None if there is none to add."""
         if saved.calibration is not None:
             return saved
         file = self.file
@@ -105,19 +105,19 @@ class OwnCalibration:
 
 @dataclass(frozen=True, slots=True)
 class KnownCalibration:
-    """That of a camera which is known beforehand, such as a simulated one."""
+    """A calibration that is known in advance, such as that of a simulated camera."""
 
     name: str
-    """Of the kept file."""
+    """The object name."""
     file: Path
     problem: str = ""
 
     def doubt(self, serials: tuple[str, str]) -> str:
-        """It fits whatever head there is."""
+        """Return no warning, because this calibration applies to any camera."""
         return ""
 
     def completed(self, saved: SavedCapture) -> SavedCapture:
-        """With its own calibration, else with this one."""
+        """Add this calibration to a capture that has none."""
         return saved if saved.calibration is not None else replace(saved, calibration=self.file)
 
 
@@ -125,7 +125,7 @@ CameraCalibration = OwnCalibration | KnownCalibration
 
 
 def keep_known(store: Store, camera: Calibration | Path | None) -> KnownCalibration | None:
-    """Keep what describes a camera in one file; None where nothing does, or only a folder."""
+    """Store a calibration. Return None if there is none or it is not a single file."""
     if isinstance(camera, Calibration):
         content: bytes | None = rectified_file(camera)
     else:
@@ -141,7 +141,7 @@ def _waiting(error: FieldcamError) -> str:
 
 
 def _version(path: Path) -> Version | None:
-    """Another one when the file is another: each key press asks, and need not read it."""
+    """Return a file's version, so that it need not be read again on every key press."""
     try:
         found = path.stat()
     except OSError:

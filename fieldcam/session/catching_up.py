@@ -1,4 +1,4 @@
-"""Reads every stored picture that has no reading, of all blocks and days."""
+"""Analysis of all stored captures that have no result, in all blocks and days."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -18,17 +18,18 @@ from fieldcam.values.events import AnalysisTrouble
 
 @dataclass(frozen=True, slots=True)
 class CaughtUp:
-    """What became of one picture."""
+    """The outcome for one capture."""
 
     tag_id: int | None
     problem: str = ""
-    """Why it has no reading still."""
+    """The reason why it still has no result."""
 
 
 def catch_up(store: Store, reader: Reader) -> Iterator[CaughtUp]:
-    """One outcome for each. Nothing is decided: whoever decided before may have said no.
+    """Analyze each pending capture and yield its outcome.
 
-    Of a head in the field the calibration in use stands in where a picture has none.
+    No capture is accepted automatically, because it may have been rejected before. Field captures
+    without a calibration use the current one.
     """
     own = OwnCalibration(store) if store.folder.kind is DataKind.FIELD else None
     for picture in waiting_for_analysis(store.database):
@@ -46,9 +47,9 @@ def catch_up(store: Store, reader: Reader) -> Iterator[CaughtUp]:
 
 
 def simulated_camera(store: Store) -> Calibration | None:
-    """That of the newest sound reading, for simulated pictures, all of which are rectified.
+    """Return the calibration of the newest intact result if the data is simulated.
 
-    An early version kept no calibration with them.
+    An early version stored no calibration with simulated captures, which are all rectified.
     """
     if store.folder.kind is not DataKind.SIMULATED:
         return None

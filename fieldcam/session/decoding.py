@@ -1,7 +1,7 @@
-"""The pixels of stored images; PNG and JPEG are decoded by a process of their own.
+"""Loading of stored images, with PNG and JPEG decoded in a subprocess.
 
-`python -m fieldcam.session.decoding FILE` is that process: it loads the image library,
-which the app's own must not, and writes the picture as PPM to its output.
+The subprocess is `python -m fieldcam.dataset.decoder FILE`. It loads OpenCV, which the UI process
+must not, and writes a PPM image to stdout.
 """
 
 import os
@@ -18,16 +18,18 @@ from fieldcam.store.elsewhere import check_here
 from fieldcam.values import ImageU8
 
 DEADLINE_S = 20.0
-"""Half a second does on an idle machine."""
+"""Decoding takes half a second on an idle machine."""
 NICENESS = 5
-"""The screen and the next verdict go before."""
+"""The screen and the next verdict have priority."""
 
 
 def stored_image(path: Path) -> ImageU8:
-    """(H, W) of a PGM file, (H, W, 3) RGB of any other.
+    """Load an image as (H, W) for a PGM file and as (H, W, 3) RGB otherwise.
 
-    Raises OSError where the file cannot be read, ImageUnreadable where it is damaged,
-    ImageElsewhere where it was let go.
+    Raises:
+        OSError: If the file cannot be read.
+        ImageReadError: If it is corrupted.
+        ImageOffloadedError: If it exists only on a remote.
     """
     check_here(path)
     if path.suffix in RAW_SUFFIXES:
@@ -38,7 +40,7 @@ def stored_image(path: Path) -> ImageU8:
 
 @lru_cache(maxsize=2)
 def _decoded(path: Path) -> ImageU8:
-    """Kept for a screen that draws the same picture anew; a name says what is in its file."""
+    """Decode a file in a subprocess. Caching is safe because files are content-addressed."""
     command = [*PYTHON, "-m", "fieldcam.session.decoding", str(path)]
     try:
         done = subprocess.run(
@@ -52,7 +54,7 @@ def _decoded(path: Path) -> ImageU8:
 
 
 def _decode(path: Path) -> None:
-    # It loads the image library.
+    # Imported here because it loads OpenCV.
     from fieldcam.exchange.images import read_image
 
     os.nice(NICENESS)

@@ -1,4 +1,4 @@
-"""Why a command of the operator is not simply carried out."""
+"""The errors that stop an operator's command from running as given."""
 
 from collections.abc import Callable
 
@@ -7,7 +7,7 @@ from fieldcam.values.events import AnotherDay, Instead
 
 
 class NotNow(BadInput):
-    """The command makes no sense here; the sentence says why."""
+    """The command is not possible in the current state."""
 
     def __init__(self, message: str, instead: Instead | None = None) -> None:
         super().__init__(message)
@@ -15,7 +15,7 @@ class NotNow(BadInput):
 
 
 class NewDay(BadInput):
-    """The calendar has gone on since the visit was opened: is a new one begun?"""
+    """The date has changed since the visit was opened, so a new visit may be needed."""
 
     def __init__(self, day: AnotherDay) -> None:
         super().__init__("The calendar has gone on since the visit was opened.")
@@ -23,7 +23,7 @@ class NewDay(BadInput):
 
 
 class Doubtful(BadInput):
-    """Most likely a slip, but the operator may insist."""
+    """The command is probably a mistake, but the operator may confirm it."""
 
 
 class ConfirmationRequired(BadInput):

@@ -1,4 +1,4 @@
-"""What the data folder says of camera, disk and calibration, for the Device screen."""
+"""The status of the camera, disk, calibration and batteries, for the Device screen."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -14,32 +14,32 @@ from fieldcam.store.space import Space
 from fieldcam.values import EntryId, LastCamera
 
 MAX_PICTURES = 10
-"""The last ones, which the calibration check looks at."""
+"""The number of recent results that the calibration check uses."""
 
 
 @dataclass(frozen=True, slots=True)
 class Disk:
-    """Room in the data folder."""
+    """The disk space of the data folder."""
 
     free_bytes: int
     reserve_bytes: int
     captures_left: int | None
-    """None before the first picture says how large they are."""
+    """None until a first capture shows how large they are."""
 
 
 @dataclass(frozen=True, slots=True)
 class Equipment:
-    """What is known at once, without decoding a reading."""
+    """The status that is available without decoding any result."""
 
     camera: LastCamera | None
     disk: Disk
     readings: tuple[EntryId, ...]
-    """What the calibration check looks at."""
+    """The results to use for the calibration check."""
     home: HomeFacts
 
 
 def equipment(database: Database) -> Equipment:
-    """Of the database's folder."""
+    """Load the equipment status of a database's data folder."""
     each, space = bytes_per_capture(database), Space(objects_beside(database).folder)
     left = None if each is None else space.captures_left(each)
     disk = Disk(space.free_bytes, space.reserve_bytes, left)
@@ -48,5 +48,5 @@ def equipment(database: Database) -> Equipment:
 
 
 def sizes_of_tags(database: Database, readings: Iterable[EntryId]) -> TagSizes:
-    """The calibration check; takes some 30 ms for each reading."""
+    """Measure tag sizes for the calibration check. Takes about 30 ms per result."""
     return tag_sizes(stored_reading(database, key) for key in readings)

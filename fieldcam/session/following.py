@@ -1,4 +1,4 @@
-"""Follows the walk of an app in another process: reads the store when it has changed."""
+"""Monitoring of a walk that runs in another process, by polling its store."""
 
 import threading
 from collections.abc import Callable
@@ -16,29 +16,29 @@ from fieldcam.values.events import Previewed
 from fieldcam.values.state import WalkState
 
 POLL_S = 0.3
-"""Asking whether the database changed reads no page of it."""
+"""Checking for changes reads no database page, so it is cheap."""
 RETRY_S = 2.0
 OLD_S = 5.0
-"""A preview of this age was left behind by a crash."""
+"""A preview this old was left by a crash."""
 
 
 @dataclass(frozen=True, slots=True)
 class NothingToFollow:
-    """There is no walk to show, and why; it is tried again."""
+    """The reason why there is no walk to show. The monitor keeps retrying."""
 
     sentence: str
 
 
 @dataclass(frozen=True, slots=True)
 class NotAiming:
-    """Nobody looks through the camera any more."""
+    """The notice that the preview has stopped."""
 
 
 Sight = WalkState | NothingToFollow | Previewed | NotAiming
 
 
 class Follower:
-    """Tells each new state from a thread of its own, until it is closed."""
+    """A background thread that reports each new state until it is closed."""
 
     def __init__(
         self,
@@ -51,13 +51,13 @@ class Follower:
         self._poll_s, self._retry_s = poll_s, retry_s
         self._preview = PreviewFile(preview_folder(data))
         self._looked_s: float | None = None
-        """When the look that was told last was written; None while nobody aims."""
+        """The write time of the last reported preview, or None if there is no preview."""
         self._closed = threading.Event()
         self._thread = threading.Thread(target=self._run, name="follower", daemon=True)
         self._thread.start()
 
     def close(self) -> None:
-        """Nothing is told once this returned."""
+        """Stop monitoring. No updates are sent after this returns."""
         self._closed.set()
         self._thread.join()
 
@@ -66,7 +66,7 @@ class Follower:
             while not self._closed.is_set():
                 self._try()
         finally:
-            # What was told last must not look like what is now.
+            # The last state must not appear to be current.
             self._tell(NothingToFollow("The walk is not followed any more: open this page again."))
 
     def _try(self) -> None:
@@ -78,7 +78,7 @@ class Follower:
             self._closed.wait(self._retry_s)
 
     def _follow(self, store: ReadOnlyStore) -> None:
-        """Until the file is another one; raises what makes the store unreadable."""
+        """Poll until the database file is replaced, raising if it becomes unreadable."""
         file, seen = store.file_id(), -1
         view: VisitView | None = None
         while not self._closed.is_set() and store.file_id() == file:
@@ -91,7 +91,7 @@ class Follower:
             self._closed.wait(self._poll_s)
 
     def _look(self) -> None:
-        """Tell a new preview, and once that there is none any more."""
+        """Report a new preview, or report once that previews have stopped."""
         written_s = self._preview.written_s()
         if written_s is None or abs(time() - written_s) > OLD_S:
             if self._looked_s is not None:
@@ -103,7 +103,7 @@ class Follower:
 
 
 def _view(store: ReadOnlyStore, before: VisitView | None) -> VisitView | None:
-    """The visit that is walked; the same view keeps the reading that it has decoded."""
+    """Return a view of the current visit, reusing the old one and its decoded result."""
     found = resume(store.database)
     if found is None:
         return None

@@ -1,6 +1,7 @@
-"""Brings the pictures home while the app runs, and says how far they are.
+"""The background tasks of a walk: syncing, GPS and verification of old images.
 
-In a thread that gives way to all others, so that no key, picture or reading waits for it.
+Syncing runs in a low-priority thread, and verification checks only a few files per second, so that
+neither delays input, capture or analysis.
 """
 
 import os
@@ -34,22 +35,22 @@ PATIENCE_S = 3.0
 
 @dataclass(frozen=True, slots=True)
 class HomeFacts:
-    """What of a data folder lies elsewhere."""
+    """A summary of a data folder's sync status."""
 
     pictures: int
     waiting: int
-    """That lie on no other disk."""
+    """The number of captures that exist on no other disk."""
     confirmed: int
-    """By an office."""
+    """The number of captures confirmed by an office."""
     target: str
-    """That was reached last; empty: none yet."""
+    """The most recently reached remote, or empty if there is none."""
     reached_at: datetime | None
     refused: tuple[str, ...]
-    """Why an office left something out."""
+    """The reasons why an office rejected logs."""
 
 
 def home_facts(database: Database) -> HomeFacts:
-    """By what each target said when it was last reached."""
+    """Summarize the sync status from the saved states of the remotes."""
     found = home_standing(database, objects_beside(database).folder)
     last = found.targets[0] if found.targets else None
     return HomeFacts(
@@ -63,7 +64,7 @@ def home_facts(database: Database) -> HomeFacts:
 
 
 class GoingHome:
-    """One sync at a time, to all places that were synced to before; used by the walk's thread."""
+    """A runner for one sync at a time, used from the walk's thread."""
 
     def __init__(
         self, folder: DataFolder, changed: Callable[[], None], ended: Callable[[SyncEnded], None]
@@ -78,7 +79,11 @@ class GoingHome:
         self.state = Homeward()
 
     def start(self, target: str = "") -> str:
-        """What was begun, to this place or to all that are known; raises NotNow without any."""
+        """Start syncing to `target` or all known remotes, and return a status message.
+
+        Raises:
+            CommandRefusedError: If a sync is running or no remote is known.
+        """
         if self.state.running:
             raise NotNow("The pictures are on their way already.")
         targets = (target,) if target else known_targets(self._folder.path)
@@ -93,7 +98,7 @@ class GoingHome:
         """Cancel a running sync; the next one continues after the files that have arrived."""
         self._closed.set()
         if self._thread is not None:
-            # A network that went silent would hold up whoever leaves for a minute.
+            # An unresponsive network would otherwise delay quitting by a minute.
             self._thread.join(PATIENCE_S)
             if self._thread.is_alive():
                 self._ended(SyncEnded((SyncResult(self.state.target, SyncOutcome.CANCELED),)))

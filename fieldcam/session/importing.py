@@ -1,7 +1,7 @@
-"""Brings recorded pairs into the store: each is kept first, and then analysed.
+"""Import of recorded stereo pairs. Each is stored first and then analyzed.
 
-It may be cut off at any moment and run again: a pair is known by its files'
-content, and one that was kept without a reading is analysed now.
+An import can be interrupted and repeated at any time. Pairs are identified by content, and a stored
+pair that has no result is analyzed on the next run.
 """
 
 from collections.abc import Collection, Iterable, Iterator
@@ -29,35 +29,35 @@ OPERATOR = "import"
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What became of one pair."""
+    """The outcome of importing one pair."""
 
     file: CaptureFile
     fate: Fate
     verdict: Verdict | None = None
-    """None where it was not analysed now."""
+    """None if the pair was not analyzed in this run."""
     problem: str = ""
-    """Why it was skipped, or has no reading."""
+    """The reason why it was skipped or has no result."""
     unread: bool = False
-    """It is stored, and could not be read just now."""
+    """Whether it is stored but its analysis failed this time."""
     mended: int = 0
-    """Of its images, those whose copy in the data folder was damaged."""
+    """The number of its images whose corrupted copy in the data folder was replaced."""
 
     @property
     def status(self) -> Status | None:
-        """The verdict's."""
+        """The verdict's status, if there is a verdict."""
         return None if self.verdict is None else self.verdict.status
 
 
 @dataclass(frozen=True, slots=True)
 class ImportTerms:
-    """How a folder's pairs are taken in."""
+    """The options for importing a folder of pairs."""
 
     checksums: Checksums = NO_CHECKSUMS
-    """What the images' content has to be."""
+    """The expected checksums of the images."""
     accepting: Collection[Status] = (Status.ACCEPT,)
-    """Pictures of other verdicts wait for a decision."""
+    """The verdicts that are accepted automatically. Other captures await a decision."""
     tag_size_mm: float | None = None
-    """Kept as that of the block's cards; None: what is set up holds."""
+    """The tag size to store for the block, or None to keep its setting."""
 
 
 def import_pairs(
@@ -67,9 +67,10 @@ def import_pairs(
     files: Iterable[CaptureFile],
     terms: ImportTerms | None = None,
 ) -> Iterator[Outcome]:
-    """One outcome for each pair; earlier days are to come first, as later ones build on them.
+    """Import pairs and yield an outcome for each.
 
-    Errors of the store end it, and so does an analysis that is off for good.
+    Pass earlier days first, because later expectations depend on them. Storage errors and a
+    permanently stopped worker end the import.
     """
     refuse_other_kind(store.folder, simulated=False)
     store.sign_in(OPERATOR)
@@ -92,7 +93,7 @@ def import_pairs(
             raise
         except AnalysisFailed:
             late.append((file, taken))
-    # A machine that was busy may have time now.
+    # Retry the failures, since the machine may have been busy.
     yield from (analysed(file, taken) for file, taken in late)
 
 
@@ -111,7 +112,7 @@ def _analysed(
     taken: StoredPair,
     pardoned: Pardoned = (),
 ) -> Outcome:
-    """Raises what is pardoned, to be tried once more."""
+    """Analyze a stored pair, raising the error types that the caller wants to retry."""
     if taken.unread is None:
         _accept_known(intake.store, taken.read, accepting)
         return Outcome(file, taken.fate, problem=taken.problem, mended=taken.mended)
@@ -131,7 +132,7 @@ def _analysed(
 
 
 def _accept_known(store: Store, capture: EntryId | None, accepting: Collection[Status]) -> None:
-    """What was read before and waits for a decision."""
+    """Accept an already analyzed, undecided capture if its verdict qualifies."""
     record = None if capture is None else capture_record(store.database, capture)
     if record is None or record.result is None or record.action is not None:
         return

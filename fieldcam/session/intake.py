@@ -23,38 +23,38 @@ from fieldcam.values import Action, EntryId, SavedCapture
 
 
 class Fate(StrEnum):
-    """What became of a pair's files."""
+    """The outcome of storing a pair's files."""
 
     ADDED = "added"
     KNOWN = "known"
-    """They were in the store before."""
+    """The files were already in the store."""
     SKIPPED = "skipped"
 
 
 @dataclass(frozen=True, slots=True)
 class StoredPair:
-    """A pair as the store has it now."""
+    """A pair's state in the store."""
 
     fate: Fate
     unread: SavedCapture | None = None
-    """Where it has no reading yet."""
+    """The capture, if it has no result yet."""
     problem: str = ""
-    """Why it was skipped."""
+    """The reason why it was skipped."""
     mended: int = 0
-    """Images whose copy in the data folder was damaged."""
+    """The number of images whose corrupted copy in the data folder was replaced."""
     read: EntryId | None = None
-    """The capture, where it has a reading."""
+    """The capture's ID, if it has a result."""
 
 
 @dataclass(frozen=True, slots=True)
 class Intake:
-    """Takes pairs into one block of an open store, which is made for the first that is added."""
+    """A writer of pairs to one block, which is created when the first pair is added."""
 
     store: Store
     block: Block
 
     def take(self, file: CaptureFile, pair: PairFiles) -> StoredPair:
-        """Make a pair durable, unless it is known."""
+        """Durably store a pair unless it is already known."""
         self.store.space.check()
         objects = self.store.objects
         eyes = [(objects.name(eye.content, eye.suffix), eye) for eye in (pair.left, pair.right)]
@@ -63,7 +63,7 @@ class Intake:
         return replace(self._taken(file, pair, left, right), mended=mended)
 
     def _taken(self, file: CaptureFile, pair: PairFiles, left: str, right: str) -> StoredPair:
-        # Under the write lock, so that two imports of one folder add each pair once.
+        # Hold the write lock, so that concurrent imports add each pair only once.
         with writing(self.store.database):
             known = known_pairs(self.store.database, left, right)
             block = block_named(self.store.database, self.block.name)
@@ -79,7 +79,7 @@ class Intake:
             return StoredPair(Fate.ADDED, self.store.add_capture(capture))
 
     def visit(self, day: date) -> EntryId:
-        """The block's visit of this day; one that only the import made is over at once."""
+        """Return the block's visit on this day. A visit created by the import is ended at once."""
         visit = self.store.visit(self.store.block(self.block), day)
         if is_untouched(self.store.database, visit):
             self.store.append(Event(EventKind.VISIT_ENDED, visit))
@@ -91,13 +91,13 @@ class Intake:
         return StoredPair(Fate.KNOWN, saved_capture(self.store.database, pair.capture))
 
     def _tidy(self, known: tuple[KnownPair, ...]) -> None:
-        """What was taken up of these files after a crash, without a tag, counts no more."""
+        """Discard the untagged captures that crash recovery created from these files."""
         left_over = (each.capture for each in known if not each.discarded)
         for capture in left_over:
             self.store.append(Decision(capture, Action.DISCARD), why="it was imported")
 
     def _learn(self, tag_id: int) -> None:
-        """A tag of which there are pictures belongs to the block."""
+        """Add a tag to the block if it is new."""
         block = self.store.block(self.block)
         if not has_cluster(self.store.database, block, tag_id):
             self.store.append(Cluster(block, tag_id))

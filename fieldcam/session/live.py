@@ -1,9 +1,9 @@
-"""The live walk, as a library: any screen, or a test, drives it.
+"""The live walk, which any screen or test can drive.
 
-Two threads: the camera's takes and saves pictures (`Shutter`), the walk's own
-keeps everything else, so that neither a slow exposure nor a slow analysis holds
-up a decision. Commands return at once; what came of them is told to one
-listener, in the threads of the walk, which must only pass it on.
+The camera thread takes and saves captures (`Shutter`), and the walk's thread handles everything
+else, so neither a slow exposure nor a slow analysis delays a decision. Commands return immediately.
+Their outcomes go to one listener, which is called from the walk's threads and must only forward
+them.
 """
 
 import threading
@@ -40,11 +40,11 @@ _Ordered = c.Shoot | c.SecondView | c.RestartAnalysis | c.BringHome | c.Refresh 
 
 
 def _same_day() -> None:
-    """The visit's day is not the clock's to say."""
+    """Report no date change, for visits whose date does not follow the clock."""
 
 
 class LiveWalk:
-    """One visit in an open store; runs from the moment it is made until `close`."""
+    """One visit in an open store, which runs from construction until `close`."""
 
     def __init__(
         self,
@@ -58,18 +58,19 @@ class LiveWalk:
         another_day: Callable[[], AnotherDay | None] = _same_day,
         find_gps: Callable[[], Source | None] = lambda: None,
     ) -> None:
-        """`start_analysis` is given what wants to hear of the analysis's status.
+        """Start the walk's threads.
 
-        `calibration` goes with each picture; None where the analysis knows the camera.
-        `another_day` says where there is a question before a picture: whether a visit begins.
-        `find_gps` looks for what says where pictures are taken, as long as there is no receiver.
+        `start_analysis` receives a callback for status changes. `calibration` is stored with each
+        capture, and is None if the worker already knows the camera. `another_day` is called before
+        each capture and reports whether a new visit may be needed. `find_gps` is polled until it
+        finds a receiver.
         """
         self._store, self._tell, self._another_day = store, listener, another_day
         self._view = WalkView(store, visit)
         self._inbox: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._camera = CameraState.OPENING
         self._in_flight: Shot | None = None
-        """The picture that was asked for, until it is saved or missed."""
+        """The requested capture, until it is saved or fails."""
         self._camera_trouble = ""
         self._camera_notes: tuple[str, ...] = ()
         refresh = partial(self.do, c.Refresh())
@@ -99,7 +100,7 @@ class LiveWalk:
         )
 
     def do(self, command: c.Command) -> None:
-        """Returns at once; all but the preview is done in the walk's thread."""
+        """Submit a command and return. All but preview commands run in the walk's thread."""
         match command:
             case c.StartPreview():
                 self._shutter.start_preview()
@@ -110,11 +111,11 @@ class LiveWalk:
 
     @property
     def is_responsive(self) -> bool:
-        """Whether both threads are alive, and the analysis answers or is shown as stopped."""
+        """Whether both threads are alive and the worker responds or is shown as stopped."""
         return self._thread.is_alive() and self._shutter.is_alive and self._analysis.answers
 
     def close(self) -> None:
-        """Save what was asked for, then end; pictures without a reading wait in the store."""
+        """Save any requested capture and stop. Unanalyzed captures stay pending in the store."""
         self._old_files.close()
         self._home.close()
         self._shutter.close()
@@ -157,7 +158,7 @@ class LiveWalk:
                 return self._written(command, insist)
 
     def _written(self, command: c.Writing, insist: bool) -> str:
-        """The decision and what follows from it are durable together."""
+        """Run a command and write its consequences in one transaction."""
         if isinstance(command, c.OnShown):
             self._check_shown()
         done = self._store.together(self._decided, command, insist)
@@ -166,7 +167,7 @@ class LiveWalk:
         return done
 
     def _decided(self, command: c.Writing, insist: bool) -> str:
-        """Whoever has gone on wants no picture that has not begun, nor to be taken back by one."""
+        """Apply a command, canceling any queued capture if it moves to another cluster."""
         before = self._view.place()
         done = decide(self._view, command, insist)
         here, shot = self._view.place(), self._in_flight
@@ -210,7 +211,7 @@ class LiveWalk:
             self._tell(events.StorageTrouble(error))
 
     def _leave_out(self, damage: ReadingDamaged) -> None:
-        """A reading that turned out to be damaged, and have its picture read again."""
+        """Revoke a corrupted result and analyze its capture again."""
         self._tell(events.Damaged(f"{damage.message} Its picture is read again."))
         self._store.undo(damage.reading, why=WHY)
         self._readings.take_up(again=False)
@@ -240,7 +241,7 @@ class LiveWalk:
         return "" if self._calibration is None else self._calibration.problem
 
     def _check_shutter(self) -> None:
-        """Presses do not queue: whoever presses again may stand at the next cluster by then."""
+        """Refuse a second press during a capture, since the operator may have moved on."""
         if self._in_flight is not None:
             raise NotNow("A picture is being taken: wait until it is saved.")
         if (day := self._another_day()) is not None:
@@ -256,7 +257,7 @@ class LiveWalk:
         self._inbox.put(partial(self._tell, event))
 
     def _heard(self, shot: Shot | None, event: events.ShutterEvent) -> None:
-        """In the camera's thread."""
+        """Forward a shutter event from the camera thread to the walk's thread."""
         self._inbox.put(partial(self._took, shot, event))
 
     def _took(self, shot: Shot | None, event: events.ShutterEvent) -> None:

@@ -8,22 +8,25 @@ from fieldcam.values import GpsStatus, Position, events
 
 
 class Locating:
-    """A receiver's trouble stops no picture, and is said once; so is its end."""
+    """The GPS position of a walk. A receiver may be plugged in at any time.
+
+    A receiver error never blocks a capture. The error and the recovery are each reported once.
+    """
 
     def __init__(
         self, find: Callable[[], Source | None], changed: Callable[[], None], tell: events.Listener
     ) -> None:
-        """`changed` is called in the receiver's thread, when `status` has something to say."""
+        """Call `changed` from the receiver's thread whenever `poll_status` has an update."""
         self._find, self._changed, self._tell = find, changed, tell
         self._receiver: Receiver | None = None
         self._trouble = ""
 
     def position(self) -> Position | None:
-        """In the camera's thread, at each shutter."""
+        """Return the current position. The camera thread calls this for each capture."""
         return None if self._receiver is None else self._receiver.status().position
 
     def status(self) -> GpsStatus | None:
-        """In the walk's thread; None as long as no receiver is found."""
+        """Return the GPS status, or None if no receiver is found. Call from the walk's thread."""
         if self._receiver is None:
             if (source := self._find()) is None:
                 return None
@@ -38,6 +41,6 @@ class Locating:
         return found
 
     def close(self) -> None:
-        """After the last call of `status`."""
+        """Close the receiver. Call this after the last `poll_status`."""
         if self._receiver is not None:
             self._receiver.close()

@@ -19,6 +19,10 @@ Question = Callable[[Database], _Found]
 
 
 def look_up(folder: Path, question: Question[_Found]) -> _Found:
-    """Answered over a connection of its own; raises StorageError where it cannot be read."""
+    """Run a query on a new read-only connection, so that screens never hold a database.
+
+    Raises:
+        StorageError: If the database cannot be read.
+    """
     with closing(connect_read_only(database_in(folder))) as database:
         return question(database)

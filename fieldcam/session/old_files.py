@@ -21,7 +21,7 @@ PAUSE_S = 0.1
 
 
 class OldFiles:
-    """Looks from the moment it is made until `close`."""
+    """A thread that verifies the older images once, because startup has no time for them."""
 
     def __init__(self, folder: Path, tell: Listener) -> None:
         self._closed = threading.Event()
@@ -31,7 +31,7 @@ class OldFiles:
         self._thread.start()
 
     def close(self) -> None:
-        """Waits for one file at most."""
+        """Stop verifying, which waits for one file at most."""
         self._closed.set()
         self._thread.join()
 
@@ -39,7 +39,7 @@ class OldFiles:
 def tell_old_damage(
     folder: Path, tell: Listener, closed: threading.Event, pause_s: float = PAUSE_S
 ) -> None:
-    """Each picture that is damaged or missing, until it is closed or all were looked at."""
+    """Report each corrupted or missing old file, until all are checked or `closed` is set."""
     try:
         with closing(connect_read_only(database_in(folder))) as database:
             for found in rehash_old(database, Objects(folder)):
@@ -48,7 +48,7 @@ def tell_old_damage(
                 if found is not None:
                     tell(Damaged(_sentence(found)))
     except StorageError:
-        return  # whoever writes there says what is wrong with the database
+        return  # The writer reports database errors.
     except Exception as error:
         tell(TaskFailed(as_fieldcam_error(error)))
 

@@ -1,4 +1,4 @@
-"""Has saved pictures read, beside a walk or one after the other, and keeps what comes of it."""
+"""Submitting saved captures for analysis and storing the outcomes."""
 
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -25,12 +25,12 @@ from fieldcam.values.events import AnalysisTrouble, Listener, VerdictReady
 from fieldcam.values.status import AnalysisStatus
 
 TRIES = 2
-"""A picture whose analysis failed this often is not tried again by itself."""
+"""The number of failures after which a capture is not retried automatically."""
 Pardoned = tuple[type[AnalysisFailed], ...]
 
 
 class Reader(Protocol):
-    """What reads saved pictures."""
+    """A service that analyzes saved captures."""
 
     def submit(
         self,
@@ -43,7 +43,7 @@ class Reader(Protocol):
 
 
 class Analysis(Reader, Looker, Protocol):
-    """What a walk needs of it besides; `analysis.supervisor.Supervisor` is one."""
+    """The worker interface that a walk needs, implemented by `Supervisor`."""
 
     @property
     def status(self) -> AnalysisStatus: ...
@@ -57,21 +57,21 @@ class Analysis(Reader, Looker, Protocol):
 
 
 def _never(saved: SavedCapture, reading: EncodedReading) -> bool:
-    """The operator decides."""
+    """Leave the decision to the operator."""
     return False
 
 
 @dataclass(frozen=True, slots=True)
 class Keeping:
-    """What is kept of a picture that the analysis had: on a walk, by an import, or later."""
+    """A writer of analysis outcomes, used by walks, imports and backlog runs."""
 
     store: Store
     view: WalkView | None
-    """Of the picture's block; None for a picture of no visit."""
+    """The view of the capture's block, or None if the capture has no visit."""
     accepts: Callable[[SavedCapture, EncodedReading], bool] = _never
-    """Whether a picture counts without the operator's word."""
+    """A predicate for accepting a capture automatically."""
     once: bool = False
-    """A failure that is known is not kept again, for those who ask time and again."""
+    """Whether to skip recording a failure that is already recorded."""
 
     def read(
         self,
@@ -80,7 +80,7 @@ class Keeping:
         expectation: Expectation,
         pardoned: Pardoned = (),
     ) -> VerdictReady | AnalysisTrouble:
-        """Have a picture read, and wait for it; raises as `outcome` does."""
+        """Analyze a capture, wait for the outcome and pass it to `record`."""
         started = perf_counter()
         done = reader.submit(saved, expectation)
         return self.outcome(saved, expectation, started, done, pardoned)
@@ -93,10 +93,10 @@ class Keeping:
         done: Future[EncodedReading],
         pardoned: Pardoned = (),
     ) -> VerdictReady | AnalysisTrouble:
-        """Keep what came of it.
+        """Store a result or failure, and return the matching event.
 
-        Raises AnalysisOff, since the picture has not failed but waits, and what is
-        `pardoned`, to be tried once more; nothing is kept of these.
+        WorkerStoppedError and the `retryable` errors are raised without storing anything, so the
+        capture stays pending.
         """
         try:
             reading = done.result()
@@ -108,14 +108,17 @@ class Keeping:
         duration_ms = (perf_counter() - started) * 1000
         new = () if self.view is None else learned(self.view, saved.key, reading)
         decided = (Decision(saved.key, Action.ACCEPT),) if self.accepts(saved, reading) else ()
-        # Together, so that no crash leaves a reading whose tag the route does not have, or
-        # whose acceptance is lost.
+        # Use one transaction, so that a crash cannot separate a result from its new tag or its
+        # acceptance.
         self.store.append(self._made(saved.key, reading, duration_ms), *new, *decided)
         tag_id = new[0].tag_id if new else expectation.tag_id
         return VerdictReady(saved, tag_id, reading.form.verdict, duration_ms)
 
     def _made(self, capture: EntryId, reading: EncodedReading, duration_ms: float) -> Draft:
-        """What was said of fruitlets was said of the first reading, so that one goes before."""
+        """Build a result's row, which yields to an original result that may still be synced.
+
+        The operator's annotations refer to the original result.
+        """
         late = may_be_read_elsewhere(self.store.database, capture, self.store.identity.device)
         row = reading_row(capture, reading, duration_ms)
         return Draft(row, new_id(), logical_time=FIRST_TURN if late else None)
@@ -127,9 +130,10 @@ class Keeping:
 
 
 def keep_beside(store: Store, capture: EntryId, reading: EncodedReading) -> EntryId:
-    """Keep a reading that does not count: nothing that growth or a screen shows changes by it.
+    """Store an inactive result, which affects neither growth nor screens until activated.
 
-    It does once its Undo is taken back. Raises StorageFull where pictures need the room.
+    Raises:
+        StorageFullError: If the remaining space is needed for captures.
     """
     store.space.check()
     row = reading_row(capture, reading, reading.form.timing_ms.get("total", 0.0))
@@ -140,23 +144,23 @@ def keep_beside(store: Store, capture: EntryId, reading: EncodedReading) -> Entr
 
 @dataclass(frozen=True, slots=True)
 class Readings:
-    """Used in the walk's thread; `post` brings the outcomes back into it."""
+    """The analysis requests of a walk. `post` returns their outcomes to the walk's thread."""
 
     view: WalkView
     analysis: Analysis
     post: Callable[[Callable[[], None]], None]
     tell: Listener
     calibration: CameraCalibration | None = None
-    """What a picture waits for before it is read; None where the analysis knows the camera."""
+    """The calibration that captures need, or None if the worker knows the camera."""
     under_way: set[EntryId] = field(default_factory=set)
-    """Pictures that the analysis has, whatever came of them before."""
+    """The captures currently submitted to the worker."""
     _late: set[EntryId] = field(default_factory=set)
-    """Pictures that were not read in time once."""
+    """The captures that have timed out once."""
 
     def submit(
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool = False
     ) -> None:
-        """The newest picture is urgent: the operator stands before its cluster."""
+        """Submit a capture once it has a calibration. `urgent` means the operator is waiting."""
         complete = saved if self.calibration is None else self.calibration.completed(saved)
         if complete is not None:
             self._submit(complete, expectation, urgent, again)
@@ -172,19 +176,19 @@ class Readings:
         )
 
     def read_as(self, tag_id: int) -> None:
-        """Have the last picture of a cluster read, with what is expected there."""
+        """Analyze a cluster's last capture again with that cluster's expectation."""
         shown = self.view.shown(tag_id, self.view.route())
         if shown is None:
             return
         expected, summary = self.view.expectation(tag_id), shown.record.result
         if summary is not None and summary.tag_read is not None:
-            # The tag that the picture shows is the right one.
+            # Accept whichever tag the capture shows.
             expected = replace(expected, tag_id=summary.tag_read)
         saved = SavedCapture(shown.id, shown.left, shown.right, self.view.store.database_path)
         self.submit(saved, expected, urgent=True)
 
     def take_up(self, again: bool) -> None:
-        """Have read what an earlier run of the app, or of the analysis, left unread."""
+        """Submit the block's captures that an earlier run of the app or worker left pending."""
         for picture, expectation in self.view.unread_of_block():
             if picture.saved.key in self.under_way:
                 continue
@@ -199,15 +203,15 @@ class Readings:
         done: Future[EncodedReading],
     ) -> None:
         self.under_way.discard(saved.key)
-        # A busy machine may have been to blame for the first time-out.
+        # The first timeout may be due to a busy machine.
         pardoned = () if saved.key in self._late else (AnalysisTimeout,)
         keeping = Keeping(self.view.store, self.view)
         try:
             event = keeping.outcome(saved, expectation, started, done, pardoned)
         except AnalysisOff:
-            return  # that the analysis is off is in its status
+            return  # The worker's status reports this.
         except AnalysisTimeout:
-            self._late.add(saved.key)  # once more, after all that wait
+            self._late.add(saved.key)  # Retry once, after all other pending captures.
             self._submit(saved, expectation, urgent=False, again=False)
             return
         self.tell(event)

@@ -1,7 +1,6 @@
-"""The camera's thread: fires, saves, and says so; nothing else ever makes it wait.
+"""The camera thread, which captures, saves and reports without waiting for anything else.
 
-While somebody aims it looks through the camera now and then, and while the camera
-is lost it tries to open it again.
+Between captures it takes previews while the operator aims, and it tries to reopen a lost camera.
 """
 
 import threading
@@ -42,34 +41,34 @@ PREVIEW_EVERY_S = 0.5
 PREVIEW_DEADLINE_S = 1.0
 REOPEN_EVERY_S = 2.0
 ATTEND_EVERY_S = 2.0
-"""How soon a pulled cable is said, and the head's own button works again."""
+"""The polling interval, which bounds the delay in noticing an unplugged cable."""
 CLOSE_S = 5.0
-"""How long closing waits for a picture that is being taken."""
+"""How long closing waits for a capture in progress."""
 
 
 @dataclass(frozen=True, slots=True)
 class Shot:
-    """One picture to take."""
+    """A request for one capture."""
 
     expectation: Expectation
     view: int = 1
     retake_of: EntryId | None = None
     tree: EntryId | None = None
-    """Where it was asked for; a new tag joins this tree."""
+    """The tree at the time of the request. A new tag is assigned to it."""
 
     @property
     def place(self) -> Spot:
-        """Where the operator stood when it was asked for."""
+        """The operator's tag and tree at the time of the request."""
         return self.expectation.tag_id, self.tree
 
     @property
     def named(self) -> str:
-        """As the operator knows it."""
+        """The cluster's name as shown to the operator."""
         return cluster_name(self.expectation.tag_id)
 
 
 class Shutter:
-    """Owns the camera, which it opens again after it was lost; takes one picture at a time."""
+    """The owner of the camera, which takes one capture at a time and reconnects if needed."""
 
     def __init__(
         self,
@@ -83,10 +82,11 @@ class Shutter:
         calibration: CameraCalibration | None = None,
         position: Callable[[], Position | None] = lambda: None,
     ) -> None:
-        """`pressed` is called when the camera's own shutter is.
+        """Start the camera thread.
 
-        `calibration` goes with each picture, where the analysis does not know the camera, and so
-        does `position`, which must be given at once.
+        `pressed` is called when the camera's own button is pressed. `calibration` is stored with
+        each capture if the worker does not know the camera. `position` is called for each capture
+        and must not block.
         """
         self._store, self._visit = store, visit
         self._open_camera, self._hear, self._deadline_s = open_camera, hear, deadline_s
@@ -96,30 +96,31 @@ class Shutter:
         self._looking, self._complaint, self._missed = False, "", ""
         self._lock = threading.Lock()
         self._waiting: Shot | None = None
-        """What was asked for and has not begun."""
+        """The requested capture that has not started yet."""
         self.moved_to: Spot | None = None
-        """Where the operator went while a picture was being taken; set under the store's lock."""
+        """The operator's new location during a capture, set under the store's lock."""
         self._orders: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="camera", daemon=True)
         self._thread.start()
 
     def fire(self, shot: Shot) -> None:
-        """Take it as soon as the camera is there for it."""
+        """Queue a capture, which starts as soon as the camera is free."""
         with self._lock:
             self._waiting = shot
         self._orders.put(partial(self._take, shot))
 
     def drop(self) -> bool:
-        """Take nothing that has not begun; whether there was such a thing."""
+        """Cancel a capture that has not started, and return whether there was one."""
         with self._lock:
             dropped, self._waiting = self._waiting is not None, None
         return dropped
 
     def start_preview(self) -> None:
-        """Look through the camera now and then, until told to stop."""
+        """Start taking previews periodically."""
         self._orders.put(self._start_looking)
 
     def stop_preview(self) -> None:
+        """Stop taking previews."""
         self._orders.put(self._stop_looking)
 
     @property
@@ -128,7 +129,7 @@ class Shutter:
         return self._thread.is_alive()
 
     def close(self) -> None:
-        """Take what was asked for, give the camera back and end."""
+        """Finish the requested capture, close the camera and stop the thread."""
         self._orders.put(None)
         self._thread.join(CLOSE_S)
 
@@ -153,7 +154,7 @@ class Shutter:
         self._let_go()
 
     def _next(self) -> Callable[[], None] | None:
-        """The next order; while there is none, what is done meanwhile."""
+        """Return the next queued task, or the idle task if none arrives in time."""
         meanwhile, pause_s = self._meanwhile()
         try:
             return self._orders.get(timeout=pause_s)
@@ -172,7 +173,7 @@ class Shutter:
         try:
             camera.watch_shutter(self._pressed)
         except Exception:
-            # Nobody else would give it back, and it could not be opened again.
+            # Otherwise it would stay open and could not be reopened.
             camera.close()
             raise
         self._camera = camera
@@ -215,18 +216,18 @@ class Shutter:
             self._aiming.show(preview)
 
     def _lose(self, error: FieldcamError) -> None:
-        """Said first: a camera that is silent takes seconds to be given back."""
+        """Report the error first, because closing an unresponsive camera takes seconds."""
         self._complain(error)
         self._let_go()
 
     def _complain(self, error: FieldcamError) -> None:
-        """Once for each trouble: a camera that opens and then fails does so every time."""
+        """Report an error unless it repeats, as with a camera that fails after every opening."""
         if error.message != self._complaint:
             self._hear(None, CameraTrouble(error))
         self._complaint = error.message
 
     def _take(self, shot: Shot) -> None:
-        """A full disk is found out before the flash, while nothing can be lost."""
+        """Take and save a capture, checking for disk space before the flash fires."""
         if self._waiting is not shot:
             return
         try:
@@ -237,7 +238,7 @@ class Shutter:
         try:
             camera = self._camera or self._open()
             if not self._begins(shot):
-                return  # it was dropped while the camera was opened
+                return  # It was canceled while the camera was opening.
             shutter, position = now(), self._position()
             raw = camera.capture(self._deadline_s)
         except (FrameIncomplete, FlashMissing) as error:
@@ -260,7 +261,7 @@ class Shutter:
         self._hear(shot, Saved(saved, shot.expectation.tag_id, duration_ms))
 
     def _begins(self, shot: Shot) -> bool:
-        """Whether it is still wanted; from here on it is finished."""
+        """Return whether a capture is still wanted. After this it cannot be canceled."""
         with self._lock:
             wanted, self._waiting = self._waiting is shot, None
         return wanted
@@ -268,7 +269,7 @@ class Shutter:
     def _save(
         self, shot: Shot, raw: RawPair, shutter: Moment, position: Position | None
     ) -> SavedCapture:
-        """Under the cluster where it was fired."""
+        """Save a capture under the cluster for which it was requested."""
         return self._store.save(
             raw,
             visit=self._visit,
@@ -283,7 +284,7 @@ class Shutter:
         )
 
     def _where_the_operator_went(self) -> tuple[Event, ...]:
-        """A picture that comes late takes nobody back to its cluster."""
+        """Return a move event, so that a late capture does not move the operator back."""
         if self.moved_to is None:
             return ()
         tag_id, tree = self.moved_to

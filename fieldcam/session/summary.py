@@ -20,7 +20,7 @@ from fieldcam.values.state import WalkSummary
 
 
 def walk_summary(database: Database, route: WalkRoute) -> WalkSummary:
-    """Of the route's visit."""
+    """Summarize the route's visit."""
     marks = unseen_fruitlets(database, route.visit)
     captures = visit_captures(database, route.visit)
     accepted = [record for record in captures if record.action is Action.ACCEPT]
@@ -47,7 +47,7 @@ def _is_doubtful(record: CaptureRecord) -> bool:
 
 
 LISTED = 6
-"""So many tags are named, as more do not fit a line."""
+"""The number of tags that fit on one line."""
 
 
 LEFT = {
@@ -58,7 +58,7 @@ LEFT = {
 
 
 def left_over(route: WalkRoute) -> str:
-    """Such as "Skipped: tag 9."; empty where every cluster was accepted."""
+    """List the unfinished clusters, as in "Skipped: tag 9.", or return an empty string."""
     found = {
         word: [stop.tag_id for stop in route.stops if stop.state is state]
         for state, word in LEFT.items()
@@ -67,7 +67,7 @@ def left_over(route: WalkRoute) -> str:
 
 
 def named_tags(tags: Sequence[int]) -> str:
-    """Such as "tags 9, 10"; the first ones of many."""
+    """Format tags as in "tags 9, 10", truncating a long list."""
     named = ", ".join(str(cluster_number(tag_id)) for tag_id in tags[:LISTED])
     more = f" and {len(tags) - LISTED} more" if len(tags) > LISTED else ""
     return f"{'tag' if len(tags) == 1 else 'tags'} {named}{more}"

@@ -1,4 +1,4 @@
-"""Reads the state of a walk out of the store."""
+"""The state and summary of a walk, as read from the store."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -44,28 +44,29 @@ Spot = tuple[int | None, EntryId | None]
 
 @dataclass(slots=True)
 class VisitView:
-    """One visit in a store that is open to be read; used by one thread."""
+    """A view of one visit in an open store, for use by one thread."""
 
     store: Store | ReadOnlyStore
     visit: EntryId
     _readings: dict[EntryId, ClusterReading] = field(default_factory=dict)
-    """The last one read: a whole reading takes a while to decode."""
+    """A cache of the last result, because decoding one is slow."""
     _latest: tuple[tuple[int, ...], WalkRoute, Spot] | None = None
-    """What the rows were when they were read, and what they said."""
+    """The cached route and location, with the change token at which they were read."""
 
     def standing(self) -> int | None:
-        """The tag where the operator stands; None: all are done, or it is not known yet."""
+        """Return the current tag, or None if all are done or it is not known yet."""
         return self.place()[0]
 
     def place(self) -> Spot:
-        """The tag and the tree where the operator stands."""
+        """Return the operator's current tag and tree."""
         return self._now()[1]
 
     def route(self) -> WalkRoute:
+        """Return the visit's route."""
         return self._now()[0]
 
     def shown(self, tag_id: int | None, route: WalkRoute) -> Shown | None:
-        """The last picture of a cluster; without a tag, the last one of which none is known."""
+        """Return a cluster's last capture or, for None, the last capture with an unknown tag."""
         if tag_id is None:
             capture = capture_without_tag(self.store.database, self.visit)
         else:
@@ -75,7 +76,7 @@ class VisitView:
         return None if record is None else self._shown(record)
 
     def state(self) -> WalkState:
-        """All that the store says; camera and analysis are the session's to add."""
+        """Build the stored part of the state. The walk adds the camera and worker status."""
         database, route, (tag_id, tree) = self.store.database, self.route(), self.place()
         visit = row_of(database, "current_visit", self.visit)
         shown = self.shown(tag_id, route)
@@ -103,10 +104,7 @@ class VisitView:
         )
 
     def unread_of_block(self) -> list[tuple[Waiting, Expectation]]:
-        """Saved pictures of this block without a reading, with what was expected there.
-
-        An earlier day may have ended before its last pictures were read.
-        """
+        """Return the block's pending captures with their expectations, including earlier days'."""
         database = self.store.database
         here = {visit.id for visit in visits(database, self.route().block)}
         return [
@@ -116,11 +114,11 @@ class VisitView:
         ]
 
     def expectation(self, tag_id: int | None) -> Expectation:
-        """What is known about a cluster from the last visit."""
+        """Return the expectation for a cluster from the last visit."""
         return expected_at(self.store.database, self.visit, tag_id)
 
     def _now(self) -> tuple[WalkRoute, Spot]:
-        """Read once for each change: a command and its screen ask for it many times."""
+        """Return the route and location, cached because commands and screens ask many times."""
         database = self.store.database
         before = changes(database)
         if self._latest is None or self._latest[0] != before:
@@ -129,7 +127,7 @@ class VisitView:
         return self._latest[1:]
 
     def marks(self, tag_id: int | None, visit: EntryId | None = None) -> tuple[ClusterMark, ...]:
-        """Fruitlets of a cluster that no picture of this visit, or of that one, shows."""
+        """Return the marks for a cluster's unseen fruitlets on this visit or the given one."""
         if tag_id is None:
             return ()
         on, block = visit or self.visit, self.route().block
@@ -147,14 +145,14 @@ class VisitView:
 
 
 def expected_at(database: Database, visit: EntryId | None, tag_id: int | None) -> Expectation:
-    """What was known about a cluster when it was visited; outside a visit, its tag alone."""
+    """Return a cluster's expectation on a visit. Without a visit it holds only the tag."""
     if visit is None or tag_id is None:
         return Expectation(tag_id)
     return expectation(database, visit, tag_id)
 
 
 def left_to_tell(database: Database, block: EntryId, record: CaptureRecord) -> int:
-    """How many of the fruitlets that a picture misses wait for an answer."""
+    """Count the fruitlets missing from a capture that the operator has not explained."""
     if record.tag_id is None:
         return 0
     marks = cluster_marks(database, block, record.tag_id)
@@ -165,25 +163,25 @@ def left_to_tell(database: Database, block: EntryId, record: CaptureRecord) -> i
 
 @dataclass(slots=True)
 class WalkView(VisitView):
-    """One visit in a store that is open to be written too."""
+    """A view of one visit in a writable store."""
 
     store: Store
 
     def new_number(self) -> int:
-        """Of the next cluster without a tag."""
+        """Return the ID for the next untagged cluster."""
         return new_number(self.store.database, self.route().block, self.store.identity.device)
 
 
 def shown_picture(
     database: Database, record: CaptureRecord, reading: ClusterReading | None
 ) -> Shown:
-    """A picture with its whole reading, as screens show it."""
+    """Combine a capture and its full result for display."""
     objects = objects_beside(database)
     return Shown(record, objects.path(record.left_file), objects.path(record.right_file), reading)
 
 
 def is_learning(route: WalkRoute, tree: EntryId | None) -> bool:
-    """Where no cluster is due: whether new ones are to be found, in this tree."""
+    """Return whether new tags are added to the route in this tree when no cluster is due."""
     return not route.planned or (
         tree is not None and all(stop.tree != tree for stop in route.stops)
     )

@@ -11,14 +11,18 @@ from fieldcam.errors import AnalysisFailed, ExtraMissing, FieldcamError, RemoteU
 from fieldcam.values.status import Setup
 
 _TALKERS = ("distributed", "distributed.client", "tornado.application")
-"""Print tracebacks between the lines of a progress bar where the scheduler is lost."""
+"""Loggers that would print tracebacks into the progress bar if the scheduler is lost."""
 ANSWER_S = 15
-"""How long the scheduler, and then its first worker, may take to answer."""
+"""The timeout for the scheduler, and then for its first worker."""
 
 
 @contextmanager
 def cluster(setup: Setup, address: str) -> Iterator[Pool]:
-    """Raises RemoteUnreachable where no scheduler answers there, or it has no worker."""
+    """Connect to a Dask cluster and yield it as a pool.
+
+    Raises:
+        RemoteUnreachableError: If the scheduler does not respond or has no workers.
+    """
     try:
         from distributed import Client
     except ImportError as error:
@@ -43,7 +47,7 @@ def cluster(setup: Setup, address: str) -> Iterator[Pool]:
             ) from error
         kit = client.scatter(Kit.of(setup), broadcast=True)
         size = sum(client.nthreads().values())
-        # Each task is read anew: a result that the cluster still had may be of other files.
+        # Disable caching, because a cached result could be from different files.
         executor = client.get_executor(pure=False)
         yield Pool(executor, size, read_there, kit, Parcel.of, _explained)
 

@@ -34,27 +34,27 @@ if TYPE_CHECKING:
     from fieldcam.analysis.work import VisionWork
 
 PAIR_S = 120.0
-"""How long one pair may take, the opening of the networks included."""
+"""The timeout per pair, including loading the networks."""
 HUNG = 75
-"""What a worker of a cluster ends with where a pair took longer."""
+"""The exit status of a cluster worker after a timeout."""
 
 
 @dataclass(frozen=True, slots=True)
 class Kit:
-    """What stays the same from pair to pair."""
+    """The configuration and networks that a remote worker needs for all pairs."""
 
     camera: Calibration | None
-    """Of pairs that come without a calibration of their own."""
+    """The calibration for pairs that have none of their own."""
     settings: Settings
     networks: tuple[tuple[str, bytes], ...]
-    """The files of a folder of networks, by their names."""
+    """The name and content of each file in a model folder."""
     version: str = __version__
-    """Of who sends it: readings of another one cannot be compared."""
+    """The sender's version. Results of different versions are not comparable."""
 
     @classmethod
     def of(cls, setup: Setup) -> Self:
-        """Raises ModelMissing where a network's file cannot be read."""
-        assert not isinstance(setup.camera, Path)  # pairs bring the files that describe theirs
+        """Bundle a configuration, raising ModelError if a network cannot be read."""
+        assert not isinstance(setup.camera, Path)  # Each pair brings its own calibration file.
         models = find_models(setup.data, named=setup.models).files
         facts = {str(each.role): {**each.facts, "file": f"{each.role}.onnx"} for each in models}
         manifest = json.dumps({"schema": MANIFEST_SCHEMA, **facts}).encode()
@@ -64,36 +64,36 @@ class Kit:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Parcel:
-    """A saved pair with all else that its reading takes."""
+    """A saved pair with everything else needed to analyze it remotely."""
 
     content: CaptureContent
     calibration: bytes | None
-    """The file that it came with."""
+    """The content of the pair's own calibration file."""
     tag_size_mm: float | None
-    """Of the block's cards, where they are set up."""
+    """The block's tag size, if it is set."""
 
     @classmethod
     def of(cls, saved: SavedCapture) -> Self:
-        """Raises StorageError or CalibrationInvalid where its files are gone."""
+        """Load a pair, raising StorageError or CalibrationError if its files are missing."""
         own = saved.calibration
         calibration = None if own is None else read_foreign(own, CALIBRATION)
         return cls(read_back(saved), calibration, cards_of(saved.record, saved.key))
 
 
 def read_here(setup: Setup, saved: SavedCapture, expectation: Expectation) -> str:
-    """The text of a reading, in a process that sees the data folder."""
+    """Return a pair's serialized result, in a process with access to the data folder."""
     return _text(lambda: _work(setup).analyse(saved, expectation))
 
 
 def read_there(kit: Kit, parcel: Parcel, expectation: Expectation) -> str:
-    """The text of a reading, in a process of another machine."""
+    """Return a pair's serialized result, in a process on another machine."""
     with _deadline():
         return _text(lambda: _workplace(kit).read(parcel, expectation))
 
 
 @contextmanager
 def _deadline() -> Iterator[None]:
-    """End this process where a pair hangs: a cluster gives none a deadline, but new processes."""
+    """Exit if a pair hangs. Dask has no task timeout but restarts dead workers."""
     timer = Timer(PAIR_S, os._exit, [HUNG])
     timer.daemon = True
     timer.start()
@@ -108,14 +108,14 @@ def _text(read: Callable[[], ClusterReading]) -> str:
         return dump_reading(read())
     except FieldcamError:
         raise
-    except Exception as error:  # the process edge: what else it raises may not reach the other end
+    except Exception as error:  # Other exception types may not survive the process boundary.
         traceback.print_exc()
         raise AnalysisFailed(f"The analysis failed: {type(error).__name__}: {error}.") from None
 
 
 @lru_cache(maxsize=1)
 def _work(setup: Setup) -> VisionWork:
-    # Who only sends pairs need not load the image library and the networks' runtime.
+    # Imported lazily so that the sender does not load OpenCV and onnxruntime.
     from fieldcam.analysis.work import VisionWork
 
     return VisionWork(setup)
@@ -127,7 +127,7 @@ def _workplace(kit: Kit) -> _Workplace:
 
 
 class _Workplace:
-    """A kit unpacked, in a folder that goes with the process."""
+    """A bundle unpacked into a temporary folder that lives as long as the process."""
 
     def __init__(self, kit: Kit) -> None:
         if kit.version != __version__:
@@ -146,7 +146,7 @@ class _Workplace:
         return self._analyst.read(parcel.content, calibration, parcel.tag_size_mm, expectation)
 
     def _file(self, content: bytes) -> Path:
-        """Of the same name for the same calibration, whose maps are then made once."""
+        """Write a calibration under its hash, so that its rectification maps are cached."""
         path = self._folder / f"{sha256(content).hexdigest()}{CALIBRATION_SUFFIX}"
         if not path.exists():
             path.write_bytes(content)

@@ -1,4 +1,8 @@
-"""Many processes that read saved pairs, here or on other machines."""
+"""Batch analysis of stored pairs in local processes or on a Dask cluster.
+
+Cluster workers need fieldcam installed but have no data folder, so they receive the networks and
+the complete pairs. Each process keeps its networks loaded between pairs.
+"""
 
 import os
 from collections.abc import Callable, Iterator
@@ -24,24 +28,24 @@ _Result = TypeVar("_Result")
 
 @dataclass(frozen=True, slots=True)
 class Pool:
-    """An executor, and how it is given pairs."""
+    """An executor together with the functions that submit pairs to it."""
 
     executor: Executor
     size: int
-    """Pairs that are read at the same time."""
+    """The number of pairs analyzed in parallel."""
     read: Callable[..., str]
-    """Takes `setup`, what `pack` makes of a pair, and what is expected there."""
+    """The task function, called with `setup`, the output of `pack` and the expectation."""
     setup: object
     pack: Callable[[SavedCapture], object]
     explain: Callable[[BaseException], FieldcamError]
-    """Of an error of the executor's own, what it means for the pair."""
+    """A function that converts an executor's exception to the pair's error."""
 
     def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[str]:
-        """Raises StorageError where the pair's files are gone."""
+        """Submit a pair, raising StorageError if its files are missing."""
         return self.executor.submit(self.read, self.setup, self.pack(saved), expectation)
 
     def outcome(self, done: Future[str]) -> EncodedReading:
-        """Raises FieldcamError where a pair has no reading."""
+        """Return a finished task's result, or raise its FieldcamError."""
         if done.cancelled():
             raise self.explain(CancelledError())
         error = done.exception()
@@ -51,27 +55,27 @@ class Pool:
 
 
 def cores() -> int:
-    """Those that this process may use."""
+    """Return the number of cores that this process may use."""
     return len(os.sched_getaffinity(0))
 
 
 @contextmanager
 def local_pool(setup: Setup, size: int, log: Path) -> Iterator[Pool]:
-    """Processes of this machine; a pair that ends one of them costs only itself.
+    """Run a pool of local processes whose output goes to `log`.
 
-    What they print goes to the log.
+    A pair that crashes its process does not affect other pairs.
     """
     with _Processes(size, log) as executor:
         yield Pool(executor, size, read_here, setup, lambda saved: saved, _explained)
 
 
 class _Processes(Executor):
-    """Pebble's pool, as an executor with a deadline for each task."""
+    """An executor around Pebble's pool, with a timeout for each task."""
 
     def __init__(self, size: int, log: Path) -> None:
         from pebble import ProcessPool
 
-        # Spawned: a fork would take over the threads' locks of this process.
+        # Spawn, because a fork would inherit the locks of this process's threads.
         self._pool = ProcessPool(
             size, initializer=_begin, initargs=(os.getpid(), log), context=get_context("spawn")
         )
@@ -82,13 +86,13 @@ class _Processes(Executor):
         return self._pool.schedule(fn, args, kwargs, timeout=PAIR_S)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """What is still being read is given up: nothing of it was stored."""
+        """Abandon running tasks, which have not stored anything yet."""
         self._pool.stop()
         self._pool.join()
 
 
 def _begin(parent_pid: int, log: Path) -> None:
-    """Leave the terminal, and the memory of others, alone, and end with the parent."""
+    """Tie a pool process to its parent, redirect its output and limit its resources."""
     die_with(parent_pid)
     with open_log(log) as output:
         for descriptor in (1, 2):

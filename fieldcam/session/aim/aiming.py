@@ -1,4 +1,12 @@
-"""Makes cues of previews: each is looked at by the analysis, unless that is busy."""
+"""Aiming: cues computed from previews, the shared preview files and automatic capture.
+
+The worker looks for tags in each preview unless it is busy.
+
+For other processes, `preview.pnm` holds the image as binary PGM or PPM, and `preview.json` holds
+`at` (UTC), `due`, `read`, `place_mm`, `range_mm`, `zone`, `moved_mm`, `still`, `flash_ready`,
+`ready` and `problem`. Each is replaced atomically, the image first. Both are removed when aiming
+stops, and `at` reveals leftovers from a crash.
+"""
 
 import threading
 from concurrent.futures import CancelledError, Future
@@ -19,7 +27,7 @@ BUSY = "The analysis is busy."
 
 
 class Looker(Protocol):
-    """What finds tags in previews."""
+    """A service that detects tags in previews."""
 
     def look(
         self, image: Path, shrunk: int, calibration: Path | None
@@ -27,7 +35,7 @@ class Looker(Protocol):
 
 
 class Aiming:
-    """`show` and `stop` are called in the camera's thread, the looker answers in its own."""
+    """A source of aiming cues. The camera thread calls `show` and `stop`."""
 
     def __init__(
         self,
@@ -36,17 +44,17 @@ class Aiming:
         tell: Listener,
         calibration: CameraCalibration | None = None,
     ) -> None:
-        """`calibration` goes with each preview, where the looker does not know the camera."""
+        """Pass `calibration` with each preview if the detector does not know the camera."""
         self._file, self._looker, self._tell = file, looker, tell
         self._calibration = calibration
         self._lock, self._live = threading.Lock(), False
         self._asked: Future[tuple[TagPose, ...]] | None = None
         self._last: Cue | None = None
         self.due: int | None = None
-        """The tag that is due; set by whoever knows."""
+        """The expected tag, which the walk sets."""
 
     def show(self, preview: Preview) -> None:
-        """Have it looked at; told with its cue, at once where there can be none."""
+        """Publish a preview once its cue is computed, or at once if no cue is possible."""
         self._live = True
         if self._asked is not None and not self._asked.done():
             self._told(preview, self._blind(preview, BUSY))
@@ -62,7 +70,7 @@ class Aiming:
         self._asked.add_done_callback(partial(self._looked, preview))
 
     def stop(self) -> None:
-        """Nobody aims any more."""
+        """Stop publishing and remove the preview files."""
         with self._lock, suppress(OSError):
             self._live, self._last = False, None
             self._file.remove()
@@ -80,8 +88,8 @@ class Aiming:
     def _told(self, preview: Preview, cue: Cue) -> None:
         with self._lock, suppress(OSError):
             if not self._live:
-                return  # the look took longer than the operator's interest in it
-            # Screens elsewhere go without where it fails; this one is told in any case.
+                return  # Aiming stopped before detection finished.
+            # A write error affects only other processes. The listener is notified anyway.
             self._file.keep_cue(cue)
         self._tell(Previewed(preview.left, cue))
 

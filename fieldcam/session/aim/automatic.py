@@ -7,32 +7,33 @@ from fieldcam.values.cue import Cue
 from fieldcam.values.state import CameraState, WalkState
 
 LOOKS = 2
-"""How many looks in a row must be right: about a second."""
+"""The number of consecutive good previews required, which take about a second."""
 
 
 @dataclass(slots=True)
 class Automatic:
-    """Off until it is switched on; lives as long as the walk."""
+    """A trigger that fires once per cluster when the cues stay good. It is off by default."""
 
     on: bool = False
     _fired: set[int] = field(default_factory=set)
     _at: int | None = None
     _right: int = 0
-    """Looks in a row that were right there."""
+    """The number of consecutive good previews at the current cluster."""
 
     def switch(self) -> None:
+        """Turn automatic capture on or off."""
         self.on, self._right = not self.on, 0
 
     def may(self, state: WalkState) -> bool:
-        """Whether the cluster can still be taken by itself.
+        """Return whether the current cluster can still be captured automatically.
 
-        One with a picture cannot, nor can a new one: its tag stays in view.
+        It cannot if it has a capture, or if it is new, because a new tag stays in view.
         """
         new = state.tag_id is None
         return not new and state.tag_id not in self._fired and state.shown is None
 
     def pull(self, cue: Cue, state: WalkState) -> bool:
-        """Whether to fire on this look."""
+        """Process a cue and return whether to capture now."""
         if state.tag_id != self._at:
             self._at, self._right = state.tag_id, 0
         right = cue.ready and cue.due == state.tag_id and state.camera is CameraState.READY
@@ -46,7 +47,7 @@ class Automatic:
 
 
 def accepted_since(before: WalkState, state: WalkState) -> bool:
-    """Whether the cluster of `before` was accepted and the next one waits for its picture."""
+    """Return whether the cluster of `before` was just accepted and the next has no capture."""
     if before.tag_id is None or state.tag_id in (None, before.tag_id) or state.shown is not None:
         return False
     stops = (walk.route.stop(before.tag_id) for walk in (before, state))

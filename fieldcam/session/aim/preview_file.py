@@ -26,27 +26,27 @@ VARIABLE = "XDG_RUNTIME_DIR"
 
 
 def preview_folder(data: Path) -> Path:
-    """Where the app on this data folder leaves its preview."""
+    """Return the folder in which the app for this data folder writes its preview."""
     configured = Path(os.environ.get(VARIABLE, ""))
     if not configured.is_absolute():
         return data / "runtime"
-    # Two apps may run at a time, on two data folders.
+    # Two apps may run at the same time on different data folders.
     mark = hashlib.sha256(os.fsencode(data.resolve())).hexdigest()[:8]
     return configured / "fieldcam" / mark
 
 
 @dataclass(frozen=True, slots=True)
 class PreviewFile:
-    """The two files in a folder, which is made when it is missing."""
+    """The preview image and cue files in a folder, which is created if necessary."""
 
     folder: Path
 
     def keep_image(self, image: ImageU8) -> Path:
-        """Of (h, w) or (h, w, 3); gives its path, raises OSError where it cannot be written."""
+        """Write an (h, w) or (h, w, 3) image and return its path, or raise OSError."""
         return self._keep(IMAGE_NAME, encode_raw(image))
 
     def keep_cue(self, cue: Cue) -> Path:
-        """Raises OSError where it cannot be written."""
+        """Write a cue and return its path, or raise OSError."""
         document = {
             "at": datetime.now(UTC).isoformat(timespec="milliseconds"),
             "due": cue.due,
@@ -63,13 +63,13 @@ class PreviewFile:
         return self._keep(CUE_NAME, json.dumps(document).encode() + b"\n")
 
     def written_s(self) -> float | None:
-        """When the cue was written, in seconds since 1970; None where there is none."""
+        """Return the cue file's modification time as a Unix timestamp, or None if it is missing."""
         with suppress(OSError):
             return (self.folder / CUE_NAME).stat().st_mtime
         return None
 
     def load(self) -> Previewed | None:
-        """What was seen last; None where that cannot be read."""
+        """Load the last preview, or return None if it cannot be read."""
         try:
             document = json.loads((self.folder / CUE_NAME).read_bytes())
             picture = decode_raw((self.folder / IMAGE_NAME).read_bytes(), IMAGE_NAME)
@@ -78,7 +78,7 @@ class PreviewFile:
             return None
 
     def remove(self) -> None:
-        """Raises OSError where they cannot be removed."""
+        """Delete both files, or raise OSError."""
         for name in (CUE_NAME, IMAGE_NAME):
             (self.folder / name).unlink(missing_ok=True)
 

@@ -1,1 +1,4 @@
-"""The operator's decisions, as rows: what each command writes, and when it is refused."""
+"""The operator's commands: the rows that each one writes, and when it is refused.
+
+Each action returns a status message for the operator.
+"""

@@ -1,4 +1,4 @@
-"""Carries out every command that is rows and nothing else."""
+"""Dispatch of the commands that only write rows."""
 
 from typing import assert_never
 
@@ -9,9 +9,11 @@ from fieldcam.values import commands as c
 
 
 def decide(view: WalkView, command: c.Writing, insist: bool = False) -> str:
-    """Give the sentence that tells the operator what was done.
+    """Apply a command and return a status message.
 
-    Raises NotNow or, unless the operator insists, Doubtful before anything was written.
+    Raises:
+        CommandRefusedError: If the command is not possible. Nothing is written.
+        ConfirmationRequiredError: If it is probably a mistake and `confirmed` is false.
     """
     match command:
         case c.Accept():

@@ -1,4 +1,4 @@
-"""The operator's words on single fruit: caliper sizes, names, matches, the king."""
+"""Actions on individual fruit: caliper sizes, names, matches and the king fruit."""
 
 from collections.abc import Iterator, Mapping
 from itertools import count
@@ -16,15 +16,15 @@ from fieldcam.values.commands import NameFruit
 from fieldcam.values.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_MM = 100.0
-"""No apple in its first weeks is larger."""
+"""No apple is this large in its first weeks."""
 MAX_NAME_CHARS = 20
 FAR_MM = 3.0
 FAR_SHARE = 1 / 3
-"""A size by caliper that differs from the camera's by more than both is asked about."""
+"""A caliper size needs confirmation if it differs from the camera's by more than both."""
 
 
 def name_fruit(view: WalkView, said: NameFruit, insist: bool) -> str:
-    """What is most likely a slip is done only on insisting."""
+    """Name a fruitlet and optionally record its caliper size, confirming likely mistakes."""
     if said.diameter_mm is not None:
         _check_size(said.diameter_mm)
     record, reading = read_picture(view, said.capture)
@@ -56,7 +56,7 @@ def name_fruit(view: WalkView, said: NameFruit, insist: bool) -> str:
 
 
 def match_fruit(view: WalkView, word: MatchWord) -> str:
-    """Both pictures must still have the readings that the word is about."""
+    """Record a manual match, provided that both results are still current."""
     row = AssociationWord.of(word)
     if row.one_result == row.other_result:
         raise NotNow("A match is one of two pictures.")
@@ -67,7 +67,7 @@ def match_fruit(view: WalkView, word: MatchWord) -> str:
 
 
 def crown_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
-    """One of the target's living fruitlets."""
+    """Mark one of the target's living fruitlets as the king fruit."""
     _, reading = read_picture(view, capture)
     if not any(f.id == fruitlet and f.in_target and f.living for f in reading.fruitlets):
         raise NotNow("Choose a fruitlet of the list first.")
@@ -93,7 +93,7 @@ def _check_size(diameter_mm: float) -> None:
 
 
 def _check_read(view: WalkView, reading: EntryId, fruitlet: int | None) -> None:
-    """What a match is about must be there still: the picture may have been read again."""
+    """Refuse a match whose result was replaced by a newer analysis."""
     _, now = read_picture(view, captured_in(view.store.database, reading) or "")
     ids = [None, *(seen.id for seen in now.fruitlets)]
     if now.id != reading or fruitlet not in ids:
@@ -110,7 +110,7 @@ def _next_number(view: WalkView, tag_id: int) -> str:
 def _doubts_on_name(
     reading: ReadingSummary, names: Mapping[int, str], fruitlet: int, name: str
 ) -> Iterator[str]:
-    """`names` are those of the picture's fruitlets that live."""
+    """Yield warnings about name conflicts. `names` are those of the living fruitlets."""
     here = reading.letter(fruitlet)
     if names.get(fruitlet, name) != name:
         yield f"{here} is called {names[fruitlet]} already. Is it called {name} from now on?"

@@ -1,4 +1,7 @@
-"""Where the operator stands and what is shown there, or why a command finds nothing."""
+"""Helpers for actions: the current cluster and capture, and learning the route.
+
+A tag that is not on the route is added to the tree being walked.
+"""
 
 from fieldcam.session.doubt import NotNow
 from fieldcam.session.over_days.growing import undecided_views
@@ -13,7 +16,7 @@ from fieldcam.values.state import Shown, missing
 
 
 def standing(view: WalkView) -> int:
-    """The tag where the operator stands; raises NotNow where there is none."""
+    """Return the current tag, raising CommandRefusedError if there is none."""
     tag_id = view.standing()
     if tag_id is not None:
         return tag_id
@@ -28,7 +31,7 @@ def standing(view: WalkView) -> int:
 
 
 def shown_here(view: WalkView) -> Shown:
-    """The last picture there; raises NotNow where there is none."""
+    """Return the current cluster's last capture, or raise CommandRefusedError."""
     shown = view.shown(view.standing(), view.route())
     if shown is None:
         raise NotNow("There is no picture of this cluster yet.")
@@ -36,7 +39,7 @@ def shown_here(view: WalkView) -> Shown:
 
 
 def read_picture(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, ReadingSummary]:
-    """A picture of any visit; raises NotNow where it has no reading."""
+    """Return a capture of any visit and its result, or raise CommandRefusedError."""
     record = capture_record(view.store.database, capture)
     if record is None or record.result is None:
         raise NotNow("This picture has no reading.")
@@ -44,12 +47,12 @@ def read_picture(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, Readi
 
 
 def missing_here(view: WalkView, shown: Shown) -> int:
-    """How many fruitlets fewer the picture shows than the last visit had."""
+    """Count the fruitlets missing from a capture compared with the last visit."""
     return missing(shown.record, view.expectation(standing(view)).fruitlets)
 
 
 def accepted_with(view: WalkView, picture: CaptureRecord) -> tuple[Decision, ...]:
-    """The views of other sides count with the one that was taken last."""
+    """Return acceptances for the earlier, undecided views that accompany this capture."""
     if picture.view == 1 or picture.tag_id is None:
         return ()
     views = undecided_views(view.store.database, view.route().block, picture.tag_id)
@@ -58,29 +61,29 @@ def accepted_with(view: WalkView, picture: CaptureRecord) -> tuple[Decision, ...
 
 
 def check_tag(shown: Shown) -> None:
-    """Raise NotNow where the picture shows another tag than the one that is due."""
+    """Raise CommandRefusedError if a capture shows a tag other than the expected one."""
     read, due = shown.wrong_tag, shown.record.tag_id
     if read is not None:
         raise NotNow(f"Tag {read} was read, {due} is due.", Instead.RETAKE_OR_SAY_TAG)
 
 
 def learning(view: WalkView) -> bool:
-    """Whether new tags join the route here."""
+    """Return whether new tags are added to the route in the current tree."""
     return is_learning(view.route(), view.place()[1])
 
 
 def nothing_due(view: WalkView) -> str:
-    """Why no cluster is due here."""
+    """Explain why no cluster is due."""
     return left_over(view.route()) or "All clusters are done."
 
 
 def move_on(view: WalkView, tag_id: int) -> None:
-    """To the next cluster that needs a picture, unless the rows say so already."""
+    """Move to the next cluster that needs a capture, if `tag_id` is still the current one."""
     if view.standing() == tag_id:
         stand_at(view, view.route().next_tag(tag_id))
 
 
 def stand_at(view: WalkView, tag_id: int | None) -> None:
-    """Turn to another tag, which is a row where it is news."""
+    """Record a move to a tag, unless it is already the current one."""
     if view.standing() != tag_id:
         view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=tag_id))

@@ -15,7 +15,7 @@ FIRST_TREE = "1"
 
 
 def learned(view: WalkView, capture: EntryId, reading: EncodedReading) -> tuple[Cluster, ...]:
-    """The row for a tag that was read and that nobody knew; none where it was known."""
+    """Return the cluster row for a decoded tag that is new to the route, if there is one."""
     record, tag = capture_record(view.store.database, capture), reading.form.tag
     if tag is None or record is None or record.tag_id not in (None, tag.id):
         return ()
@@ -25,7 +25,7 @@ def learned(view: WalkView, capture: EntryId, reading: EncodedReading) -> tuple[
 
 
 def new_cluster(view: WalkView, capture: EntryId, tag_id: int) -> Cluster:
-    """A cluster of the tree that was walked when the picture was taken."""
+    """Build a cluster in the tree that was current when the capture was taken."""
     block = view.route().block
     tree = tree_when_taken(view.store.database, view.visit, capture)
     # A route import may have removed the tree since the operator went to it.
@@ -35,7 +35,7 @@ def new_cluster(view: WalkView, capture: EntryId, tag_id: int) -> Cluster:
 
 
 def tree_after(view: WalkView) -> EntryId:
-    """The block's next tree; past its last one a new one is made."""
+    """Return the block's next tree, creating one after the last."""
     route, (_, here) = view.route(), view.place()
     if route.stops and all(stop.tree is None for stop in route.stops):
         raise NotNow("Nothing says which tree these tags hang in.", Instead.GIVE_TREES)

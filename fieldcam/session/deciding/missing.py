@@ -31,12 +31,12 @@ from fieldcam.values.state import Shown
 from fieldcam.words import number_of
 
 MAX_FRUITLETS = 20
-"""No cluster carries more."""
+"""No cluster has more fruitlets."""
 MARKS = {Answer.FALLEN: MarkKind.FALLEN, Answer.HIDDEN: MarkKind.HIDDEN}
 
 
 def answer_question(view: WalkView, answer: Answer) -> str:
-    """With CONFIRM's question the picture counts, else one fruitlet is marked."""
+    """Answer a CONFIRM question and accept the capture, or mark one fruitlet if none is open."""
     tag_id, shown = standing(view), shown_here(view)
     if fewer := missing_here(view, shown):
         return _answered(view, answer, tag_id, shown, fewer)
@@ -46,7 +46,7 @@ def answer_question(view: WalkView, answer: Answer) -> str:
 
 
 def tell_missing(view: WalkView, told: TellMissing) -> str:
-    """Counts as one of the fruitlets that are missing, with a mark of its own."""
+    """Mark one missing fruitlet as fallen or hidden, and accept the capture after the last."""
     record, visit, tag_id = _open_question(view, told.capture)
     place, mark = told.place, MARKS[told.answer]
     words = missing_words(view.store.database, visit, tag_id)
@@ -68,7 +68,7 @@ def tell_missing(view: WalkView, told: TellMissing) -> str:
 
 
 def accept_picture(view: WalkView, capture: EntryId) -> str:
-    """Where nothing is left to tell of it."""
+    """Accept a capture of any visit, provided that no missing fruitlet is unexplained."""
     record, visit, tag_id = _open_question(view, capture)
     if record.result is None or record.result.status is Status.RETAKE:
         raise NotNow("There are no sizes to accept: the verdict is RETAKE, or there is none.")
@@ -93,7 +93,7 @@ def _accept(
 
 
 def _open_question(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, EntryId, int]:
-    """A picture that is not decided on, its visit and its tag."""
+    """Return an undecided capture with its visit and tag, or raise CommandRefusedError."""
     record = capture_record(view.store.database, capture)
     if record is None or record.visit is None or record.tag_id is None:
         raise NotNow("Which cluster this picture shows is not known yet.")
@@ -103,12 +103,12 @@ def _open_question(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, Ent
 
 
 def _answered(view: WalkView, answer: Answer, tag_id: int, shown: Shown, fewer: int) -> str:
-    """The picture counts, and so many fruitlets as were not marked before."""
+    """Accept a capture and mark the missing fruitlets that are not marked yet."""
     check_tag(shown)
     before = min(fewer, _marked(view, tag_id))
     rows: list[Row] = []
     if fewer > before:
-        # Last, so that an undo after a restart takes it back first.
+        # Written last, so that an undo after a restart revokes it first.
         rows.append(FruitletMark.on_cluster(MARKS[answer], view.visit, tag_id, fewer - before))
     _accept(view, shown.record, view.visit, tag_id, answer, rows)
     known = f" ({before} of them marked before)" if before else ""
@@ -116,12 +116,12 @@ def _answered(view: WalkView, answer: Answer, tag_id: int, shown: Shown, fewer: 
 
 
 def _marked(view: WalkView, tag_id: int) -> int:
-    """Fruitlets of this cluster that were said to be fallen or hidden today."""
+    """Count this cluster's fruitlets marked as fallen or hidden on this visit."""
     return sum(mark.count for mark in view.marks(tag_id))
 
 
 def _check_room(view: WalkView, answer: Answer, tag_id: int, shown: Shown) -> None:
-    """No more are fallen or hidden than the cluster had; what a picture shows is neither."""
+    """Refuse a mark if the seen and marked fruitlets already account for the whole cluster."""
     before, marked = view.expectation(tag_id).fruitlets, _marked(view, tag_id)
     if before is None and answer is Answer.FALLEN:
         raise NotNow("No earlier visit is known here: nothing can have fallen since.")

@@ -1,4 +1,4 @@
-"""To another cluster, or another tree."""
+"""Actions that move along the route, choose the next capture or undo a command."""
 
 from fieldcam.session.deciding.here import move_on, stand_at, standing
 from fieldcam.session.deciding.learning import tree_after
@@ -11,7 +11,7 @@ from fieldcam.values import OPEN_STATES, ClusterState, cluster_name
 
 
 def skip(view: WalkView, why: str) -> str:
-    """And on to the next cluster that needs a picture."""
+    """Skip the current cluster and move to the next one that needs a capture."""
     tag_id = standing(view)
     view.store.append(Skip(view.visit, tag_id), why=why or None)
     move_on(view, tag_id)
@@ -20,7 +20,7 @@ def skip(view: WalkView, why: str) -> str:
 
 
 def go_to(view: WalkView, tag_id: int) -> str:
-    """Whatever its state; refused where the route does not have it."""
+    """Move to a cluster in any state, provided that it is on the route."""
     stop = view.route().stop(tag_id)
     if stop is None:
         raise NotNow(f"Tag {tag_id} is not on this route.")
@@ -30,7 +30,7 @@ def go_to(view: WalkView, tag_id: int) -> str:
 
 
 def step(view: WalkView, by: int) -> str:
-    """From the last one to the first, and back."""
+    """Move forward or backward along the route, wrapping around."""
     tags = [stop.tag_id for stop in view.route().stops]
     if not tags:
         raise NotNow("This block has no clusters yet.")
@@ -41,7 +41,7 @@ def step(view: WalkView, by: int) -> str:
 
 
 def next_tree(view: WalkView) -> str:
-    """Past the last one a new tree is made, once the one that is walked has a cluster."""
+    """Move to the next tree. After the last, create one if the current tree has a cluster."""
     tree = tree_after(view)
     route = view.route()
     stops = [stop for stop in route.stops if stop.tree == tree]

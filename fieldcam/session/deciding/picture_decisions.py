@@ -1,4 +1,4 @@
-"""Decisions on the picture that is shown."""
+"""Actions on a capture: accepting, retaking, correcting and explaining missing fruitlets."""
 
 from fieldcam.session.deciding.here import (
     accepted_with,
@@ -25,7 +25,7 @@ from fieldcam.values.state import Stage
 
 
 def accept(view: WalkView, insist: bool) -> str:
-    """Refused while its tag, or a question about missing fruitlets, is open."""
+    """Accept the displayed capture, unless its tag is wrong or fruitlets are missing."""
     tag_id, shown = standing(view), shown_here(view)
     if shown.record.action is Action.ACCEPT:
         raise NotNow("This picture is accepted already.")
@@ -42,7 +42,7 @@ def accept(view: WalkView, insist: bool) -> str:
 
 
 def retake(view: WalkView) -> str:
-    """Whatever was decided before."""
+    """Mark the displayed capture for retake, overriding any earlier decision."""
     view.store.append(Decision(shown_here(view).id, Action.RETAKE))
     tag_id = view.standing()
     return (
@@ -53,7 +53,7 @@ def retake(view: WalkView) -> str:
 
 
 def correct_tag(view: WalkView, tag_id: int, insist: bool) -> str:
-    """A tag that the route does not have joins it; doubtful where the route was planned."""
+    """Set the displayed capture's tag. Adding a tag to a planned route needs confirmation."""
     shown, route = shown_here(view), view.route()
     if route.without_tags:
         raise NotNow("This block is walked without tags.")
@@ -72,7 +72,7 @@ def correct_tag(view: WalkView, tag_id: int, insist: bool) -> str:
 
 
 def other_target(view: WalkView) -> str:
-    """They take turns in the order of their numbers."""
+    """Make the next cluster in the capture the target, wrapping around."""
     shown = shown_here(view)
     if shown.reading is None or shown.record.result is None:
         raise NotNow("There is no reading to choose a cluster in.")
@@ -87,7 +87,7 @@ def other_target(view: WalkView) -> str:
 
 
 def strike(view: WalkView, fruitlet: int) -> str:
-    """One of the target's, of the last reading."""
+    """Mark a detection in the target cluster as not being a fruitlet."""
     shown = shown_here(view)
     seen = next((s for s in shown.target if s.id == fruitlet), None)
     if shown.record.result is None or seen is None:
@@ -101,7 +101,7 @@ def strike(view: WalkView, fruitlet: int) -> str:
 
 
 def write_note(view: WalkView, text: str) -> str:
-    """About the picture that is shown, else about the visit."""
+    """Add a note to the displayed capture, or to the visit if there is none."""
     if not text.strip():
         raise NotNow("The note is empty.")
     shown = view.shown(view.standing(), view.route())

@@ -9,7 +9,7 @@ from fieldcam.values.state import Shown, Stage
 
 
 def due_shot(view: WalkView, insist: bool = False) -> Shot:
-    """The picture that is due here; raises Doubtful where none is."""
+    """Return the capture that is due, raising ConfirmationRequiredError if none is."""
     (tag_id, tree), route = view.place(), view.route()
     shown = view.shown(tag_id, route)
     if tag_id is None:
@@ -24,7 +24,7 @@ def due_shot(view: WalkView, insist: bool = False) -> Shot:
 
 
 def second_shot(view: WalkView) -> Shot:
-    """A picture of the same cluster from another side, beside the last one."""
+    """Return a request for an additional view of the current cluster."""
     shown, tag_id = shown_here(view), standing(view)
     expected, (_, tree) = view.expectation(tag_id), view.place()
     return Shot(expected, shown.record.view + 1, tree=tree)
@@ -33,7 +33,7 @@ def second_shot(view: WalkView) -> Shot:
 def _shot_of_any_tag(
     view: WalkView, shown: Shown | None, tree: EntryId | None, insist: bool
 ) -> Shot:
-    """Which cluster it is will be read; it takes the place of a picture that shows no tag."""
+    """Return a request for an unknown cluster, replacing a capture that showed no tag."""
     if view.route().without_tags:
         return Shot(Expectation(view.new_number()), tree=tree)
     if not insist and not learning(view):

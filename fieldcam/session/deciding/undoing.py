@@ -8,7 +8,7 @@ from fieldcam.values import cluster_name
 
 
 def undo_command(view: WalkView) -> str:
-    """Undo the newest one, and stand where the operator can see what changed."""
+    """Undo the latest command and move to the cluster that it affected."""
     undone = undo_last(view.store, view.visit)
     if undone is None:
         raise NotNow("There is nothing to undo.")
@@ -19,18 +19,18 @@ def undo_command(view: WalkView) -> str:
 
 
 def undo_match(view: WalkView, tag_id: int) -> str:
-    """Undo the last match that was said of this cluster on this visit."""
+    """Undo the latest manual match for a cluster on this visit."""
     return _told(undo_of_cluster(view.store, view.visit, tag_id, MATCHES), "match", tag_id)
 
 
 def undo_fruit(view: WalkView, tag_id: int) -> str:
-    """Undo the last name, size or king that this cluster's fruitlets got on this visit."""
+    """Undo the latest name, size or king mark for a cluster on this visit."""
     undone = undo_of_cluster(view.store, view.visit, tag_id, FRUIT)
     return _told(undone, "size, name or king", tag_id)
 
 
 def _told(undone: Undone | None, what: str, tag_id: int) -> str:
-    """`what` says which words these are, where none is left."""
+    """Describe an undo, or refuse with `what` as the kind of annotation that was not found."""
     if undone is None:
         raise NotNow(
             f"No {what} of {cluster_name(tag_id)} is left to undo here;"

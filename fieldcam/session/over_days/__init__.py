@@ -1,1 +1,1 @@
-"""Clusters and blocks over the days, and what growth makes of them."""
+"""A stored season: import, history, forecasts, reprocessing and export."""

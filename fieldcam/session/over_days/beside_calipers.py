@@ -1,4 +1,4 @@
-"""A stored block beside what calipers say of it."""
+"""Evaluation of a stored block against caliper measurements."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
@@ -30,18 +30,20 @@ from fieldcam.store.read_only import ReadOnlyStore
 from fieldcam.values import BlockRecord, BlockSummary, DataKind, EntryId, Place, is_pause
 
 SAME_MM = 0.005
-"""Sizes that differ by no more were rounded."""
+"""Differences up to this are due to rounding."""
 ReadAgain = Callable[[Iterable[NamedCluster], int], Iterable[NamedCluster]]
-"""Gives clusters by another reading of their pictures; it is told how many clusters there are."""
+"""A function that reanalyzes clusters. Its second argument is their number."""
 
 
 def evaluated(
     store: ReadOnlyStore, block: BlockSummary, table: CaliperTable, by_sgbm: ReadAgain | None = None
 ) -> Evaluation:
-    """Sizes, forecasts and times of a block's camera against those of a table.
+    """Compare a block's sizes and forecasts with a caliper table, and report its timing.
 
-    `by_sgbm` reads with SGBM stereo, as in the paper. Raises BadInput where camera and
-    calipers have no fruit in common.
+    `by_sgbm` reanalyzes the captures with SGBM stereo, as in the paper.
+
+    Raises:
+        InputError: If the camera and the calipers have no fruit in common.
     """
     typos = find_typos(table.record)
     database = store.database
@@ -94,7 +96,7 @@ class _Forecasts:
         self, calipers: BlockRecord, photographed: Sequence[date], shared_tags: Set[int]
     ) -> None:
         self.whys: list[str] = []
-        """Why there is none, a sentence each."""
+        """The reasons why there is no forecast."""
         self._shared_tags = shared_tags
         self._interval: tuple[date, date] | None = None
         shared = tuple(day for day in calipers.visits if day in photographed)
@@ -107,7 +109,7 @@ class _Forecasts:
             )
 
     def persist_pct(self, block: BlockRecord) -> float | None:
-        """None where there is none, and why is among `whys`, or where so few clusters have one."""
+        """Return the predicted fruit set, or None with too few clusters or an added reason."""
         if self._interval is None or len(self._shared_tags) < MIN_CLUSTERS:
             return None
         try:
@@ -119,7 +121,7 @@ class _Forecasts:
 
 
 def named_clusters(database: Database, block: EntryId) -> Iterator[NamedCluster]:
-    """All clusters of a block, one at a time, with the names given on the Cluster screen."""
+    """Yield a block's clusters with the fruit names given on the Cluster screen."""
     names: dict[int, dict[Place, str]] = {}
     for each in named_fruitlets(database, block):
         names.setdefault(each.tag_id, {})[Place(each.result, each.fruitlet)] = each.fruit
@@ -129,10 +131,7 @@ def named_clusters(database: Database, block: EntryId) -> Iterator[NamedCluster]
 
 
 def _typed_otherwise(database: Database, block: EntryId, table: BlockRecord) -> str:
-    """A sentence on caliper sizes that a table does not have as they were typed at the tags.
-
-    Empty where there are none.
-    """
+    """Describe the caliper sizes entered in the field that differ from a table, if any."""
     known = {(each.tag_id, each.fruitlet): each.sightings for each in table.fruitlets}
     other = missing = 0
     for size in caliper_sizes(database, block):
@@ -150,7 +149,7 @@ def _typed_otherwise(database: Database, block: EntryId, table: BlockRecord) -> 
 
 
 def _clusters_of_one(photographed: Set[int], measured: Set[int]) -> str:
-    """A sentence on clusters that only the pictures have, or only the table; empty without."""
+    """Describe the clusters that are only in the captures or only in the table, if any."""
     only = (
         ("tags of the table that are not in the block", measured - photographed),
         ("tags of the block that are not in the table", photographed - measured),
@@ -160,7 +159,7 @@ def _clusters_of_one(photographed: Set[int], measured: Set[int]) -> str:
 
 
 def _seconds_per_cluster(database: Database, block: EntryId) -> dict[str, Seconds]:
-    """Over all visits, by what was timed; pauses are left out."""
+    """Summarize the times per cluster over all visits, excluding pauses."""
     clusters = [
         cluster for visit in visits(database, block)
         for cluster in visit_times(database, visit.id).clusters

@@ -1,7 +1,8 @@
-"""The forecast of a block out of its store, for screens and the command line alike.
+"""The forecast of a stored block, shared by the screens and the command line.
 
-Each cluster is followed by itself, and again only where its rows have changed: of the
-whole, reading and following take nearly all the time.
+Loading results and tracking fruitlets take nearly all the time, at least 0.1 s per cluster. Each
+cluster is therefore tracked separately and cached, also between runs in the user's cache folder. A
+cache entry includes its input rows and is recomputed when they change.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -33,12 +34,12 @@ from fieldcam.store.queries.recipes import read_otherwise
 from fieldcam.values import BlockRecord, EntryId
 
 COMPARED = (Association.GEOMETRY, Association.SIZE_ORDER)
-"""How the app follows fruitlets, and what stands beside it as a check."""
+"""The app's association method, and the one that serves as a cross-check."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class KnownCluster:
-    """One cluster, followed in each of the ways."""
+    """A cluster's input rows and its tracks for each association method."""
 
     rows: ClusterRows
     tracked: Mapping[Association, TrackedCluster]
@@ -51,7 +52,7 @@ def known_clusters(
     methods: Sequence[Association] = COMPARED,
     size_rule: SizeRule | None = None,
 ) -> Iterator[KnownCluster]:
-    """One after the other, so that whoever asks may stop; `before` is what is known by tag."""
+    """Yield each cluster's tracks lazily, reusing the entries in `before`, by tag, if current."""
     for each in rows:
         known = before.get(each.tag_id)
         if known is not None and known.rows == each:
@@ -70,10 +71,10 @@ def known_clusters(
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Grown:
-    """What the clusters say together, or why they say nothing."""
+    """A block's growth report, or the reason why there is none."""
 
     growth: Outlook | SizeOutlook | None
-    """By sizes alone of a block that nobody tagged."""
+    """An `UntaggedReport` if the block has no tags."""
     problem: str = ""
 
 
@@ -84,10 +85,10 @@ def grown_block(
     today: date | None,
     heard: Callable[[KnownCluster, int, int], bool],
 ) -> Grown:
-    """Of all clusters, as the app follows them; `before` is what is known by tag.
+    """Track all clusters with the app's methods and compute the block's report.
 
-    `heard` is told each cluster that was followed anew, how many are done and how many there
-    are, and says whether anybody waits for the rest.
+    `before` holds cached clusters by tag. `on_progress` receives each newly tracked cluster, the
+    number done and the total, and returns False to cancel.
     """
     try:
         if is_without_tags(database, block):
@@ -109,7 +110,7 @@ def untagged_outlook(
     between: tuple[date | None, date | None] = (None, None),
     today: date | None = None,
 ) -> SizeOutlook:
-    """Of a block that nobody tagged; raises BadInput where its walks say nothing."""
+    """Compute the report of an untagged block, raising InputError if its data is insufficient."""
     record = block_record(database, block, (), Association.GEOMETRY)
     samples, plan = walked_sizes(database, block), crop_plan(database, block)
     growth = size_outlook(record.name, samples, between, plan, today, sprays(database, block))
@@ -124,9 +125,12 @@ def block_outlook(
     between: tuple[date | None, date | None] = (None, None),
     today: date | None = None,
 ) -> Outlook:
-    """Raises BadInput where there are no such visits, or nothing grew between them.
+    """Compute the growth report of a block from its tracked clusters.
 
-    `today` is what the clock says, None where the block's days are made up.
+    `today` is the current date, or None for simulated data.
+
+    Raises:
+        InputError: If the requested visits do not exist or nothing grew between them.
     """
     return outlook(
         block_record(database, block, known, method),
@@ -141,7 +145,7 @@ def block_outlook(
 def block_record(
     database: Database, block: EntryId, known: Sequence[KnownCluster], method: Association
 ) -> BlockRecord:
-    """What the growth model works on."""
+    """Build the growth model's input for a block."""
     return replace(
         camera_record(block_name(database, block), (each.tracked[method] for each in known)),
         tree_of=tree_of_tags(database, block),
@@ -152,7 +156,7 @@ def block_record(
 
 
 def crop_plan(database: Database, block: EntryId) -> CropPlan | None:
-    """What was counted and is wanted on the mean tree; None without a bloom count."""
+    """Return the bloom count and target of the average tree, or None without a bloom count."""
     every = [settings(database, block, tree) for tree in trees(database, block)]
     common = settings(database, block)
     return CropPlan.of(every or [common], common)

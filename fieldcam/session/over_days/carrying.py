@@ -19,18 +19,19 @@ from fieldcam.values import ClusterReading, EntryId
 
 @dataclass(frozen=True, slots=True)
 class Carried:
-    """Words on other readings."""
+    """Annotations transferred to new results."""
 
     words: tuple[Row, ...] = ()
-    """To be written: those that the other readings do not have yet."""
+    """The rows to write, excluding those that the new results already have."""
     left: tuple[EntryId, ...] = ()
-    """Readings that keep a word on a fruitlet which the other reading does not show."""
+    """The old results with an annotation on a fruitlet that the new result lacks."""
 
 
 def carried_words(database: Database, moves: Mapping[EntryId, EntryId]) -> Carried:
-    """All that stands about the readings `moves` names first, for those that take their place.
+    """Transfer the active annotations of the keys of `moves` to the results that replace them.
 
-    Raises ReadingDamaged.
+    Raises:
+        CorruptResultError: If a result cannot be loaded.
     """
     known = Counter(words_on(database, moves.values()))
     carrier = _Carrier(database, moves)
@@ -48,14 +49,14 @@ def carried_words(database: Database, moves: Mapping[EntryId, EntryId]) -> Carri
 
 @dataclass(frozen=True, slots=True)
 class _Carrier:
-    """Finds fruitlets again; two readings are compared only where a word needs it."""
+    """A mapper of annotations to new results, which compares two results only when needed."""
 
     database: Database
     moves: Mapping[EntryId, EntryId]
     _compared: dict[EntryId, _Compared] = field(default_factory=dict)
 
     def moved(self, word: Row) -> Row | None:
-        """None where the other reading does not show what it is about."""
+        """Return the transferred annotation, or None if the new result lacks its subject."""
         try:
             return self._moved(word)
         except KeyError:
@@ -79,7 +80,7 @@ class _Carrier:
                 return replace(word, **{"result": reading, "fruitlet": fruitlet})
 
     def _place(self, reading: EntryId, fruitlet: int) -> tuple[EntryId, int]:
-        """Of a reading that stays, the same."""
+        """Map a fruitlet to the new result, or return it unchanged if its result stays."""
         if reading not in self.moves:
             return reading, fruitlet
         return self.moves[reading], self._of(reading).same[fruitlet]
@@ -94,15 +95,15 @@ class _Carrier:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Compared:
-    """Two readings of a picture."""
+    """Two results of the same capture."""
 
     before: ClusterReading
     after: ClusterReading
     same: Mapping[int, int]
-    """Ids of fruitlets in the one by those in the other."""
+    """The fruitlet IDs in `after` by those in `before`."""
 
     def cluster(self, before: int) -> int:
-        """Raises KeyError where there is none."""
+        """Return the matching cluster in `after`, raising KeyError if there is none."""
         found = same_cluster(self.before, self.after, self.same, before)
         if found is None:
             raise KeyError(before)

@@ -21,20 +21,22 @@ WHY = "another reading of the picture was chosen"
 
 @dataclass(frozen=True, slots=True)
 class Chosen:
-    """What letting other readings count has changed."""
+    """The changes made by activating other results."""
 
     pictures: int = 0
     carried: int = 0
-    """Words of the operator that are said of the new readings too."""
+    """The number of annotations transferred to the new results."""
     left: tuple[ReadPicture, ...] = ()
-    """Pictures with a word on a fruitlet that the new reading does not show."""
+    """The captures with an annotation on a fruitlet that the new result lacks."""
 
 
 def let_count(store: Store, pictures: Sequence[ReadPicture]) -> Chosen:
-    """From now on the reading `made` of each picture counts, on every screen and for growth.
+    """Make each capture's `made` result its current one, transferring the annotations.
 
-    All in one transaction, so that no forecast ever mixes them. What the operator marked, named
-    and corrected goes along. Raises ReadingDamaged where that cannot be.
+    This is one transaction, so no forecast mixes old and new results.
+
+    Raises:
+        CorruptResultError: If a result cannot be loaded.
     """
     return store.together(_choose, store, pictures)
 
@@ -47,7 +49,7 @@ def _choose(store: Store, pictures: Sequence[ReadPicture]) -> Chosen:
     store.append(*_undoing(store.database, chosen), *carried.words, why=WHY)
     for made, picture in changed.items():
         if picture.result is None and picture.visit is not None:
-            # A picture's first reading may show a tag that nobody knew.
+            # A capture's first result may show a new tag.
             reading = parse_reading(sealed_document(store.database, made))
             store.append(*learned(WalkView(store, picture.visit), picture.id, reading))
     left = tuple(p for p in changed.values() if p.result in carried.left)
@@ -55,7 +57,7 @@ def _choose(store: Store, pictures: Sequence[ReadPicture]) -> Chosen:
 
 
 def _undoing(database: Database, chosen: Mapping[EntryId, EntryId]) -> Iterator[Undo]:
-    """Let the chosen readings stand, and none that was made after them."""
+    """Yield the rows that activate the chosen results and revoke all later ones."""
     passed = set()
     for each in readings_of(database, chosen):
         wanted = each.id == chosen[each.capture]

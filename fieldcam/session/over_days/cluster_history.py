@@ -23,7 +23,7 @@ from fieldcam.values.state import Shown, WalkState
 
 @dataclass(frozen=True, slots=True)
 class Called:
-    """A fruitlet that has a name, with its size by caliper."""
+    """A fruitlet's name and caliper size."""
 
     fruit: str
     calipers_mm: float | None
@@ -31,29 +31,30 @@ class Called:
 
 @dataclass(frozen=True, slots=True)
 class ClusterHistory:
-    """All that is known of a cluster, and the one picture that is shown."""
+    """A cluster's full history and the capture that is displayed."""
 
     tag_id: int | None = None
-    """None where the block has no clusters."""
+    """None if the block has no clusters."""
     tags: tuple[int, ...] = ()
-    """Of the block."""
+    """All tags of the block."""
     days: tuple[ClusterDay, ...] = ()
     words: tuple[StandingWord, ...] = ()
     shown: Shown | None = None
     names: Mapping[int, Called] = field(default_factory=dict)
-    """Of the fruitlets in the picture, by their ids."""
+    """The named fruitlets in the displayed capture, by ID."""
     agreement: Agreement | None = None
-    """Of camera and calipers, over the block."""
+    """The agreement of camera and calipers over the whole block."""
 
     @property
     def pictures(self) -> tuple[CaptureRecord, ...]:
+        """All captures of the cluster in date order."""
         return tuple(picture for day in self.days for picture in day.pictures)
 
 
 def history_of(
     database: Database, state: WalkState, asked: int | None, picture: EntryId | None
 ) -> ClusterHistory:
-    """Of the tag and the picture that are asked for; see `tag_to_show`."""
+    """Load the history for the requested tag and capture. See `choose_tag` for the default."""
     block, tags = state.route.block, block_tags(database, state)
     tag_id = tag_to_show(asked, state, tags)
     if tag_id is None:
@@ -75,13 +76,13 @@ def history_of(
 
 
 def block_tags(database: Database, state: WalkState) -> tuple[int, ...]:
-    """Those of the route in its order, then others of which there are pictures."""
+    """Return the route's tags in order, followed by the other tags that have captures."""
     route = [stop.tag_id for stop in state.route.stops]
     return tuple(dict.fromkeys([*route, *photographed_tags(database, state.route.block)]))
 
 
 def tag_to_show(asked: int | None, state: WalkState, tags: tuple[int, ...]) -> int | None:
-    """Without one that is asked for, where the operator stands, else the route's last one."""
+    """Return the requested tag, else the current one, else the last one on the route."""
     stops = state.route.stops
     if asked is not None or state.tag_id is not None:
         return state.tag_id if asked is None else asked
@@ -91,7 +92,7 @@ def tag_to_show(asked: int | None, state: WalkState, tags: tuple[int, ...]) -> i
 def _shown(
     database: Database, days: tuple[ClusterDay, ...], chosen: EntryId | None
 ) -> Shown | None:
-    """The chosen picture, else the last one, with its whole reading."""
+    """Load the chosen capture, or else the last one, with its full result."""
     pictures = [picture for day in days for picture in day.pictures]
     if not pictures:
         return None
@@ -103,7 +104,7 @@ def _shown(
 def _called(
     reading: EntryId, sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
 ) -> dict[int, Called]:
-    """One reading's fruitlets that have a name, by their ids."""
+    """Return the names and caliper sizes of one result's fruitlets, by ID."""
     measured = {(size.tag_id, size.day, size.fruit): size.diameter_mm for size in sizes}
     return {
         seen.fruitlet: Called(seen.fruit, measured.get((seen.tag_id, seen.day, seen.fruit)))

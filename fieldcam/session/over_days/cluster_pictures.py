@@ -21,9 +21,9 @@ from fieldcam.values import ClusterReading, Fruitlet
 def cluster_pictures(
     database: Database, clusters: Iterable[tuple[KnownCluster, TrackedCluster]], until: date
 ) -> dict[int, bytes]:
-    """JPEGs by tag: the last picture up to a day, each fruitlet with the number of its track.
+    """Return a JPEG by tag of each cluster's last capture up to a day, with track numbers.
 
-    Clusters without a picture, and pictures whose files are gone or damaged, are left out.
+    Clusters without a capture, or whose files are missing or corrupted, are omitted.
     """
     found = {}
     for known, tracked in clusters:
@@ -34,7 +34,7 @@ def cluster_pictures(
 
 
 def _last_picture(known: KnownCluster, until: date) -> CountedPicture | None:
-    """Of the last visit's pictures the one that shows most."""
+    """Return the capture with the most fruitlets on the last visit up to `until`."""
     visits = [visit for visit in known.rows.visits if visit.day <= until and visit.pictures]
     return max(visits[-1].pictures, key=lambda picture: picture.living) if visits else None
 

@@ -5,11 +5,11 @@ from collections.abc import Mapping
 from fieldcam.values import ClusterReading
 
 MIN_IOU = 0.3
-"""What the operator said of a fruitlet goes along to a mask that shares so much with it."""
+"""The mask overlap at which an annotation is transferred."""
 
 
 def same_fruitlets(before: ClusterReading, after: ClusterReading) -> dict[int, int]:
-    """Ids in the one by ids in the other; those that only one has are left out."""
+    """Map fruitlet IDs between two results of one capture by mask overlap, omitting unmatched."""
     found = {}
     for fruitlet in before.fruitlets:
         best = max(after.fruitlets, key=lambda f: f.mask.iou(fruitlet.mask), default=None)
@@ -21,7 +21,7 @@ def same_fruitlets(before: ClusterReading, after: ClusterReading) -> dict[int, i
 def same_cluster(
     before: ClusterReading, after: ClusterReading, same: Mapping[int, int], cluster: int
 ) -> int | None:
-    """The cluster of `after` that has most of the fruitlets of one of `before`."""
+    """Return the cluster in `after` that has the most fruitlets of a cluster in `before`."""
     own = (f.id for f in before.fruitlets if f.cluster == cluster)
     wanted = {same[k] for k in own if k in same}
     clusters = [f.cluster for f in after.fruitlets if f.id in wanted and f.cluster is not None]

@@ -1,7 +1,7 @@
-"""A cluster, and a block, day by day: what was taken, and the sizes that growth has of it.
+"""The day-by-day history of a cluster or block: captures, annotations and sizes.
 
-`store.queries.counted` says which pictures count, and `growth.tracking` which size of a
-fruitlet that two of them show: what screens tell of a day is what stands behind the forecast.
+Captures and sizes are selected by the same code as for the forecast, so the screens show the data
+behind it.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -43,15 +43,15 @@ class ClusterDay:
     visit: EntryId
     day: date
     pictures: tuple[CaptureRecord, ...]
-    """In the order they were taken; retakes, second views and discarded ones too."""
+    """All captures in order, including retakes, second views and discarded ones."""
     marks: tuple[ClusterMark, ...]
-    """On fruitlets that no picture of this day shows."""
+    """The marks on fruitlets that no capture of this day shows."""
     counted: tuple[CaptureRecord, ...] = ()
-    """Those whose sizes count, two at most; none where no picture was accepted."""
+    """The accepted captures whose sizes are used, at most two."""
     fruitlets: int = 0
-    """Living ones that they show, those added by hand too."""
+    """The number of living fruitlets in them, including those added by hand."""
     sizes_mm: tuple[float, ...] = ()
-    """Of these, the smallest first."""
+    """Their diameters in ascending order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,20 +61,20 @@ class BlockDay:
     visit: EntryId
     day: date
     sizes_mm: tuple[float, ...]
-    """Of all clusters with an accepted picture, the smallest first."""
+    """The diameters of all accepted clusters in ascending order."""
     accepted: int
-    """Clusters."""
+    """The number of accepted clusters."""
     retaken: int
     """Captures that were rejected or replaced by a later one."""
     skipped: int
-    """Clusters."""
+    """The number of skipped clusters."""
     unread: int
-    """Pictures without a reading."""
+    """The number of captures without a result."""
     times: VisitTimes
 
 
 def cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterDay, ...]:
-    """All visits on which something is known of a cluster, the earliest first."""
+    """Return the visits on which a cluster has captures or marks, in date order."""
     pictures: dict[EntryId | None, list[CaptureRecord]] = {}
     for record in cluster_history(database, block, tag_id):
         pictures.setdefault(record.visit, []).append(record)
@@ -92,7 +92,7 @@ def cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[Clust
 
 
 def block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
-    """All visits of a block on which a picture was taken, the earliest first."""
+    """Return a block's visits that have captures, in date order."""
     rows = {each.tag_id: each for each in block_rows(database, block)}
     taken = (visit for visit in visits(database, block) if visit.captures)
     return tuple(_block_day(database, visit.id, visit.day, rows) for visit in taken)
@@ -124,7 +124,7 @@ def _block_day(
 def _counted(
     rows: ClusterRows, day: date, pictures: Sequence[CaptureRecord]
 ) -> tuple[CaptureRecord, ...]:
-    """Of one visit: where a day has two of them, those of the other one stand there."""
+    """Return those of one visit's captures that are used for growth on that day."""
     ids = {
         picture.capture for visit in rows.visits if visit.day == day for picture in visit.pictures
     }
@@ -134,7 +134,7 @@ def _counted(
 def _shown(
     database: Database, rows: ClusterRows, day: date, counted: Sequence[CaptureRecord]
 ) -> tuple[int, tuple[float, ...]]:
-    """How many living fruitlets the pictures show, and their sizes, as growth takes them."""
+    """Return the number and sizes of the living fruitlets as the growth model sees them."""
     readings = [picture.result for picture in counted if picture.result is not None]
     if len(readings) < 2:
         living = sum(reading.living for reading in readings)
@@ -146,11 +146,11 @@ def _shown(
 
 
 _known: dict[ClusterRows, Mapping[date, Sequence[float | None]]] = {}
-"""Rows never change, and following takes long."""
+"""A cache, since rows are immutable and tracking is slow."""
 
 
 def _followed(database: Database, rows: ClusterRows) -> Mapping[date, Sequence[float | None]]:
-    """Each living fruitlet of a day, with its size where it has one."""
+    """Return the diameter, or None, of each living fruitlet by day."""
     if rows not in _known:
         if len(_known) >= MAX_KNOWN:
             _known.clear()

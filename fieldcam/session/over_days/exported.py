@@ -1,4 +1,4 @@
-"""What is stored of blocks, with all that was said of it applied, for other programs."""
+"""The data of stored blocks for export, with all annotations applied."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -31,13 +31,13 @@ from fieldcam.values import (
 
 
 def captures_of(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
-    """All pictures of a block, by day."""
+    """Return all captures of a block in date order."""
     found = (visit_captures(database, visit.id) for visit in visits(database, block))
     return tuple(record for records in found for record in records)
 
 
 def accepted_of(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
-    """Those whose fruitlets somebody looked at and found right."""
+    """Return a block's accepted captures that have a result."""
     return tuple(
         record
         for record in captures_of(database, block)
@@ -46,8 +46,8 @@ def accepted_of(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]
 
 
 def checked_picture(database: Database, record: CaptureRecord) -> CheckedPicture:
-    """One of `accepted_of` with its masks, clouds and disparity; raises ReadingDamaged."""
-    assert record.result is not None  # it was accepted with one
+    """Load an accepted capture with masks, clouds and disparity, or raise CorruptResultError."""
+    assert record.result is not None  # Only captures with a result are passed.
     reading = stored_reading(database, record.result.id)
     seen = {each.id: each for each in record.result.fruitlets}
     fruitlets = tuple(
@@ -60,7 +60,7 @@ def checked_picture(database: Database, record: CaptureRecord) -> CheckedPicture
 
 
 Colours = Callable[[EntryId, ReadingForm], Mapping[int, ColourRatio]]
-"""Looks up those of a picture's fruitlets."""
+"""A function that returns the colors of a capture's fruitlets."""
 
 
 def table_rows(
@@ -69,7 +69,7 @@ def table_rows(
     records: Sequence[CaptureRecord],
     colours: Colours,
 ) -> Iterator[TableRow]:
-    """A row for each fruitlet that these pictures of a block show, or that none of them does."""
+    """Yield a table row for each fruitlet in these captures and each unseen one."""
     told = _rows_of(database, block)
     for record in records:
         if record.result is None:
@@ -87,7 +87,7 @@ def table_rows(
 def word_rows(
     database: Database, block: BlockSummary, records: Sequence[CaptureRecord]
 ) -> Iterator[TableRow]:
-    """A row for each word on a block's clusters, pictures and visits that stands."""
+    """Yield a table row for each active annotation on a block's clusters, captures and visits."""
     told = _rows_of(database, block)
     for tag_id in told.tags(records):
         for word in said(database, block.id, tag_id):
@@ -97,7 +97,7 @@ def word_rows(
 
 
 def picture_rows(database: Database, block: BlockSummary) -> Iterator[TableRow]:
-    """A row for each picture of a block."""
+    """Return a table row for each capture of a block."""
     return map(_rows_of(database, block).of_capture, capture_rows(database, block.id))
 
 

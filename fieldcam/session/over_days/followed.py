@@ -1,4 +1,4 @@
-"""A cluster's pictures with its fruitlets over them, and what is asked: for Two days."""
+"""Comparison of a cluster's captures across visits, for the Two days and Walk screens."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -21,25 +21,25 @@ from fieldcam.values import Answer, EntryId, Place
 from fieldcam.values.state import Shown, WalkState
 
 Pair = tuple[Shown, Shown]
-"""The earlier picture and the later one."""
+"""The earlier and the later capture."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class FollowedPictures:
-    """A cluster's accepted pictures, and its fruitlets over them."""
+    """A cluster's captures and the tracks of its fruitlets."""
 
     tags: tuple[int, ...]
-    """Of the block."""
+    """All tags of the block."""
     rows: ClusterRows
-    """What it was made of."""
+    """The input rows."""
     groups: tuple[tuple[Pair, ...], ...]
-    """For each two visits on end the pairs of their pictures."""
+    """The pairs of captures for each two consecutive visits."""
     tracks: tuple[Track, ...]
     left: Mapping[EntryId, int]
-    """By picture that is not decided: how many missing fruitlets wait for an answer."""
+    """The number of unexplained missing fruitlets in each undecided capture."""
 
     def told(self, pair: Pair) -> Mapping[Place, Answer]:
-        """The answers on the later day."""
+        """Return the answers about missing fruitlets on the pair's later day."""
         day = pair[1].record.day
         return dict(next((visit.told for visit in self.rows.visits if visit.day == day), ()))
 
@@ -47,7 +47,7 @@ class FollowedPictures:
 def followed_pictures(
     database: Database, state: WalkState, asked: int | None, before: FollowedPictures | None
 ) -> FollowedPictures | None:
-    """Read and followed anew only where its rows have changed; None without a cluster."""
+    """Load and track a cluster, reusing `before` if current. Return None without a cluster."""
     tags = block_tags(database, state)
     tag_id = tag_to_show(asked, state, tags)
     if tag_id is None:
@@ -81,9 +81,9 @@ def followed_pictures(
 
 
 def pairs_of(days: Sequence[Sequence[Shown]]) -> tuple[tuple[Pair, ...], ...]:
-    """For each two visits on end their pairs of pictures: across the days, then within one.
+    """Pair the captures of each two consecutive visits, first across days and then within.
 
-    `days` are the pictures of each visit that has any, the earliest first.
+    `days` holds the captures of each visit that has any, in date order.
     """
     if len(days) == 1:
         within = tuple(combinations(days[0], 2))

@@ -15,9 +15,10 @@ from fieldcam.values import EntryId
 def fruit_colours(
     database: Database, capture: EntryId, form: ReadingForm
 ) -> dict[int, ColourRatio]:
-    """By the ids of the reading's fruitlets, as far as they show any.
+    """Measure the color under each fruitlet's mask, by ID, omitting those without one.
 
-    Raises as `rectified_left` does where the picture is gone or damaged.
+    Colors are computed on demand, so old captures have them too. Raises the errors of
+    `load_rectified_pair`.
     """
     left = rectified_left(database, capture, form.calibration)
     found = {}

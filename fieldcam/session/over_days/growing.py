@@ -1,4 +1,4 @@
-"""A cluster as association works on it, out of the store."""
+"""Loading stored clusters as input for association, and tracking their fruitlets."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -33,21 +33,21 @@ from fieldcam.values import (
 
 @dataclass(frozen=True, slots=True)
 class ClusterRows:
-    """What the rows say of one cluster; equal as long as nothing of it has changed."""
+    """The stored rows of one cluster. Equality shows that nothing has changed."""
 
     tag_id: int
     visits: tuple[CountedVisit, ...]
-    """The earliest first; none where nothing of it was accepted or marked."""
+    """The visits with an accepted capture or a mark, in date order."""
     words: tuple[MatchWord, ...]
-    """The operator's, the oldest first."""
+    """The operator's manual matches, oldest first."""
     by_name: tuple[MatchWord, ...] = ()
-    """What the names say that fruitlets got for the calipers."""
+    """The matches implied by the fruit names given for calipers."""
     tag_size_mm: float = TAG_SIZE_MM
-    """Side of the block's cards as it is set up now."""
+    """The block's current tag size."""
 
 
 def cluster_rows(database: Database, block: EntryId, tag_id: int) -> ClusterRows:
-    """One cluster."""
+    """Load the rows of one cluster."""
     size_mm = tag_size_mm(database, block)
     return _with_words(database, tag_id, counted_visits(database, block, tag_id), size_mm)
 
@@ -55,14 +55,11 @@ def cluster_rows(database: Database, block: EntryId, tag_id: int) -> ClusterRows
 def rows_with_undecided(
     database: Database, block: EntryId, tag_id: int, since: date = date.min
 ) -> ClusterRows:
-    """One cluster as if each visit's last pictures counted that were read and wait for a word.
-
-    On the visits before `since` it does not.
-    """
+    """Load a cluster's rows as if its undecided captures from `since` on were accepted."""
     rows = cluster_rows(database, block, tag_id)
     by_day = {visit.day: visit for visit in rows.visits}
     for record in undecided_views(database, block, tag_id):
-        assert record.day is not None  # it is of a visit
+        assert record.day is not None  # It belongs to a visit.
         if record.day < since:
             continue
         visit = by_day.get(record.day, CountedVisit(tag_id, record.day, (), 0, 0))
@@ -73,7 +70,7 @@ def rows_with_undecided(
 
 
 def undecided(database: Database, block: EntryId, tag_id: int) -> tuple[CaptureRecord, ...]:
-    """Each visit's last picture of a cluster, where it was read and waits for a decision."""
+    """Return each visit's last capture of a cluster if it is analyzed and undecided."""
     return _undecided(cluster_history(database, block, tag_id))
 
 
@@ -88,7 +85,7 @@ def _is_undecided(record: CaptureRecord) -> bool:
 
 
 def undecided_views(database: Database, block: EntryId, tag_id: int) -> tuple[CaptureRecord, ...]:
-    """The same, each after the views of other sides that were taken before it and wait too."""
+    """Return the captures of `list_undecided`, each after its visit's other undecided views."""
     records = cluster_history(database, block, tag_id)
     waiting = {record.visit for record in _undecided(records)}
     last = {(record.visit, record.view): record for record in records}
@@ -98,7 +95,7 @@ def undecided_views(database: Database, block: EntryId, tag_id: int) -> tuple[Ca
 
 
 def block_rows(database: Database, block: EntryId) -> tuple[ClusterRows, ...]:
-    """All clusters of a block of which something was accepted or marked, by tag."""
+    """Load the rows of each cluster that has an accepted capture or a mark, ordered by tag."""
     visits, size_mm = counted_visits(database, block), tag_size_mm(database, block)
     return tuple(
         _with_words(database, tag_id, tuple(counted), size_mm)
@@ -107,7 +104,7 @@ def block_rows(database: Database, block: EntryId) -> tuple[ClusterRows, ...]:
 
 
 def visits_read(database: Database, rows: ClusterRows) -> tuple[ClusterVisit, ...]:
-    """With their readings: they take room, so that a block is not to be held as a whole."""
+    """Load a cluster's full results. They are large, so do not hold a whole block's at once."""
     return tuple(_visit(database, visit, rows.tag_size_mm) for visit in rows.visits)
 
 
@@ -117,14 +114,14 @@ def tracks_of(
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
 ) -> tuple[Track, ...]:
-    """A cluster's fruitlets over its visits; the size rule is the method's where none is named.
+    """Track a cluster's fruitlets over its visits, by default with the method's size rule.
 
-    Takes some 10 to 100 ms, and scipy, which screens load only in a thread of their own.
+    This takes 10 to 100 ms and imports SciPy, so screens must call it from a worker thread.
     """
     from fieldcam.growth.tracking import track
 
-    # What was said of a match itself goes before what follows from names; the other methods are
-    # there to be compared with this one, and would be perfect with them.
+    # Manual matches override those implied by names. The baseline methods do not get the names,
+    # which would make them perfect.
     by_name = rows.by_name if method is Association.GEOMETRY else ()
     return track(visits, method, (*by_name, *rows.words), size_rule)
 
@@ -159,7 +156,7 @@ def _view(database: Database, picture: CountedPicture, size_mm: float) -> View:
 
 
 def _as_counted(database: Database, record: CaptureRecord) -> CountedPicture:
-    assert record.result is not None  # it was read
+    assert record.result is not None  # It was analyzed.
     marked = {
         kind: frozenset(seen.id for seen in record.result.fruitlets if kind in seen.marks)
         for kind in (MarkKind.NOT_A_FRUITLET, MarkKind.FALLEN)
@@ -176,7 +173,7 @@ def _as_counted(database: Database, record: CaptureRecord) -> CountedPicture:
 
 
 def _with_cards_of(reading: ClusterReading, size_mm: float) -> ClusterReading:
-    """A card is as far away as it is large: it may have been read as one of another size."""
+    """Rescale the tag's position if the result assumed a different tag size."""
     tag, factor = reading.tag, size_mm / reading.settings.tag_size_mm
     if factor == 1 or tag is None or tag.translation_mm is None:
         return reading

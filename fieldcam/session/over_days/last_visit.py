@@ -26,54 +26,54 @@ from fieldcam.values.state import Shown, WalkState
 
 @dataclass(frozen=True, slots=True)
 class GrownSince:
-    """One fruitlet of the picture of now."""
+    """The growth of one fruitlet in the current capture."""
 
     growth: Growth | None
-    """None without two sizes."""
+    """None unless it has a size on both visits."""
     sd_mm: float | None
-    """Standard deviation of its size of now; None where it is unknown."""
+    """The standard deviation of its current size, or None if unknown."""
     doubtful: bool
-    """It may be another one than on the last visit, or one of its two sizes is wrong."""
+    """Whether the match is uncertain or one of the two sizes is implausible."""
 
 
 @dataclass(frozen=True, slots=True)
 class MissingSince:
-    """One fruitlet that had not fallen on the last visit, and that no picture of now shows."""
+    """A fruitlet that had not fallen by the last visit and is in no current capture."""
 
     number: int
-    """Of its track, as on Two days."""
+    """The track number, as on the Two days screen."""
     diameter_mm: float | None
-    """The last that is known."""
+    """The last known diameter."""
     presence: Presence
-    """FALLEN where its place can be seen and is empty, else NOT_SEEN."""
+    """FALLEN if its position is visible and empty, otherwise NOT_SEEN."""
     told: Answer | None
-    """What the operator said of it."""
+    """The operator's answer."""
     outline: Ellipse | None
-    """Where the picture of now ought to show it; None where nothing tells."""
+    """Its predicted outline in the current capture, or None if unknown."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class LastVisit:
-    """Of one cluster."""
+    """A cluster's last visit and the changes since."""
 
     tag_id: int
     rows: ClusterRows
-    """What it was made of."""
+    """The input rows."""
     shown: Shown
-    """The last visit's accepted picture that shows most."""
+    """The last visit's accepted capture with the most fruitlets."""
     reading: EntryId | None = None
-    """Of the picture of now; None before there is one that counts, or may."""
+    """The result of the current capture, or None if there is none yet."""
     grown: Mapping[int, GrownSince] = field(default_factory=dict)
-    """By the ids of that reading's fruitlets."""
+    """The growth of that result's fruitlets, by ID."""
     missing: tuple[MissingSince, ...] = ()
 
 
 def last_visit(
     database: Database, state: WalkState, before: LastVisit | None = None
 ) -> LastVisit | None:
-    """None where no earlier visit has an accepted picture of the cluster.
+    """Compare the current cluster with its last visit, reusing `before` if it is current.
 
-    Followed anew only where its rows have changed since `before`.
+    Returns None if no earlier visit has an accepted capture of the cluster.
     """
     if state.tag_id is None:
         return None
@@ -102,14 +102,14 @@ def last_visit(
 def _fullest(database: Database, visit: CountedVisit) -> Shown:
     picture = max(visit.pictures, key=lambda picture: picture.living)
     record = capture_record(database, picture.capture)
-    assert record is not None  # it counts
+    assert record is not None  # Accepted captures exist.
     return shown_picture(database, record, stored_reading(database, picture.result))
 
 
 def _grown(
     tracks: Sequence[Track], days: tuple[date, date], reading: EntryId
 ) -> Iterator[tuple[int, GrownSince]]:
-    """By the day's better-known size, as in the forecast."""
+    """Yield each fruitlet's growth, using the day's more precise size as the forecast does."""
     for track in tracks:
         before, now = (track.visits.get(day) for day in days)
         if before is None or now is None or not before.places:
@@ -129,7 +129,7 @@ def _missing(
     reading: EntryId,
     told: Mapping[Place, Answer],
 ) -> Iterator[MissingSince]:
-    """Those that had not fallen on the last visit."""
+    """Yield the missing fruitlets that had not fallen by the last visit."""
     gone = [track for track in tracks if _went_missing(track, today)]
     expected = _expected(visits, tracks, {track.number for track in gone}, today, reading)
     for track in gone:
@@ -159,9 +159,9 @@ def _expected(
     today: date,
     reading: EntryId,
 ) -> dict[int, Ellipse]:
-    """Each by the newest picture that shows it.
+    """Predict the outline of each missing fruitlet from the newest capture that shows it.
 
-    Loads scipy, as following does: only in a thread of the screen's own.
+    This imports SciPy, so screens must call it from a worker thread.
     """
     from fieldcam.growth.expected import expected_places
 

@@ -1,6 +1,6 @@
-"""A stored picture as its reading saw it: its masks lie on the left image.
+"""Rectified images of stored captures, and the thumbnails and colors derived from them.
 
-The app's own process never imports this: it loads the image library.
+The UI process must not import this module, because it loads OpenCV.
 """
 
 from sqlite_utils import Database
@@ -16,28 +16,30 @@ from fieldcam.values import Calibration, EntryId, ImageU8, SavedCapture, StereoP
 
 
 def rectified_left(database: Database, capture: EntryId, read_with: Calibration) -> ImageU8:
-    """(H, W, 3) of a picture that was read with this calibration; raises as `rectified_pair`."""
+    """Return the (H, W, 3) left image from `load_rectified_pair`, to which masks refer."""
     return rectified_pair(database, capture, read_with).left
 
 
 def rectified_pair(database: Database, capture: EntryId, read_with: Calibration) -> StereoPair:
-    """Both eyes of a picture that was read with this calibration.
+    """Load a capture and rectify it as it was for the result with this calibration.
 
-    Raises StorageError or ImageUnreadable where its files are gone or damaged, and
-    CalibrationInvalid where what rectified it is not known any more.
+    Raises:
+        StorageError: If its files are missing.
+        ImageReadError: If they are corrupted.
+        CalibrationError: If that calibration is no longer available.
     """
     saved = saved_capture(database, capture)
     if saved is None:
         raise StorageError(f"There is no capture {capture} in the database.")
     raw = load_raw(saved, decode_stored)
     pair = develop(raw)
-    if saved.calibration is None and raw.simulated:  # rendered as a rectified camera sees
+    if saved.calibration is None and raw.simulated:  # Simulated images are rendered rectified.
         return pair
     return _camera(saved, pair.size_px, read_with).rectify(pair)
 
 
 def _camera(saved: SavedCapture, size_px: tuple[int, int], read_with: Calibration) -> Camera:
-    """Its own; a picture that was taken before there was one was read with a later one."""
+    """Return a capture's own camera, or the current one if it was analyzed with that."""
     if saved.calibration is not None:
         return own_camera(saved.calibration, size_px)
     in_use = calibration_in_use(saved.record.parent)

@@ -35,7 +35,7 @@ def grown_again(
     today: date | None,
     heard: Callable[[KnownCluster, int, int], bool],
 ) -> Grown:
-    """As `grown_block`, which only follows what has changed since the app was last asked."""
+    """Run `forecast_block` with the on-disk cache, and update the cache."""
     known = {**before, **remembered(block)}
     new: dict[int, KnownCluster] = {}
 
@@ -50,7 +50,7 @@ def grown_again(
 
 
 def follow_and_remember(database: Database, block: EntryId, tag_id: int) -> None:
-    """One cluster, so that it need not be followed when somebody waits for it."""
+    """Track one cluster in advance and add it to the cache."""
     known = remembered(block)
     rows = cluster_rows(database, block, tag_id)
     for cluster in known_clusters(database, [rows], known):
@@ -59,7 +59,7 @@ def follow_and_remember(database: Database, block: EntryId, tag_id: int) -> None
 
 
 def remembered(block: EntryId) -> Mapping[int, KnownCluster]:
-    """By tag; empty where nothing is kept, or other sources than these made it."""
+    """Load a block's cached clusters by tag. A cache from other code is not used."""
     file = _file(block)
     try:
         content = b"" if file is None else file.read_bytes()
@@ -70,21 +70,21 @@ def remembered(block: EntryId) -> Mapping[int, KnownCluster]:
 
 
 def remember(block: EntryId, known: Iterable[KnownCluster]) -> None:
-    """In place of what was kept of the block; a cache that cannot be written costs only time."""
+    """Replace a block's cache, ignoring write errors, which only cost time."""
     if (file := _file(block)) is not None:
         with suppress(StorageError):
             write_durably(file, msgspec.json.encode(tuple(known)))
 
 
 def _file(block: EntryId) -> Path | None:
-    """Of these sources: others may follow another way. None without a cache folder."""
+    """Return a block's cache file for this version of the code, or None without a cache folder."""
     base = user_folder(UserFolder.CACHE)
     return None if base is None else base / "fieldcam" / "growth" / _sources() / f"{block}.json"
 
 
 @cache
 def _sources() -> str:
-    """Says which code follows fruitlets, in a version and between two of them."""
+    """Hash the source of the growth package, which changes even between releases."""
     (folder,) = fieldcam.growth.__path__
     found = sha256()
     for file in sorted(Path(folder).rglob("*.py")):

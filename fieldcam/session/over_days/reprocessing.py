@@ -1,8 +1,8 @@
-"""Stored pictures read again by other networks or settings, by many processes at once.
+"""Reanalysis of stored captures with other networks or settings, and switching results.
 
-The readings stand beside those that count, so that a run may be cut off at any moment, a block
-is never measured half in one way and half in another, and what is expected at a cluster does
-not depend on which picture was read first.
+New results are stored as inactive. A run can therefore be interrupted at any time, a block never
+mixes two configurations, and expectations do not depend on the order of analysis. Activating the
+new results carries the operator's annotations over by mask overlap.
 """
 
 from collections.abc import Iterator, Sequence
@@ -21,24 +21,26 @@ from fieldcam.store.store import Store
 from fieldcam.values import DataKind, SavedCapture
 
 AHEAD = 2
-"""Pairs that are given out for each one that is read at a time, so that nobody waits for more."""
+"""The number of captures submitted per worker, so that none is idle."""
 SILENCE_S = 600.0
-"""Whoever gives no reading for so long will give none any more."""
+"""A pool that returns no result for this long is considered dead."""
 
 
 @dataclass(frozen=True, slots=True)
 class Reread:
-    """What became of one picture."""
+    """The outcome of reanalyzing one capture."""
 
     picture: ReadPicture
-    """With its new reading, where it has one."""
+    """The capture, with its new result if there is one."""
     problem: str = ""
 
 
 def read_beside(store: Store, pool: Pool, pictures: Sequence[ReadPicture]) -> Iterator[Reread]:
-    """One outcome for each, as they come; a picture that fails stops none of the others.
+    """Reanalyze captures in parallel, yielding outcomes as they finish. Failures are skipped.
 
-    Raises StorageError where nothing can be stored, and RemoteError where the pool is lost.
+    Raises:
+        StorageError: If results cannot be stored.
+        RemoteError: If the pool is lost.
     """
     own = OwnCalibration(store) if store.folder.kind is DataKind.FIELD else None
     waiting: dict[Future[str], ReadPicture] = {}
@@ -57,7 +59,7 @@ def read_beside(store: Store, pool: Pool, pictures: Sequence[ReadPicture]) -> It
 
 def _complete(store: Store, own: OwnCalibration | None, picture: ReadPicture) -> SavedCapture:
     saved = saved_capture(store.database, picture.id)
-    assert saved is not None  # it was just listed
+    assert saved is not None  # It was just listed.
     check_here(saved.left, saved.right)
     completed = saved if own is None else own.completed(saved)
     if completed is None:
@@ -81,7 +83,7 @@ def _first_done(
         try:
             reading = pool.outcome(each)
         except RemoteError as error:
-            lost = error  # what was read beside it is kept first
+            lost = error  # Store the other finished results first.
         except FieldcamError as error:
             yield Reread(picture, error.message)
         else:

@@ -1,6 +1,6 @@
-"""A block's pictures read once more in another way, to compare; nothing of it is stored.
+"""In-memory reanalysis of a block's captures with other settings, for comparison.
 
-The app's own process never imports this: it loads the networks.
+The UI process must not import this module, because it loads the networks.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -22,10 +22,9 @@ from fieldcam.vision.pipeline import Pipeline
 def read_again(
     database: Database, clusters: Iterable[NamedCluster], pipeline: Pipeline, settings: Settings
 ) -> Iterator[NamedCluster]:
-    """The same clusters by another reading of each picture; names and marks go with the masks.
+    """Yield the clusters with new results, transferring names and marks by mask overlap.
 
-    The operator's words on who is who stay with the readings that they were said of. Pictures
-    whose files are gone or damaged are left out.
+    Manual matches are not transferred. Captures with missing or corrupted files are omitted.
     """
     for cluster in clusters:
         names: dict[Place, str] = {}
@@ -63,7 +62,7 @@ def _moved(names: Mapping[Place, str], reading: str, same: Mapping[int, int]) ->
 
 
 def _with(view: View, reading: ClusterReading, same: Mapping[int, int]) -> View:
-    """A target that was corrected is found again by its fruitlets; by itself it is as read."""
+    """Build a view of the new result, transferring marks and any corrected target."""
     return View(
         view.id,
         reading,

@@ -1,4 +1,4 @@
-"""A block's trees in their places, with what the forecast says of each."""
+"""Per-tree forecasts and positions of a stored block."""
 
 from datetime import date
 
@@ -11,7 +11,7 @@ from fieldcam.store.queries.blocks import positions_of_trees, settings, sprays, 
 from fieldcam.values import EntryId, TreePlace
 
 MAX_SPREAD_M = 30.0
-"""Pictures of one tree that lie further apart are not of one tree, or some are misplaced."""
+"""A larger spread means that the positions are wrong or belong to different trees."""
 
 
 def tree_map(
@@ -29,7 +29,7 @@ def _places(database: Database, block: EntryId) -> dict[str, TreePlace]:
 
 
 def _plans(database: Database, block: EntryId) -> dict[str, CropPlan]:
-    """Of the trees whose flower clusters were counted, by themselves or for the block."""
+    """Return the crop plans of the trees that have their own or the block's bloom count."""
     known = {
         label: settings(database, block, tree) for tree, label in trees(database, block).items()
     }

@@ -11,7 +11,7 @@ from fieldcam.values import Action, CaptureRecord, EntryId
 
 
 def walked_sizes(database: Database, block: EntryId) -> tuple[SizeSample, ...]:
-    """All walks with an accepted picture, the earliest first."""
+    """Return a size sample for each walk with an accepted capture, in date order."""
     samples = (
         SizeSample(visit.day, _clusters(visit_captures(database, visit.id)))
         for visit in visits(database, block)
@@ -20,7 +20,7 @@ def walked_sizes(database: Database, block: EntryId) -> tuple[SizeSample, ...]:
 
 
 def _clusters(records: tuple[CaptureRecord, ...]) -> tuple[SampledCluster, ...]:
-    """Of two pictures of a cluster the one that shows more."""
+    """Return the sampled clusters, each from its view with the most fruitlets."""
 
     def tag(record: CaptureRecord) -> int:
         return record.tag_id or 0

@@ -14,13 +14,13 @@ from fieldcam.values import TAG_SIZE_MM, Setting
 
 
 def days_walked(database: Database, name: str) -> set[date]:
-    """Those of its visits; a new block has none."""
+    """Return the dates of a named block's visits. A new block has none."""
     block = block_named(database, name)
     return {visit.day for visit in visits(database, block.id)} if block else set()
 
 
 def check_season(database: Database, name: str, days: Iterable[date]) -> None:
-    """Raises BadInput where what is of these days would go into a block of another season."""
+    """Raise InputError if one of the days is outside the named block's season."""
     known = days_walked(database, name)
     for day in sorted(days) if known else ():
         if min(abs(day - walked) for walked in known) > MAX_SEASON:
@@ -34,13 +34,13 @@ def check_season(database: Database, name: str, days: Iterable[date]) -> None:
 
 
 def card_size_mm(database: Database, name: str) -> float:
-    """Side of the black square of its cards; a new block has the usual ones."""
+    """Return a named block's tag size, or the default for a new block."""
     block = block_named(database, name)
     return TAG_SIZE_MM if block is None else tag_size_mm(database, block.id)
 
 
 def set_up_cards(store: Store, block: Block, size_mm: float) -> None:
-    """Its cards have this size from now on; the block is made when it is new."""
+    """Set a block's tag size, creating the block if necessary."""
     key = store.block(block)
     if size_mm != tag_size_mm(store.database, key):
         store.append(BlockSetting(key, Setting.TAG_SIZE_MM, size_mm))

@@ -1,4 +1,4 @@
-"""Route import: makes a planned route the list of a block's trees and tags."""
+"""Block configuration for imports: the planned route, the season and the tag size."""
 
 from collections.abc import Collection, Iterable, Mapping
 from functools import partial
@@ -21,9 +21,9 @@ MAX_LISTED_TREES = 6
 def keep_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool = False) -> str:
     """Store a route and remove the block's trees and tags that are not on it.
 
-    Tags that have photos stay in the block, and so do their trees. The bloom count and girth
-    of a removed tree move to the new tree that replaces it, if there is one. One undo reverts
-    the whole import.
+    Tags that have captures stay in the block, and so do their trees. The bloom count and girth of a
+    removed tree move to the new tree that replaces it, if there is one. One undo reverts the whole
+    import.
 
     Args:
         store: The open data folder.
@@ -35,7 +35,7 @@ def keep_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: boo
         A summary for the user.
 
     Raises:
-        ConfirmationRequired: If such trees would be removed and `confirmed` is false.
+        SetupConfirmationError: If such trees would be removed and `confirmed` is false.
     """
     return store.together(_write_route, store, block, route, confirmed)
 

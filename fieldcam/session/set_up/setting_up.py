@@ -1,8 +1,7 @@
-"""What is set up before a walk: who walks, which block, and what is known of it.
+"""The setup before a walk: the operator, the date, the block and its settings.
 
-Every change is a row, written at once. Methods that change something give the
-sentence that tells the operator what was done, or raise BadInput before anything
-was written.
+Every change is written immediately. Methods that change something return a status message, or raise
+InputError before writing anything.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -58,19 +57,19 @@ MAX_TREES = 10_000
 
 @dataclass(frozen=True, slots=True)
 class TreeFacts:
-    """A tree of the block."""
+    """A tree with its measurements."""
 
     id: EntryId
     label: str
     bloom_clusters: float | None
-    """Its own count, else the block's."""
+    """The tree's own bloom count, or else the block's."""
     girth_mm: float | None = None
-    """Of its trunk, else the block's usual one."""
+    """The tree's own trunk girth, or else the block's."""
 
 
 @dataclass(frozen=True, slots=True)
 class SetUpState:
-    """What is set up at one moment; without a block there is nothing after `blocks`."""
+    """A snapshot of the setup. Without a block, the fields after `blocks` are empty."""
 
     simulated: bool
     free_bytes: int
@@ -81,39 +80,39 @@ class SetUpState:
     blocks: tuple[str, ...]
     trees: tuple[TreeFacts, ...] = ()
     numbers: tuple[tuple[Setting, float], ...] = ()
-    """For the block as a whole."""
+    """The block-wide settings."""
     sprays: tuple[SprayRecord, ...] = ()
     visits: tuple[VisitSummary, ...] = ()
-    """The earliest first."""
+    """The visits in date order."""
     corrections: Mapping[EntryId, DayCorrection] = field(default_factory=dict)
-    """Of the days of visits, by visit."""
+    """The date corrections by visit."""
     planned: bool = False
-    """The route was given; else it is learned by walking."""
+    """Whether the route was imported rather than learned by walking."""
 
     def number(self, name: Setting) -> float | None:
-        """For the block as a whole; None where it is not set up."""
+        """Return a block-wide setting, or None if it is not set."""
         return dict(self.numbers).get(name)
 
 
 class SetUp:
-    """Used by one thread at a time."""
+    """The editable setup of a walk, for use by one thread at a time."""
 
     def __init__(self, store: Store, today: Callable[[], date] | None = None) -> None:
         self._store = store
         self._begun = last_turn(store.database)
-        """What was written before, by a season or an import too, is not undone here."""
+        """Rows written before this logical time cannot be undone here."""
         self.today = today or (lambda: day_of(now()))
         self.operator: str | None = None
         self.block: EntryId | None = None
         self.visit: EntryId | None = None
-        """The visit that is walked; None until one is opened in this block."""
+        """The current visit, or None until one is opened in this block."""
         self._opened_on = self.today()
-        """What the clock said when the visit was opened, or kept in spite of another day."""
+        """The date on which the visit was opened or last confirmed."""
 
     def resume(self) -> None:
-        """Who walked last, and where; opens today's visit unless the day is doubtful.
+        """Restore the last operator and block, and open today's visit if the date is plausible.
 
-        Where no walk goes on, the block is the newest one, such as an import has made.
+        Without an unfinished walk, the newest block is chosen, such as one just imported.
         """
         name = last_operator(self._store.database, self._store.identity.device)
         if name is not None:
@@ -123,11 +122,12 @@ class SetUp:
         newest = newest_blocks(self._store.database)
         self.block = next(iter(newest), None) if last is None else last.block
         if self.block is not None and self.doubt() is None and self.season_doubt() is None:
-            # On a full disk there is only a visit to look at that was opened before.
+            # On a full disk, only a visit that already exists can be viewed.
             with suppress(StorageFull):
                 self.open_visit(self.today())
 
     def state(self) -> SetUpState:
+        """Return a snapshot of the setup."""
         database = self._store.database
         found = blocks(database)
         block = next((each for each in found if each.id == self.block), None)
@@ -143,14 +143,14 @@ class SetUp:
         return state if block is None else self._with_block(state, block.id)
 
     def sign_in(self, name: str) -> str:
-        """This operator walks from now on."""
+        """Make this person the current operator."""
         self._store.sign_in(name)
         self._store.append(Event(EventKind.SIGNED_IN))
         self.operator = name
         return f"{name} walks."
 
     def choose_block(self, name: str) -> str:
-        """Walk another block, whose visit is still to be opened."""
+        """Switch to another block without opening a visit."""
         found = block_named(self._store.database, name)
         if found is None:
             raise NotNow(f"There is no block {name}.")
@@ -159,19 +159,19 @@ class SetUp:
         return f"Block {name}."
 
     def new_block(self, name: str, orchard: str = "", variety: str = "", season: int = 0) -> str:
-        """Make a block and walk it."""
+        """Create a block and switch to it."""
         check_new_block(name, [each.name for each in blocks(self._store.database)])
         self.block, self.visit = self._store.block(Block(name, orchard, variety, season)), None
         return f"Block {name} was made."
 
     def correct_block(self, orchard: str, variety: str, season: int, why: str = "") -> str:
-        """What was said of the block was wrong; its name stays."""
+        """Correct the block's orchard, variety and season."""
         facts = BlockFacts(self._block(), orchard, variety, season)
         self._store.append(facts, why=why or None)
         return "Written down."
 
     def set_trees(self, count: int) -> str:
-        """The block has this many trees."""
+        """Add numbered trees until the block has `count` of them."""
         block = self._block()
         labels = set(trees(self._store.database, block).values())
         check_trees(count, len(labels), is_planned(self._store.database, block))
@@ -181,10 +181,10 @@ class SetUp:
         return f"The block has {number_of(count, 'tree')}."
 
     def set_number(self, name: Setting, value: float | None, tree: EntryId | None = None) -> str:
-        """Store a number for the block or one of its trees; None marks it as unknown.
+        """Store a number for the block or one of its trees. None marks it as unknown.
 
         Raises:
-            ConfirmationRequired: If the value is outside its plausible range.
+            SetupConfirmationError: If the value is outside its plausible range.
         """
         write = partial(self._write_number, name, value, tree)
         if warning := format_setting_warning(name, value or None):
@@ -200,7 +200,7 @@ class SetUp:
         return " ".join(("Written down.", *(each.text for each in odd)))
 
     def walk_without_tags(self, wanted: bool) -> str:
-        """Any clusters from now on, or tagged ones; refused where the block has tags."""
+        """Switch between untagged and tagged sampling. A block with tags must stay tagged."""
         block = self._block()
         if wanted and tree_of_tags(self._store.database, block):
             raise NotNow("This block has tags. Make another one to be walked without.")
@@ -209,35 +209,36 @@ class SetUp:
 
     @property
     def walked(self) -> tuple[EntryId | None, float | None]:
-        """The visit, and the size of its cards in mm: where they change, another walk begins."""
+        """The visit and its tag size in mm. A change of either starts a new walk."""
         if self.block is None:
             return None, None
         return self.visit, tag_size_mm(self._store.database, self.block)
 
     def add_spray(self, day: date, product: str, rate: str) -> str:
+        """Record a thinning spray."""
         self._store.append(Spray(self._block(), day, product, rate))
         return f"{product} on {day} was written down."
 
     def strike_spray(self, spray: EntryId) -> str:
-        """It was written down by mistake."""
+        """Revoke a spray that was recorded by mistake."""
         self._store.undo(spray)
         return "The spray was struck out."
 
     def plan_route(self, route: PlannedRoute) -> str:
-        """The block is walked in this order."""
+        """Import a planned route for the block."""
         return keep_route(self._store, self._block(), route)
 
     def undo(self) -> str:
-        """Take back the last change of this block since the app was started."""
+        """Undo the block's last change since the app started."""
         undone = undo_last_set_up(self._store, self._block(), self._begun)
         if undone is None:
             raise NotNow("There is nothing to undo: nothing was changed since the app was started.")
         return f"Undone: {undone.named}."
 
     def doubt(self) -> str | None:
-        """Why today cannot be trusted: nobody walked so early, or the clock went back."""
+        """Return a warning if today's date is too early or the clock went backward."""
         if self._store.folder.kind is DataKind.SIMULATED:
-            return None  # no clock says an orchard's made-up days
+            return None  # Simulated dates do not come from the clock.
         day, walked = self.today(), self._days()
         last = resume(self._store.database)
         if day in walked or last is None:
@@ -245,18 +246,18 @@ class SetUp:
         return clock_doubt(day, (*walked, last.day))
 
     def season_doubt(self) -> str | None:
-        """Why this block cannot be the one that is walked today."""
+        """Return a warning if today is outside this block's season."""
         block = row_of(self._store.database, "block", self._block())
         return season_doubt(block["name"], self.today(), self._days())
 
     def open_visit(self, day: date) -> None:
-        """Walk the block on this day, whatever the clock says."""
+        """Open the block's visit on this day, regardless of the clock."""
         self.visit = self._store.visit(self._block(), day)
         self._store.append(Event(EventKind.VISIT_OPENED, self.visit))
         self._opened_on = self.today()
 
     def another_day(self) -> AnotherDay | None:
-        """To be asked about before a picture; any thread may call it."""
+        """Return a date change that needs confirmation before a capture, if any. Thread-safe."""
         day, visit = self.today(), self.visit
         if visit is None or day == self._opened_on:
             return None
@@ -265,12 +266,12 @@ class SetUp:
         return None if of_visit == day else AnotherDay(of_visit, day)
 
     def keep_day(self) -> str:
-        """The visit goes on, whatever the clock says now."""
+        """Continue the current visit although the date has changed."""
         self._opened_on = self.today()
         return "The visit goes on."
 
     def correct_day(self, visit: EntryId, day: date, why: str = "") -> str:
-        """The visit was on another day than it was given, and so were the sizes by caliper."""
+        """Change the date of a visit and of the caliper sizes entered on it."""
         database = self._store.database
         before = date.fromisoformat(row_of(database, "current_visit", visit)["day"])
         if day == before:
@@ -312,13 +313,13 @@ class SetUp:
 
 
 def check_new_block(name: str, known: Sequence[str]) -> None:
-    """Raise NotNow where a block among those that are known has this name."""
+    """Raise CommandRefusedError if a block with this name exists."""
     if normalize_name(name) in known:
         raise NotNow(f"There is a block {name} already; choose it from the list.")
 
 
 def check_trees(count: int, known: int, has_route: bool) -> None:
-    """Raise NotNow if a block that has `known` trees cannot be given `count` trees."""
+    """Raise CommandRefusedError if a block with `known` trees cannot have `count` trees."""
     if has_route and count != known:
         raise NotNow(
             f"The route defines this block's {number_of(known, 'tree')}."

@@ -10,18 +10,18 @@ from fieldcam.store.clock import Moment
 
 
 def day_of(moment: Moment) -> date:
-    """The day that a walk counts for: one that goes on past midnight stays one visit."""
+    """Return the visit date for a moment, so that a walk past midnight stays one visit."""
     local: datetime = moment.utc + timedelta(minutes=moment.utc_offset_min)
     return recording_day(local)
 
 
 def told(day: date) -> str:
-    """As a person says it."""
+    """Format a date as in `19 May 2026`."""
     return f"{day:%d %b %Y}"
 
 
 def clock_doubt(day: date, walked: Iterable[date]) -> str | None:
-    """Why no clock that is right can say this day; `walked` are days of earlier visits."""
+    """Return a warning if the clock cannot be right, given the dates of earlier visits."""
     last = max(walked, default=day)
     if last > day:
         why = f", but the last visit was on {told(last)}"
@@ -33,7 +33,7 @@ def clock_doubt(day: date, walked: Iterable[date]) -> str | None:
 
 
 def season_doubt(block: str, day: date, walked: Iterable[date]) -> str | None:
-    """Why a block may be that of another season; `walked` are the days of its own visits."""
+    """Return a warning if a day is too long after the block's last visit."""
     last = max(walked, default=day)
     if day - last <= MAX_SEASON:
         return None

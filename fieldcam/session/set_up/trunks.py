@@ -7,7 +7,7 @@ from fieldcam.errors import BadInput
 
 UNITS_MM = {"mm": 1.0, "cm": 10.0, "in": 25.4, "inch": 25.4, "inches": 25.4, '"': 25.4}
 GIRTHS_MM = (20.0, 3_000.0)
-"""From a whip in its first year to the oldest standards."""
+"""The plausible range, from a first-year whip to the oldest standard trees."""
 _WRITTEN = re.compile(
     r"(?P<across>d|diameter|ø)?\s*"
     r"(?P<number>\d+(?:[.,]\d+)?)\s*(?P<unit>[a-z\"]*)",
@@ -15,14 +15,20 @@ _WRITTEN = re.compile(
 )
 _HOW = "Write the girth with its unit, as in 12.6 cm, or the diameter, as in d 4 cm."
 USUAL_PER_CM2 = {"Gala": 6, "McIntosh": 6, "Empire": 6, "Honeycrisp": 4, "Fuji": 4}
-"""Of trees in their second to seventh leaf: crop load guide of UMass Extension (Clements 2017),
-after the thinning gauge of Cornell."""
+"""The typical fruit per cm2 TCSA for trees in their second to seventh leaf.
+
+Source: UMass Extension crop load guide (Clements 2017), based on Cornell's thinning gauge.
+"""
 MAX_PER_CM2 = 30
-"""Five times the usual; more is a slip, or meant for the whole tree."""
+"""Five times the typical load. More is a typo or a number for the whole tree."""
 
 
 def girth_mm(text: str) -> float:
-    """Raises BadInput where the unit or the number is missing: neither is guessed."""
+    """Parse a trunk girth or diameter into a girth in mm. The unit is required.
+
+    Raises:
+        InputError: If the text is invalid or the size is implausible.
+    """
     written = _WRITTEN.fullmatch(text.strip())
     if written is None:
         raise BadInput(f"{text.strip() or 'Nothing'} is no thickness of a trunk. {_HOW}")
@@ -38,7 +44,7 @@ def girth_mm(text: str) -> float:
 
 
 def checked_load(per_cm2: float) -> float:
-    """Raises BadInput for a target that no trunk should carry."""
+    """Return a target per cm2 TCSA, raising InputError if it is implausibly high."""
     if per_cm2 > MAX_PER_CM2:
         raise BadInput(
             f"No trunk should carry {per_cm2:g} apples a cm²: is that the number for a whole tree?"
@@ -47,7 +53,7 @@ def checked_load(per_cm2: float) -> float:
 
 
 def usual_load(variety: str) -> str:
-    """A hint for whoever sets the target; empty where nothing was published."""
+    """Return a hint with the variety's typical load, or an empty string if none is published."""
     known = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
     if known is None:
         return ""
