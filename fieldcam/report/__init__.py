@@ -1,1 +1,1 @@
-"""Pictures and pages for people."""
+"""Output formatting: text, JSON, HTML reports, plots, overlays and printable sheets."""

@@ -23,7 +23,7 @@ TEXT_MM = 3.0
 
 
 def board_sheet(board: Board, paper: Paper) -> PaperSheet:
-    """The board in the middle of the paper, turned by a quarter where it fits only so."""
+    """Center a board on a page, rotating it by 90 degrees if it only fits that way."""
     cells, cell_mm = _cells(board)
     free_mm = paper.value[0] - 2 * MARGIN_MM, paper.value[1] - 2 * MARGIN_MM - RULER_HEIGHT_MM
     turns = [turned for turned in (cells, np.rot90(cells)) if _fits(turned, cell_mm, free_mm)]
@@ -39,7 +39,7 @@ def board_sheet(board: Board, paper: Paper) -> PaperSheet:
 
 
 def _cells(board: Board) -> tuple[ImageU8, float]:
-    """0 where it is black, upper row first, and the side of a cell."""
+    """Return the board's pattern, top row first with 0 for black, and the cell side."""
     if board.kind is Kind.CHECKERBOARD:
         odd = np.add.outer(np.arange(board.rows), np.arange(board.columns)) % 2
         return (odd * 255).astype(np.uint8), board.square_mm

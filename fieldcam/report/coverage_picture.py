@@ -1,7 +1,7 @@
-"""What a calibration rests on, in one picture.
+"""A summary image of the views behind a calibration.
 
-Above, where either eye saw corners of the board; below, how the board was tilted, how far
-away it was, and how well each view fits.
+The top shows where each camera saw board corners. The bottom shows the board's tilts and distances
+and each view's reprojection error.
 """
 
 from collections.abc import Sequence
@@ -19,7 +19,7 @@ PAPER: Colour = (250, 250, 248)
 INK: Colour = (30, 34, 40)
 FAINT: Colour = (200, 204, 208)
 UNSEEN: Colour = (247, 222, 206)
-# Okabe and Ito's palette: told apart with every common colour blindness.
+# Okabe and Ito's colorblind-safe palette.
 KEPT: Colour = (0, 114, 178)
 DROPPED: Colour = (213, 94, 0)
 TEXT, SMALL = Typeface(17), Typeface(14)
@@ -27,11 +27,11 @@ STEEPEST_DEG = 60.0
 SHOWN_MM = (NEAREST_MM - 100.0, FARTHEST_MM + 200.0)
 BAR_PX = 9
 TALLEST_BAR = 2.0
-"""In limits, so that one bad view does not flatten all others."""
+"""Relative to the worst used view, so that one bad view does not flatten the others."""
 
 
 def draw_coverage(result: Calibrated) -> ImageU8:
-    """RGB (H, W, 3)."""
+    """Draw the summary as an (H, W, 3) RGB image."""
     width, height = result.rig.size_px
     panel_px = (WIDTH_PX - 3 * MARGIN_PX) / 2
     tall_px = panel_px * height / width
@@ -69,7 +69,7 @@ def _draw_eye(canvas: Canvas, panel: Rect, result: Calibrated, eye: str) -> None
 
 
 def _draw_tilts(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
-    """The middle is a board held flat; upwards, its upper edge is nearer."""
+    """Plot the tilts. The center is a flat board, and up means that its upper edge is nearer."""
     canvas.text((box.x0, box.y0 - 12), "tilts", TEXT, INK)
     x, y = box.center
     radius_px = min(box.x1 - box.x0, box.y1 - box.y0) / 2
@@ -96,13 +96,13 @@ def _draw_distances(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> N
         canvas.polyline([(at(mark), y - 60), (at(mark), y + 60)], FAINT, 1.0)
         canvas.text((at(mark) - 12, y + 80), f"{mark:.0f}", SMALL, INK)
     for i, view in enumerate(views):
-        # Side by side, so that views from one distance are told apart.
+        # Stagger the dots so that views at the same distance do not overlap.
         lift = (i % 7 - 3) * 14
         canvas.dot((at(view.judged.pose.range_mm), y + lift), 4.0, _colour(view), 0.9)
 
 
 def _draw_residuals(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
-    """One bar a view, in the order of their names; what is cut off has no cap."""
+    """Draw one bar per view, in name order, clipping the tallest ones."""
     limit_px = max(each.judged.worst_px for each in views if not each.judged.why_dropped)
     title = f"residuals by view; the longest that counts is {limit_px:.2f} px"
     canvas.text((box.x0, box.y0 - 12), title, TEXT, INK)

@@ -1,4 +1,4 @@
-"""Camera against calipers as a page: the paper's tables and plots, beside the paper's figures."""
+"""The HTML report of camera versus calipers, with the paper's figures for comparison."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
@@ -59,7 +59,7 @@ METHOD = (
 
 
 def evaluation_page(found: Sequence[Evaluation]) -> str:
-    """One block, or the sets of a study beside each other."""
+    """Render the evaluation of one block, or of several data sets side by side."""
     title = f"Camera against calipers: {', '.join(each.block for each in found)}"
     parts = [element("h1", title), *map(_summary, found), *_size_sections(found)]
     parts += [_forecast_section(found), _fate_section(found), _time_section(found)]
@@ -187,7 +187,7 @@ def _fate_section(found: Sequence[Evaluation]) -> Html:
     for each in found:
         for readings in each.readings:
             for run in readings.following:
-                # The other ways know nothing of what is missing.
+                # The other methods do not classify missing fruitlets.
                 if run.method is Association.GEOMETRY and run.fates.cases:
                     rows += [[f"{each.block}, {readings.name}"], *_fate_rows(run.fates)]
     if not rows:
@@ -261,5 +261,5 @@ def _number(value: float | None, digits: int, unit: str = "") -> str:
 
 
 def _day(day: date) -> Html:
-    """In one line."""
+    """Format a date with nonbreaking spaces."""
     return Html(f"{day.day}\N{NO-BREAK SPACE}{day:%b}\N{NO-BREAK SPACE}{day:%Y}")

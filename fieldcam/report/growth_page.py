@@ -1,4 +1,4 @@
-"""A block's forecast as a page that a grower can print and keep."""
+"""The printable HTML growth reports of tagged and untagged blocks."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
@@ -46,9 +46,9 @@ LOOKS = {
     RecommendationCode.DO_NOT_THIN: "bad",
     RecommendationCode.NONE: "open",
 }
-"""Classes of the page's style."""
+"""The CSS class for each recommendation."""
 ON_PAPER = 6
-"""So many clusters are printed, by the rule `first-on-paper` of the style."""
+"""The number of clusters printed, as set by the `first-on-paper` CSS rule."""
 STATES = {
     FruitletState.PERSIST: "stays",
     FruitletState.ABSCISE: "will fall",
@@ -67,10 +67,14 @@ def growth_page(
     simulated: bool = False,
     trees: Sequence[TreeForecast] = (),
 ) -> str:
-    """The verdict first, then what it rests on, then how it was found.
+    """Render the growth report: the recommendation, its evidence and then the method.
 
-    `notes` are what was assumed, a sentence each; `thumbnails` a JPEG of each cluster by its tag,
-    as far as there are any; `trees` are drawn where they stand.
+    Args:
+        report: The growth report.
+        notes: The assumptions made while reading the data.
+        thumbnails: A JPEG of each cluster by tag, where available.
+        simulated: Whether to mark the page as simulated.
+        trees: The per-tree forecasts for the map.
     """
     found = growth.found
     title = f"Fruit set of {found.block.name}"
@@ -174,7 +178,7 @@ def _tree_section(trees: Sequence[TreeForecast]) -> Html:
 
 
 def _match_section(found: Forecast) -> Html:
-    """Short enough to stand in columns."""
+    """List the uncertain matches briefly enough to fit in columns."""
     told = [
         f"tag {each.tag_id}, {each.fruitlet}: {each.certainty:.0%} sure, {STATES[each.state]}"
         for each in doubtful_matches(found)
@@ -237,7 +241,7 @@ def _fruitlet(each: FruitletForecast, found: Forecast) -> str:
 
 
 def _fate(each: FruitletForecast, ended: Measured | None) -> str:
-    """Who hangs there at the end was seen, and is left out for want of a size."""
+    """Describe a fruitlet's state, or which size is missing if it is still on the tree."""
     if each.state is not FruitletState.NOT_SEEN or not hangs(ended):
         return STATES[each.state]
     sized = ended is not None and ended[1].diameter_mm is not None

@@ -22,23 +22,23 @@ if TYPE_CHECKING:
 
 SIZE_IN = (5.4, 2.8)
 MIN_TICK_SHARE = 0.1
-"""Of a date axis, between two labels."""
+"""The minimum distance between date labels, as a fraction of the axis."""
 _BARS = {
     "stays": ((FruitletState.PERSIST,), GOOD, ""),
     "will fall": ((FruitletState.ABSCISE,), BAD, "///"),
     "not counted": ((FruitletState.NEW, FruitletState.IGNORED), QUIET, "..."),
 }
-"""By the words of the legend: states, colour, and a pattern for grey prints."""
+"""The states, color and grayscale hatch pattern for each legend label."""
 _MIN_BINS, _MAX_BINS = 8, 40
 
 
 def trend_plot(
     trend: Sequence[Forecast], sprays: Sequence[date] = (), plan: CropPlan | None = None
 ) -> Html:
-    """A forecast at each visit after the first: fruit per tree with a plan, else the set.
+    """Plot the forecast at each visit, as crop load with a plan and otherwise as fruit set.
 
-    Bars are 90 % intervals of all trees like the tagged ones, none where one cluster is all
-    that is known; `trend` is not empty.
+    Error bars are 90% confidence intervals for the block, and are omitted for a single cluster.
+    `trend` must not be empty.
     """
 
     def draw(figure: Figure) -> None:
@@ -66,7 +66,7 @@ def trend_plot(
 
 
 def rate_histogram(found: Forecast) -> Html:
-    """Growth rates by what they mean, with reference and cutoff."""
+    """Plot a histogram of growth rates by state, with the reference and the cutoff."""
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
@@ -129,7 +129,7 @@ def _mark_target(axes: Axes, plan: CropPlan | None) -> None:
 
 
 def _date_axis(axes: Axes, first: date, days: Sequence[date]) -> None:
-    """Ticks are the visits, the newest first where they would run into each other."""
+    """Put ticks at the visits, labeling the later one where labels would overlap."""
     shown = sorted({first, *days})
     room = (shown[-1] - shown[0]).days * MIN_TICK_SHARE
     named: list[date] = []
@@ -151,7 +151,7 @@ def _rates(found: Forecast, states: Sequence[FruitletState]) -> Floats:
 
 
 def bin_edges(rates: Floats, cutoff: float) -> Floats:
-    """(M,) of bins for (N,) values that meet at the cutoff: none holds both who stays and falls."""
+    """Return (M,) bin edges for (N,) rates, with one edge exactly at the cutoff."""
     low, high = float(rates.min()), float(rates.max())
     span = max(high, cutoff) - min(low, cutoff) or 1.0
     wanted = len(np.histogram_bin_edges(rates, "fd")) - 1

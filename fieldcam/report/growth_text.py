@@ -166,7 +166,7 @@ def format_day(day: date) -> str:
 
 
 def format_interval(interval: Interval, form: str = ".0f") -> str:
-    """Return an interval such as "92\N{EN DASH}129"; `form` is the format of each number."""
+    """Return an interval such as "92\N{EN DASH}129"; `spec` is the format of each number."""
     return f"{interval[0]:{form}}\N{EN DASH}{interval[1]:{form}}"
 
 

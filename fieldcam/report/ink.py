@@ -1,7 +1,10 @@
-"""Drawing with anti-aliased edges and transparency on an RGB image.
+"""Anti-aliased, translucent drawing on RGB images, and label placement.
 
-Every shape is first drawn as coverage (0 to 255) on its own small window and then
-blended in, so that lines end between pixels and overlapping colours stay soft.
+Each shape is drawn as a coverage mask (0 to 255) in a small window and then blended in, which gives
+subpixel edges.
+
+Labels are placed greedily, each at the position of lowest cost given the earlier ones. Costs are in
+pixels, so that a slightly longer leader line is preferred to an overlap.
 """
 
 from __future__ import annotations
@@ -22,13 +25,13 @@ Point = tuple[float, float]
 Coverage = npt.NDArray[np.uint8]
 
 _SHIFT = 4
-"""Fractional bits of OpenCV's sub-pixel coordinates."""
+"""The number of fractional bits in OpenCV's subpixel coordinates."""
 _REGULAR, _BOLD = 400, 650
 
 
 @dataclass(frozen=True, slots=True)
 class Rect:
-    """A rectangle in pixels, edges at real numbers."""
+    """A rectangle with real-valued pixel coordinates."""
 
     x0: float
     y0: float
@@ -37,21 +40,22 @@ class Rect:
 
     @classmethod
     def around(cls, points: Sequence[Point]) -> Rect:
-        """The smallest that holds them all."""
+        """Return the bounding box of points."""
         xs, ys = zip(*points, strict=True)
         return cls(min(xs), min(ys), max(xs), max(ys))
 
     @property
     def center(self) -> Point:
+        """The center point."""
         return (self.x0 + self.x1) / 2, (self.y0 + self.y1) / 2
 
     @property
     def corners(self) -> list[Point]:
-        """Once around."""
+        """The four corners in order."""
         return [(self.x0, self.y0), (self.x1, self.y0), (self.x1, self.y1), (self.x0, self.y1)]
 
     def grown(self, margin: float) -> Rect:
-        """The same with a margin on each side."""
+        """Return the rectangle with a margin on each side."""
         return Rect(self.x0 - margin, self.y0 - margin, self.x1 + margin, self.y1 + margin)
 
 
@@ -64,10 +68,11 @@ class Typeface:
 
     @property
     def weight(self) -> int:
+        """The font weight."""
         return _BOLD if self.bold else _REGULAR
 
     def width_px(self, text: str) -> float:
-        """How far the text reaches to the right."""
+        """Return the width of the rendered text."""
         if not text:
             return 0.0
         box = cv2.getTextSize((8192, 256), text, (0, 128), _font(), self.size_px, self.weight)
@@ -87,12 +92,12 @@ class Canvas:
 
     @property
     def bounds(self) -> Rect:
-        """Of the whole image, px."""
+        """The rectangle of the whole image."""
         height, width = self.image.shape[:2]
         return Rect(0, 0, width, height)
 
     def text(self, at: Point, text: str, face: Typeface, colour: Colour) -> None:
-        """Write a line; `at` is the left end of its baseline."""
+        """Draw a line of text whose baseline starts at `at`."""
         width = math.ceil(face.width_px(text)) + 4
         white = np.zeros((2 * face.size_px, width, 3), np.uint8)
         baseline = (2, round(1.4 * face.size_px))
@@ -131,18 +136,18 @@ class Canvas:
         self.tint(x, y, window, colour, alpha)
 
     def _window(self, points: Sequence[Point], margin_px: float) -> tuple[Coverage, int, int]:
-        """Empty coverage around points, cut to the image, and its corner in the image."""
+        """Return an empty mask around points, clipped to the image, and its origin."""
         grow = math.ceil(margin_px) + 2
         xs, ys = [p[0] for p in points], [p[1] for p in points]
         height, width = self.image.shape[:2]
         x0, y0 = max(0, math.floor(min(xs)) - grow), max(0, math.floor(min(ys)) - grow)
         x1 = min(width, math.ceil(max(xs)) + grow)
         y1 = min(height, math.ceil(max(ys)) + grow)
-        # OpenCV draws on no empty array, and what lies beyond the border has no window.
+        # OpenCV cannot draw on an empty array, which a shape outside the image would give.
         return np.zeros((max(1, y1 - y0), max(1, x1 - x0)), np.uint8), x0, y0
 
     def tint(self, x0: int, y0: int, coverage: Coverage, colour: Colour, alpha: float) -> None:
-        """Blend a colour in where `coverage` says so; its first pixel lies at (x0, y0)."""
+        """Blend in a color weighted by `coverage`, whose origin is at (x0, y0)."""
         height, width = self.image.shape[:2]
         own = Region(x0, y0, x0 + coverage.shape[1], y0 + coverage.shape[0])
         seen = own.overlap(Region.whole(width, height))
@@ -152,13 +157,13 @@ class Canvas:
 
 
 def circle(center: Point, radius_px: float, corners: int = 24) -> list[Point]:
-    """A closed line that looks round."""
+    """Return a polygon that approximates a circle."""
     around = Ellipse(center, 2 * radius_px, 2 * radius_px, 0.0).points_px(corners)
     return [point(xy) for xy in around]
 
 
 def point(xy: Floats) -> Point:
-    """Of x and y (2,)."""
+    """Convert a (2,) array to a point."""
     return float(xy[0]), float(xy[1])
 
 
@@ -167,7 +172,7 @@ def _font() -> cv2.FontFace:
 
 
 def _fixed(points: Sequence[Point], x0: int, y0: int) -> npt.NDArray[np.int32]:
-    """(N, 1, 2) int32: the points in OpenCV's fixed-point coordinates of a window."""
+    """Convert points to (N, 1, 2) int32 fixed-point coordinates within a window."""
     moved = np.asarray(points, np.float64) - (x0, y0)
     return np.rint(moved * (1 << _SHIFT)).astype(np.int32).reshape(-1, 1, 2)
 

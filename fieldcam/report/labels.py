@@ -16,29 +16,29 @@ from fieldcam.report.ink import Point, Rect, point
 
 _ANGLES = 24
 _OVERLAP_COST = 4.0
-"""For each pixel of side length by which a label covers something."""
+"""The cost per pixel of the overlap's side length."""
 _OUTSIDE_COST = 10_000.0
 _CROSSING_COST = 400.0
 _TURN_COST = 45.0
-"""For pointing straight inwards instead of outwards."""
+"""The cost of pointing straight inward instead of outward."""
 
 _Floats = npt.NDArray[np.float64]
 
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """A label that wants a place."""
+    """A label to be placed."""
 
     anchor: Point
-    """Centre of what is named."""
+    """The center of the labeled object."""
     radius_px: float
-    """Half the size of what is named; the leader starts at its edge."""
+    """The radius of the labeled object. The leader line starts at its edge."""
     outwards: Point
-    """Direction in which there is likely to be room; need not be of unit length."""
+    """The preferred direction, which need not have unit length."""
     width_px: float
     height_px: float
     reaches_px: tuple[float, ...]
-    """Distances to try between the edge of what is named and the label."""
+    """The candidate distances between the object's edge and the label."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +50,7 @@ class PlacedLabel:
 
 
 def place_labels(wishes: Sequence[Wish], frame: Rect, avoid: Sequence[Rect]) -> list[PlacedLabel]:
-    """Places for all wishes, in their order, inside `frame` and clear of `avoid`."""
+    """Place the labels in order, inside `frame` and clear of `avoid`."""
     taken = [(r.x0, r.y0, r.x1, r.y1) for r in avoid]
     placed: list[PlacedLabel] = []
     for wish in wishes:
@@ -68,7 +68,7 @@ def place_labels(wishes: Sequence[Wish], frame: Rect, avoid: Sequence[Rect]) -> 
 
 
 def _candidates(wish: Wish) -> tuple[_Floats, _Floats, _Floats]:
-    """(N, 4) rectangles, (N, 2) starts and (N, 2) ends of their leaders."""
+    """Return (N, 4) candidate rectangles and the (N, 2) starts and ends of their leaders."""
     angles = np.linspace(0, 2 * math.pi, _ANGLES, endpoint=False)
     directions = np.column_stack([np.cos(angles), np.sin(angles)])
     half = np.array([wish.width_px, wish.height_px]) / 2
@@ -76,8 +76,7 @@ def _candidates(wish: Wish) -> tuple[_Floats, _Floats, _Floats]:
     for reach in wish.reaches_px:
         start = np.array(wish.anchor) + directions * wish.radius_px
         end = start + directions * reach
-        # The leader meets the label's near edge, so the label's centre lies half of
-        # its own size further out.
+        # The leader ends at the label's near edge, so the center is half a label further out.
         center = end + directions * half
         starts.append(start)
         ends.append(end)
@@ -86,7 +85,7 @@ def _candidates(wish: Wish) -> tuple[_Floats, _Floats, _Floats]:
 
 
 def _shape_cost(wish: Wish, rects: _Floats, starts: _Floats, ends: _Floats) -> _Floats:
-    """Short leaders that point outwards are best."""
+    """Return a cost that favors short leaders that point outward."""
     length = np.asarray(np.linalg.norm(ends - starts, axis=1), np.float64)
     outwards = np.array(wish.outwards, np.float64)
     norm = float(np.linalg.norm(outwards))
@@ -98,7 +97,7 @@ def _shape_cost(wish: Wish, rects: _Floats, starts: _Floats, ends: _Floats) -> _
 
 
 def _overlap_px(rects: _Floats, taken: _Floats) -> _Floats:
-    """(N,) sum over taken rectangles of the square root of the shared area."""
+    """Return the (N,) sums of the square roots of the overlap areas with taken rectangles."""
     low = np.maximum(rects[:, None, :2], taken[None, :, :2])
     high = np.minimum(rects[:, None, 2:], taken[None, :, 2:])
     shared = np.clip(high - low, 0, None).prod(axis=2)
@@ -106,14 +105,14 @@ def _overlap_px(rects: _Floats, taken: _Floats) -> _Floats:
 
 
 def _outside(rects: _Floats, frame: Rect) -> _Floats:
-    """(N,) 1 where a rectangle leaves the frame."""
+    """Return (N,) values of 1 where a rectangle leaves the frame."""
     inside = (rects[:, :2] >= (frame.x0, frame.y0)).all(axis=1)
     inside &= (rects[:, 2:] <= (frame.x1, frame.y1)).all(axis=1)
     return np.asarray(~inside, np.float64)
 
 
 def _crossings(starts: _Floats, ends: _Floats, other: tuple[Point, Point]) -> _Floats:
-    """(N,) 1 where a leader crosses another one."""
+    """Return (N,) values of 1 where a leader crosses another one."""
     a, b = np.array(other[0]), np.array(other[1])
     one = _side(a, b, starts) * _side(a, b, ends) < 0
     two = _side(starts, ends, a) * _side(starts, ends, b) < 0
@@ -121,6 +120,6 @@ def _crossings(starts: _Floats, ends: _Floats, other: tuple[Point, Point]) -> _F
 
 
 def _side(a: _Floats, b: _Floats, p: _Floats) -> _Floats:
-    """Positive where p lies to one side of the line from a to b."""
+    """Return a value whose sign gives the side of the line from a to b that p is on."""
     ab, ap = b - a, p - a
     return np.asarray(ab[..., 0] * ap[..., 1] - ab[..., 1] * ap[..., 0], np.float64)

@@ -1,4 +1,4 @@
-"""One reading drawn over its left image: what was seen, what was sized, what to do."""
+"""Annotated left images: the full result overlay and cluster thumbnails."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ from fieldcam.report.labels import PlacedLabel, Wish, place_labels
 from fieldcam.values import ClusterReading, Flag, Fruitlet, ImageU8, ReasonCode, Status, TagPose
 from fieldcam.vision.sizing.outline import pixel_outline
 
-# Okabe and Ito's palette: told apart with every common colour blindness.
+# Okabe and Ito's colorblind-safe palette.
 TARGET: Colour = (255, 200, 40)
 NEIGHBOURS: tuple[Colour, ...] = ((86, 180, 233), (204, 121, 167), (213, 94, 0), (0, 158, 115))
 UNASSIGNED: Colour = (200, 200, 200)
@@ -36,16 +36,16 @@ _SCALE_BAR_MM = 10.0
 
 
 def draw_overlay(left: ImageU8, reading: ClusterReading, footnote: str) -> ImageU8:
-    """The picture for people; `left` is the rectified left image, (H, W, 3) or (H, W).
+    """Draw a result over its rectified (H, W, 3) or (H, W) left image.
 
-    `footnote` is the sentence about the networks, as `Models.honesty` gives it.
+    `footnote` is the notice about the networks, from `Models.notice`.
     """
     return _Overlay(left, reading).draw(footnote)
 
 
 @dataclass(frozen=True, slots=True)
 class _Look:
-    """How one fruitlet is drawn."""
+    """A fruitlet with its drawing style."""
 
     fruitlet: Fruitlet
     colour: Colour
@@ -53,7 +53,7 @@ class _Look:
 
     @property
     def outline(self) -> list[Point]:
-        """Closed outline in canvas pixels; the mask's where the ellipse is known not to fit."""
+        """The closed outline in canvas pixels: the ellipse, or the mask's if that fits badly."""
         ellipse = self.fruitlet.outline
         fits = not {Flag.BAD_OUTLINE, Flag.OUTLIER} & set(self.fruitlet.flags)
         if ellipse is not None and (fits or self.fruitlet.mask.area_px == 0):
@@ -70,7 +70,7 @@ class _Look:
 
 
 class _Overlay:
-    """Draws the parts from back to front."""
+    """A renderer that draws the overlay's layers from back to front."""
 
     def __init__(self, left: ImageU8, reading: ClusterReading) -> None:
         rgb = as_rgb(left)
@@ -87,7 +87,7 @@ class _Overlay:
         ]
 
     def draw(self, footnote: str) -> ImageU8:
-        """(H, W, 3), no narrower than what it is designed for."""
+        """Return the (H, W, 3) overlay, which is at least the design width."""
         self._dim_surroundings()
         for look in self._looks:
             self._paint_mask(look)
@@ -108,7 +108,7 @@ class _Overlay:
         return Typeface(max(9, round(self._px(size_px))), bold)
 
     def _dim_surroundings(self) -> None:
-        """Take light and colour from all but the target, with a soft edge."""
+        """Darken and desaturate everything except the target, with a soft edge."""
         target = [look for look in self._looks if look.fruitlet.in_target]
         if not target:
             return
@@ -116,7 +116,7 @@ class _Overlay:
         spot = np.zeros(image.shape[:2], np.uint8)
         points = np.rint([p for look in target for p in look.outline]).astype(np.int32)
         cv2.fillConvexPoly(spot, cv2.convexHull(points.reshape(-1, 1, 2)), 255)
-        # A quarter of the size is enough for so wide a blur, and 16 times faster.
+        # Quarter resolution is enough for such a wide blur, and 16 times faster.
         small = cv2.resize(spot, None, fx=0.25, fy=0.25, interpolation=cv2.INTER_AREA)
         reach = max(1, round(self._px(9)))
         small = cv2.dilate(small, np.ones((reach, reach), np.uint8))
@@ -149,7 +149,7 @@ class _Overlay:
         self._canvas.polyline(outline, look.colour, self._px(2), closed=True)
 
     def _paint_unsure(self) -> None:
-        """A ring with a question mark where the verdict asks whether there is fruit."""
+        """Mark possibly unmeasured fruit with a question mark if the verdict asks about it."""
         if all(r.code is not ReasonCode.UNSURE_FRUIT for r in self._reading.verdict.reasons):
             return
         face, radius = self._face(17, bold=True), self._px(13)
@@ -161,7 +161,7 @@ class _Overlay:
             self._chip(Rect(x - radius, y - radius, x + radius, y + radius), "?", face, PAPER, 0.0)
 
     def _paint_tag(self) -> Rect | None:
-        """Outline the tag; gives the rectangle that it takes with its name."""
+        """Outline and label the tag, and return the rectangle that both occupy."""
         tag = self._reading.tag
         if tag is None:
             return None
@@ -184,7 +184,7 @@ class _Overlay:
         frame = Rect(
             edge, self._banner_px + edge, bounds.x1 - edge, bounds.y1 - self._footer_px - edge
         )
-        # Neighbours are small print: they give way to the target's labels.
+        # Place the target's labels first, so that the neighbors' small ones yield to them.
         fruits = [look.bounds for look in self._looks]
         wishes = [self._wish(look, _middle(target), 21, (14, 26, 42, 62, 90)) for look in target]
         wishes += [self._wish(look, look.center, 14, (3, 14, 30)) for look in others]
@@ -219,7 +219,7 @@ class _Overlay:
         )  # fmt: skip
 
     def _chip(self, rect: Rect, text: str, face: Typeface, colour: Colour, alpha: float) -> None:
-        """Text on a rounded dark plate."""
+        """Draw text on a dark rounded background."""
         self._canvas.panel(rect, INK, alpha, self._px(6))
         x, y = rect.center
         at = (x - face.width_px(text) / 2, y + face.cap_height_px / 2)
@@ -284,7 +284,7 @@ def _enlarged(image: ImageU8, zoom: float) -> ImageU8:
 
 
 def _zoomed(point: Point, zoom: float) -> Point:
-    """Canvas position of an image position; pixel centres stay pixel centres."""
+    """Convert an image position to the canvas, keeping pixel centers aligned."""
     return (point[0] + 0.5) * zoom - 0.5, (point[1] + 0.5) * zoom - 0.5
 
 
@@ -300,7 +300,7 @@ def _colour(fruitlet: Fruitlet, reading: ClusterReading) -> Colour:
 
 
 def _dashes(outline: Sequence[Point], length_px: float) -> list[list[Point]]:
-    """Every second piece of about this length of a closed line."""
+    """Split a closed line into dashes of about the given length."""
     closed = np.array([*outline, outline[0]])
     walked = np.concatenate([[0.0], np.cumsum(np.hypot(*np.diff(closed, axis=0).T))])
     pieces = max(4, 2 * round(walked[-1] / (2 * length_px)))
@@ -344,7 +344,7 @@ def _counts(reading: ClusterReading) -> str:
 
 
 def _shortened(text: str, face: Typeface, room_px: float) -> str:
-    """The text, cut with an ellipsis where it does not fit."""
+    """Truncate text with an ellipsis if it does not fit."""
     if face.width_px(text) <= room_px:
         return text
     while text and face.width_px(text + "…") > room_px:

@@ -1,4 +1,4 @@
-"""One page of HTML that needs nothing else: no script, no font, no picture from elsewhere."""
+"""Building blocks for self-contained HTML pages without scripts or external resources."""
 
 import html
 from base64 import b64encode
@@ -9,26 +9,26 @@ STYLE = files("fieldcam.report") / "report.css"
 SIMULATED = "Simulated data"
 _ON_EVERY_SHEET = f'@page {{ @top-center {{ content: "{SIMULATED}"; }} }}\n'
 MAX_NARROW_COLUMNS = 3
-"""That fit on the screen of a phone."""
+"""The most columns that fit on a phone screen."""
 _LONG = ('<div class="wide', "<ul")
 ALIGNMENTS = {"<": "", ">": ' class="number"'}
 
 
 class Html(str):
-    """Text that is markup already."""
+    """A string that is already HTML."""
 
     __slots__ = ()
 
 
 def escaped(text: str) -> Html:
-    """As markup, in which a number stays with its percent sign; what is markup already stays."""
+    """Escape text as HTML, keeping a percent sign with its number. `Html` passes through."""
     if isinstance(text, Html):
         return text
     return Html(html.escape(text).replace(" %", "\N{NO-BREAK SPACE}%"))
 
 
 def page(title: str, parts: Iterable[str], simulated: bool = False) -> str:
-    """A whole document; what is simulated is marked at its head and on every sheet of paper."""
+    """Render a complete document, marking simulated data at the top and on each printed page."""
     mark = element("p", SIMULATED, "simulated") if simulated else ""
     style = STYLE.read_text(encoding="utf-8") + (_ON_EVERY_SHEET if simulated else "")
     body = "\n".join(escaped(part) for part in parts)
@@ -42,13 +42,13 @@ def page(title: str, parts: Iterable[str], simulated: bool = False) -> str:
 
 
 def element(name: str, text: str, kind: str = "") -> Html:
-    """Such as a paragraph; `kind` is its class."""
+    """Return an element, such as a paragraph, with the CSS class `kind`."""
     of = f' class="{kind}"' if kind else ""
     return Html(f"<{name}{of}>{escaped(text)}</{name}>")
 
 
 def section(heading: str, *parts: str) -> Html:
-    """On paper the heading stays with what follows it: with all of it, unless it is a table."""
+    """Return a section whose heading prints with its first part, unless that is a table or list."""
     head, told = element("h2", heading), [escaped(part) for part in parts if part]
     start, rest = ([], told) if told and told[0].startswith(_LONG) else (told[:1], told[1:])
     kept = "\n".join([head, *start])
@@ -57,33 +57,34 @@ def section(heading: str, *parts: str) -> Html:
 
 
 def beside(*sections: Html) -> Html:
-    """Below each other on a screen, and next to each other on paper."""
+    """Return sections that are stacked on screen and side by side on paper."""
     inside = "\n".join(sections)
     return Html(f'<div class="beside">\n{inside}\n</div>')
 
 
 def column(*sections: Html) -> Html:
-    """Below each other also where they stand beside another one."""
+    """Return sections that stay stacked inside `side_by_side`."""
     inside = "\n".join(sections)
     return Html(f"<div>\n{inside}\n</div>")
 
 
 def figure(picture: Html, caption: str) -> Html:
+    """Return a figure with a caption."""
     return Html(f"<figure>\n{picture}\n{element('figcaption', caption)}\n</figure>")
 
 
 def listing(items: Iterable[str], kind: str = "") -> Html:
-    """Empty where there is nothing to list."""
+    """Return a bulleted list, or nothing if there are no items."""
     inside = "\n".join(element("li", item) for item in items)
     of = f' class="{kind}"' if kind else ""
     return Html(f"<ul{of}>\n{inside}\n</ul>") if inside else Html("")
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]], alignment: str) -> Html:
-    """`alignment` holds one of < and > for each column; a row of one cell is a heading.
+    """Return a table. `alignment` has < or > for each column.
 
-    Without names it has no head. On a narrow screen a table of many columns becomes a list of each
-    row's cells with their names.
+    A row with one cell is a subheading. The header is omitted if all names are empty. On a narrow
+    screen, a wide table becomes a list of labeled cells.
     """
     columns = [(escaped(name), ALIGNMENTS[to]) for name, to in zip(head, alignment, strict=True)]
     titles = "".join(f'<th scope="col"{of}>{name}</th>' for name, of in columns)
@@ -94,13 +95,13 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]], alignment: str) ->
 
 
 def picture(jpeg: bytes, says: str) -> Html:
-    """An image inside the page."""
+    """Return an embedded JPEG image."""
     code = b64encode(jpeg).decode("ascii")
     return Html(f'<img alt="{escaped(says)}" src="data:image/jpeg;base64,{code}">')
 
 
 def _row(row: Sequence[str], columns: Sequence[tuple[str, str]]) -> str:
-    """Each column has a name and a class, as an attribute."""
+    """Render a row, given each column's name and class attribute."""
     if len(row) == 1:
         return f'<tr><th scope="rowgroup" colspan="{len(columns)}">{escaped(row[0])}</th></tr>'
     cells = (

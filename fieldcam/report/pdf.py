@@ -9,7 +9,7 @@ _CATALOG, _PAGES, _FONT, _FIRST_PAGE = 1, 2, 3, 4
 
 
 def pdf_document(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
-    """A whole file; each sheet is a page and what it shows."""
+    """Encode sheets as a PDF file with one page each."""
     numbers = range(_FIRST_PAGE, _FIRST_PAGE + 2 * len(sheets), 2)
     kids = " ".join(f"{number} 0 R" for number in numbers)
     # Without PrintScaling some viewers shrink the page to the printer's margins.
@@ -36,7 +36,7 @@ def _stream(text: str) -> str:
 
 
 def _content(sheet: PaperSheet) -> Iterator[str]:
-    """In millimetres; all rectangles are one path, so that no seams show between them."""
+    """Yield drawing commands in mm. One path for all rectangles avoids visible seams."""
     scale = f"{POINTS_PER_MM:.8f}"
     yield f"{scale} 0 0 {scale} 0 0 cm"
     yield from map(_rectangle, sheet.rectangles)
@@ -55,7 +55,7 @@ def _text(line: Text) -> str:
 
 
 def _file(bodies: Sequence[str]) -> bytes:
-    """Objects numbered from 1, and the table of where each begins."""
+    """Assemble the objects, numbered from 1, and their cross-reference table."""
     written = b"%PDF-1.4\n%\xe2\xe3\xcf\xd3\n"
     entries = [b"0000000000 65535 f \n"]
     for number, body in enumerate(bodies, 1):

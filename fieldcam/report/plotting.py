@@ -1,6 +1,7 @@
-"""Plots as SVG for the inside of a page: they take its text colour and fit its width.
+"""SVG plots for embedding in HTML reports, including the growth plots.
 
-Drawn without pyplot and without a clock, so that equal data give equal bytes.
+Plots inherit the page's text color and scale to its width. They are drawn without pyplot or
+timestamps, so equal data gives identical bytes.
 """
 
 from __future__ import annotations
@@ -20,13 +21,13 @@ if TYPE_CHECKING:
     from matplotlib.typing import RcKeyType
 
 CAMERA, CALIPERS = "#2f7ed8", "#e07b00"
-"""Told apart on white, on black and by the colour-blind; shapes differ for grey prints."""
+"""Colorblind-safe on white and on black. Markers also differ, for grayscale printing."""
 GOOD, BAD, QUIET = "#2e9e5b", "#c8503c", "#888888"
 INK = "#123456"
-"""Stands for the page's own text colour, which follows light, dark and print."""
+"""A placeholder for the page's text color, which follows the light, dark and print styles."""
 INCH_PX = 72
 READABLE, LARGEST = 0.6, 1.4
-"""Scales to which plots shrink on the screen of a phone, and grow on a wide one."""
+"""The smallest scale of a plot on a phone and the largest on a wide screen."""
 _STYLE: dict[RcKeyType, Any] = {
     "svg.fonttype": "none",
     "svg.hashsalt": "fieldcam",
@@ -52,9 +53,10 @@ _NO_METADATA = dict.fromkeys(("Creator", "Date", "Format", "Type"))
 
 
 def drawn(size_in: tuple[float, float], draw: Callable[[Figure], None], says: str) -> Html:
-    """The SVG of what `draw` puts on a figure; `says` is for those who cannot see it.
+    """Return the SVG of the figure that `draw` fills, with `alt_text` for screen readers.
 
-    Raises ExtraMissing where matplotlib is not installed.
+    Raises:
+        MissingExtraError: If matplotlib is not installed.
     """
     with _styled():
         from matplotlib.figure import Figure
@@ -70,7 +72,7 @@ def drawn(size_in: tuple[float, float], draw: Callable[[Figure], None], says: st
 
 
 def empty(axes: Axes, text: str) -> None:
-    """Say why there is nothing to draw."""
+    """Replace empty axes with an explanation."""
     axes.set_axis_off()
     axes.text(0.5, 0.5, text, ha="center", va="center", transform=axes.transAxes, color=QUIET)
 
@@ -89,7 +91,7 @@ def _styled() -> Iterator[None]:
 
 
 def _for_a_page(svg: str, size_in: tuple[float, float], says: str) -> Html:
-    """Without the file's head and the groups' names, which several plots would share."""
+    """Strip the XML prolog and the group IDs, which would collide between plots."""
     body = svg[svg.index("<defs>") :] if "<defs>" in svg else svg[svg.index("<g") :]
     body = re.sub(r'<g id="[^"]*"', "<g", body).replace(INK, "currentColor")
     width, height = (round(INCH_PX * side, 2) for side in size_in)

@@ -1,4 +1,4 @@
-"""The trees of a block in their places, each with what is to be done there."""
+"""A map of a block's trees, each marked with its recommendation."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ if TYPE_CHECKING:
 
 WIDTH_IN, HEIGHTS_IN = 5.4, (1.7, 2.4)
 MAX_STEP = 1.8
-"""Times the usual one: further on begins another row."""
+"""A step longer than this multiple of the median starts a new row."""
 MAX_NAMED = 40
-"""Of more trees the names would cover each other."""
+"""With more trees than this, the labels would overlap."""
 SCALES_M = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000)
 
 
 @dataclass(frozen=True, slots=True)
 class _Mark:
-    """Told apart by shape and filling where there is no colour."""
+    """A marker style whose shape and fill also work without color."""
 
     words: str
     shape: str
@@ -52,9 +52,9 @@ class _Spot:
 
 
 def row_map(trees: Sequence[TreeForecast]) -> Html | None:
-    """Those whose places are known, to scale, the block's long side across; None without any.
+    """Draw the located trees to scale, or return None if no location is known.
 
-    Trees that follow each other closely stand in one row, which a band shows.
+    The block's long side is horizontal. A band joins consecutive trees that form a row.
     """
     placed = [(tree, tree.place) for tree in trees if tree.place is not None]
     if not placed:
@@ -103,7 +103,7 @@ def _extent(along_m: Sequence[float]) -> float:
 
 
 def _rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
-    """In walking order, cut where the way to the next tree is much longer than usual."""
+    """Split trees in walking order into rows wherever the step is unusually long."""
     steps = [math.hypot(two.x_m - one.x_m, two.y_m - one.y_m) for one, two in pairwise(spots)]
     row = [spots[0]]
     for spot, step in zip(spots[1:], steps, strict=True):
@@ -131,7 +131,7 @@ def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
 
 
 def _told(tree: TreeForecast) -> str:
-    """Its name, and how many fruit it will carry, else its set."""
+    """Return a tree's label with its crop load, or else its fruit set."""
     if tree.crop is not None:
         return f"{tree.label}: {tree.crop.fruit:.0f}"
     share = tree.counts.set_pct
@@ -139,7 +139,7 @@ def _told(tree: TreeForecast) -> str:
 
 
 def _draw_scale(axes: Axes, extent_m: float) -> None:
-    """At most a third of the map long, in a round number, below the trees."""
+    """Draw a scale bar of a round length, at most a third of the map's extent."""
     length_m = max((each for each in SCALES_M if each <= extent_m / 3), default=SCALES_M[0])
     (left, _), (bottom, top) = axes.get_xlim(), axes.get_ylim()
     at_m = bottom + 0.05 * (top - bottom)
@@ -150,7 +150,7 @@ def _draw_scale(axes: Axes, extent_m: float) -> None:
 
 
 def _draw_north(axes: Axes, turned: bool) -> None:
-    """An arrow in the corner; on a map that was turned north lies to the right."""
+    """Draw a north arrow, which points right on a rotated map."""
     tail, head = ((0.9, 0.03), (0.99, 0.03)) if turned else ((0.97, 0.02), (0.97, 0.2))
     axes.annotate(
         "N", head, tail, "axes fraction", ha="center", va="center",

@@ -1,4 +1,4 @@
-"""Sizes beside the truth of a simulated capture."""
+"""Scoring of analysis results against the ground truth of simulated captures."""
 
 from __future__ import annotations
 
@@ -15,21 +15,21 @@ if TYPE_CHECKING:
     from fieldcam.simulator import TrueFruitlet, Truth
 
 SAME_FRUITLET_IOU = 0.3
-"""Masks that share less than this are of two different fruitlets."""
+"""Masks with a lower IoU belong to different fruitlets."""
 WELL_VISIBLE = 0.6
-"""Visible fraction from which on a fruitlet ought to get a size."""
+"""The visible fraction above which a fruitlet is expected to be sized."""
 
 
 @dataclass(frozen=True, slots=True)
 class Scored:
-    """One reading beside the fruitlet that it belongs to; one of the two may be missing."""
+    """A detection and its true fruitlet. Either may be missing."""
 
     reading: Fruitlet | None
     truth: TrueFruitlet | None
 
     @property
     def error_mm(self) -> float | None:
-        """Read less true; None where one of them is not known."""
+        """The measured minus the true diameter, or None if either is unknown."""
         if self.reading is None or self.truth is None or self.reading.diameter_mm is None:
             return None
         return self.reading.diameter_mm - self.truth.diameter_mm
@@ -37,20 +37,20 @@ class Scored:
 
 @dataclass(frozen=True, slots=True)
 class ScoredCapture:
-    """One capture's target cluster beside its truth."""
+    """One capture's target cluster, matched to the ground truth."""
 
     reading: ClusterReading
     fruitlets: tuple[Scored, ...]
-    """The true target fruitlets in the order of their identities, then foreign readings."""
+    """The true target fruitlets in ID order, followed by the false positives."""
 
     @property
     def foreign(self) -> int:
-        """Readings in the target that are no fruitlet of it."""
+        """The number of target detections that are not true target fruitlets."""
         return sum(s.truth is None or not s.truth.in_target for s in self.fruitlets)
 
 
 def score_capture(reading: ClusterReading, truth: Truth) -> ScoredCapture:
-    """Pair the readings of the target with the true fruitlets."""
+    """Match the target's detections to the true fruitlets."""
     partners = _partners(reading.target, truth.fruitlets)
     own = sorted(truth.target, key=lambda t: t.id)
     taken = {id(t): f for f, t in partners if t is not None}
@@ -60,7 +60,7 @@ def score_capture(reading: ClusterReading, truth: Truth) -> ScoredCapture:
 
 
 def summary(captures: Iterable[ScoredCapture]) -> dict[str, Any]:
-    """The figures that belong together, for people and scripts; None where nothing counts."""
+    """Return summary statistics, with None for those that have no data."""
     captures = list(captures)
     own = [s for c in captures for s in c.fruitlets if s.truth is not None and s.truth.in_target]
     visible = [s for s in own if s.truth is not None and s.truth.visible_fraction >= WELL_VISIBLE]
@@ -82,7 +82,7 @@ def summary(captures: Iterable[ScoredCapture]) -> dict[str, Any]:
 def _partners(
     readings: Sequence[Fruitlet], truths: Sequence[TrueFruitlet]
 ) -> list[tuple[Fruitlet, TrueFruitlet | None]]:
-    """Each reading's fruitlet: best overlaps first, no fruitlet twice."""
+    """Match detections one-to-one to true fruitlets, highest IoU first."""
     overlaps = sorted(
         (
             (f.mask.iou(t.visible), i, j)

@@ -1,4 +1,4 @@
-"""Sizes by camera beside those by calipers, as the paper shows them, and more honestly."""
+"""Plots of camera against caliper sizes: the paper's plots and a Bland-Altman plot."""
 
 from __future__ import annotations
 
@@ -21,30 +21,30 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 Sets = Mapping[str, Sequence[SizePair]]
-"""Pairs of sizes by the name of what they are of: a block, or a set of a study."""
+"""Size pairs by the name of their block or data set."""
 PAGE_IN = 5.4
-"""Width of a plot over the whole page."""
+"""The width of a full-page plot."""
 MIN_REACH_MM = 0.5
-"""Differences are shown from so much below to so much above their middle, or more."""
+"""The minimum half-range of the difference axis."""
 MAX_PANELS = 3
-"""Beside each other."""
+"""The maximum number of panels per row."""
 _LINES = {"camera": (CAMERA, "-"), "calipers": (CALIPERS, "--")}
-"""Colour and dash."""
+"""The color and line style of each source."""
 _MARKS = ("o", "^", "s", "D", "v", "P", "X")
 
 
 def size_boxes(sets: Sets) -> Html:
-    """Box plots of all sizes by day; means as crosses, medians as bars."""
+    """Draw box plots of sizes by day, with crosses for means and bars for medians."""
     return _each_set(sets, _boxes, "Box plots of sizes by day")
 
 
 def size_cdfs(sets: Sets) -> Html:
-    """Cumulative distributions by day."""
+    """Draw the cumulative size distributions by day."""
     return _each_set(sets, _cdfs, "Cumulative distributions of sizes by day")
 
 
 def _each_set(sets: Sets, draw_one: Callable[[Axes, Sequence[SizePair]], None], says: str) -> Html:
-    """A panel for each, with one legend for all."""
+    """Draw one panel per data set, with a shared legend."""
 
     def draw(figure: Figure) -> None:
         for axes, (name, pairs) in zip(_panels(figure, len(sets)), sets.items(), strict=True):
@@ -62,7 +62,7 @@ def _each_set(sets: Sets, draw_one: Callable[[Axes, Sequence[SizePair]], None], 
 
 
 def line_fits(pairs: Sequence[SizePair]) -> Html:
-    """A panel for each day: camera over calipers, line and identity."""
+    """Plot camera against caliper sizes for each day, with the fit and the identity line."""
     days = _days(pairs)
 
     def draw(figure: Figure) -> None:
@@ -75,7 +75,7 @@ def line_fits(pairs: Sequence[SizePair]) -> Html:
 
 
 def bland_altman(pairs: Sequence[SizePair]) -> Html:
-    """Differences over means, with bias and 95 % limits of agreement."""
+    """Plot differences against means, with the bias and the 95% limits of agreement."""
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()

@@ -1,7 +1,8 @@
-"""Sheets of numbered tags at true size: where each black rectangle and each number lies.
+"""Printable PDF sheets of tags and calibration boards at true size, with a ruler.
 
-Everything is in millimetres from the lower left corner of the paper. Cards lie in
-rows, the lowest number at the upper left; small crosses say where to cut.
+Coordinates are in millimeters from the lower left corner of the paper. Tag cards are in rows,
+starting at the upper left, with crosses as cut marks. The PDF writer supports only black rectangles
+and Helvetica text.
 """
 
 from collections.abc import Iterator
@@ -14,20 +15,20 @@ from fieldcam.values import ImageU8
 from fieldcam.vision.tags.pattern import CELLS, tag_cells
 
 MARGIN_MM = 10.0
-"""No printer reaches the paper's edge."""
+"""Printers cannot print to the paper's edge."""
 QUIET_CELLS = 2
-"""White around a tag; the detector needs one cell."""
+"""The white margin around a tag. The detector needs one cell."""
 LABEL_MM = 4.0
 RULER_MM = 100
 RULER_HEIGHT_MM = 18.0
 LINE_MM = 0.15
 ARM_MM = 1.5
-"""Of the crosses."""
+"""The arm length of the cut marks."""
 MIN_TAG_MM = 5.0
 
 
 class Paper(Enum):
-    """Width and height, mm."""
+    """A paper size as width and height in mm."""
 
     A4 = (210.0, 297.0)
     LETTER = (215.9, 279.4)
@@ -35,7 +36,7 @@ class Paper(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Rectangle:
-    """A black one; x and y of its lower left corner."""
+    """A black rectangle, positioned by its lower left corner."""
 
     x_mm: float
     y_mm: float
@@ -45,12 +46,12 @@ class Rectangle:
 
 @dataclass(frozen=True, slots=True)
 class Text:
-    """A line of text; x and y of its base line's start."""
+    """A line of text, positioned by the start of its baseline."""
 
     x_mm: float
     y_mm: float
     height_mm: float
-    """Of the font."""
+    """The font size."""
     text: str
 
 
@@ -64,44 +65,44 @@ class PaperSheet:
 
 @dataclass(frozen=True, slots=True)
 class SheetLayout:
-    """How cards of one tag size share a paper."""
+    """The arrangement of tag cards of one size on a page."""
 
     paper: Paper
     tag_size_mm: float
 
     @property
     def cell_mm(self) -> float:
-        """Side of one of the tag's own squares."""
+        """The side of one tag cell."""
         return self.tag_size_mm / CELLS
 
     @property
     def card_mm(self) -> tuple[float, float]:
-        """Width and height of a card: the tag, its quiet zone and the number below."""
+        """The width and height of a card: the tag, its quiet zone and the number below."""
         side = self.tag_size_mm + 2 * QUIET_CELLS * self.cell_mm
         return side, side + LABEL_MM
 
     @property
     def grid(self) -> tuple[int, int]:
-        """Columns and rows of cards."""
+        """The numbers of card columns and rows."""
         width, height = (side - 2 * MARGIN_MM for side in self.paper.value)
         card_width, card_height = self.card_mm
         return int(width // card_width), int((height - RULER_HEIGHT_MM) // card_height)
 
     @property
     def per_page(self) -> int:
-        """How many tags."""
+        """The number of tags per page."""
         columns, rows = self.grid
         return columns * rows
 
     def corner_mm(self, place: int) -> tuple[float, float]:
-        """Lower left corner of the card at this place of a page."""
+        """Return the lower left corner of the card at an index on the page."""
         row, column = divmod(place, self.grid[0])
         width, height = self.card_mm
         return MARGIN_MM + column * width, self.paper.value[1] - MARGIN_MM - (row + 1) * height
 
 
 def tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperSheet, ...]:
-    """As many pages as it takes."""
+    """Lay out consecutive tags on as many pages as needed."""
     if layout.tag_size_mm < MIN_TAG_MM or not layout.per_page:
         raise BadInput(
             f"Tags of {layout.tag_size_mm:g} mm cannot be printed on {layout.paper.name.lower()}.",
@@ -124,7 +125,7 @@ def _sheet(ids: range, layout: SheetLayout) -> PaperSheet:
 
 
 def _tag(tag_id: int, x_mm: float, y_mm: float, cell_mm: float) -> Iterator[Rectangle]:
-    """Upright, as the detector understands it."""
+    """Yield the rectangles of a tag that is upright for the detector."""
     for row, start, length in runs_of(tag_cells(tag_id)):
         yield Rectangle(
             x_mm + (QUIET_CELLS + start) * cell_mm,
@@ -135,7 +136,7 @@ def _tag(tag_id: int, x_mm: float, y_mm: float, cell_mm: float) -> Iterator[Rect
 
 
 def runs_of(cells: ImageU8) -> Iterator[tuple[int, int, int]]:
-    """Row from above, first column from the left, and length of each run of 0 in (H, W)."""
+    """Yield the row, start column and length of each black run in an (H, W) pattern."""
     for row, values in enumerate(cells):
         column = 0
         for light, run in groupby(bool(value) for value in values):
@@ -146,7 +147,7 @@ def runs_of(cells: ImageU8) -> Iterator[tuple[int, int, int]]:
 
 
 def _cut_marks(cards: int, layout: SheetLayout) -> Iterator[Rectangle]:
-    """A cross at every corner of a card, once where cards share it."""
+    """Yield one cross at each distinct card corner."""
     columns, _ = layout.grid
     width, height = layout.card_mm
     corners = {
@@ -162,7 +163,7 @@ def _cut_marks(cards: int, layout: SheetLayout) -> Iterator[Rectangle]:
 
 
 def ruler() -> Iterator[Rectangle]:
-    """Its lines' middles are at whole millimetres."""
+    """Yield a ruler whose tick marks are centered on whole millimeters."""
     yield Rectangle(MARGIN_MM, MARGIN_MM + 5, RULER_MM, LINE_MM)
     for mm in range(RULER_MM + 1):
         height_mm = 5.0 if mm % 10 == 0 else 3.5 if mm % 5 == 0 else 2.0
@@ -170,7 +171,7 @@ def ruler() -> Iterator[Rectangle]:
 
 
 def ruler_texts() -> Iterator[Text]:
-    """The numbers below it."""
+    """Yield the numbers below the ruler."""
     for mm in range(0, RULER_MM + 1, 10):
         yield _centred(MARGIN_MM + mm, MARGIN_MM + 2, 2.5, str(mm))
 
@@ -184,5 +185,5 @@ def _title(ids: range, layout: SheetLayout) -> Text:
 
 
 def _centred(x_mm: float, y_mm: float, height_mm: float, digits: str) -> Text:
-    """Helvetica's digits are all 0.556 of its height wide."""
+    """Center a number. All Helvetica digits are 0.556 times the font size wide."""
     return Text(x_mm - 0.278 * height_mm * len(digits), y_mm, height_mm, digits)

@@ -11,21 +11,21 @@ from fieldcam.values import Fruitlet, ImageU8
 from fieldcam.vision.sizing.outline import pixel_outline
 
 SIDE_PX = 360
-"""Of a thumbnail, which is square."""
+"""The side of a square thumbnail."""
 QUALITY = 85
-"""Of the JPEG."""
+"""The JPEG quality."""
 _MARGIN = 0.15
-"""About the fruitlets, as a share of what they span."""
+"""The margin around the fruitlets, as a fraction of their extent."""
 _LINE: Colour = (255, 200, 40)
 _INK: Colour = (16, 18, 22)
 _FACE = Typeface(22, bold=True)
 
 
 def cluster_thumbnail(left: ImageU8, fruitlets: Mapping[str, Fruitlet]) -> bytes:
-    """A JPEG of the cluster's part of the rectified left image, (H, W, 3) or (H, W).
+    """Return a JPEG crop of a cluster from the rectified (H, W, 3) or (H, W) left image.
 
-    `fruitlets` are those to outline by what to call them; without any the whole height of
-    the image's middle is shown.
+    `fruitlets` maps labels to the fruitlets to outline. If it is empty, the image's central square
+    is shown.
     """
     rgb = as_rgb(left)
     outlines = {name: pixel_outline(f.mask) for name, f in fruitlets.items() if f.mask.area_px}
@@ -42,12 +42,12 @@ def cluster_thumbnail(left: ImageU8, fruitlets: Mapping[str, Fruitlet]) -> bytes
     for name, points in shown.items():
         _write(canvas, point(np.mean(points, axis=0)), name)
     done, data = cv2.imencode(".jpg", canvas.image[..., ::-1], [cv2.IMWRITE_JPEG_QUALITY, QUALITY])
-    assert done  # only an unknown format fails
+    assert done  # Only an unknown format can fail.
     return data.tobytes()
 
 
 def _square(image: ImageU8, points: np.ndarray) -> tuple[np.ndarray, float]:
-    """Corner (2,) and side of what is cut out, in pixels; it may reach over the border."""
+    """Return the (2,) corner and the side of the crop, which may extend past the image."""
     height, width = image.shape[:2]
     if not len(points):
         return np.array([(width - height) / 2, 0.0]), float(height)

@@ -28,7 +28,7 @@ METHOD = (
 
 
 def untagged_page(growth: SizeOutlook, notes: Sequence[str] = (), simulated: bool = False) -> str:
-    """The verdict first, then the sizes that it rests on; `notes` are what was assumed."""
+    """Render the report of an untagged block. `notes` lists any assumptions."""
     found, title = growth.found, f"Fruit set of {growth.block}"
     occasion = f"Sizes of {found.before.day} and of {found.after.day}, without tags."
     shares = "The size distribution of the fruitlets on each walk."

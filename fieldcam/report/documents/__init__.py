@@ -1,1 +1,1 @@
-"""What commands print for scripts: the JSON and CSV of the command line's contract."""
+"""The JSON and CSV documents of the command line, which are a public contract."""

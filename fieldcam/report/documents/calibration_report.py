@@ -1,4 +1,4 @@
-"""The document that `fieldcam calibrate --json` prints and `report.json` holds."""
+"""The JSON document of `fieldcam calibrate --json` and `report.json`."""
 
 import numpy as np
 
@@ -12,10 +12,10 @@ SCHEMA_VERSION = 1
 
 
 def calibration_report(result: Calibrated) -> Json:
-    """The calibration and its evidence, rounded to what means something.
+    """Return a calibration and its quality measures, rounded to meaningful precision.
 
-    `left` and `right` are the lenses as they are, `rectified` is the camera that they
-    make; residuals are root mean squares in raw pixels, `rows_px` in rectified ones.
+    `left` and `right` are the raw cameras, and `rectified` is the camera that they form. Residuals
+    are RMS values in raw pixels, and `rows_px` is in rectified pixels.
     """
     camera = result.rig.rectified
     return {
@@ -42,7 +42,7 @@ def calibration_report(result: Calibrated) -> Json:
 
 
 def board_report(board: Board) -> Json:
-    """The board as the command line names it."""
+    """Return a board as it is specified on the command line."""
     squares = {"columns": board.columns, "rows": board.rows, "square_mm": board.square_mm}
     return {"kind": board.kind.value, **squares}
 

@@ -1,4 +1,4 @@
-"""What `fieldcam evaluate` writes for scripts and spreadsheets."""
+"""The JSON and CSV output of `fieldcam evaluate`."""
 
 from collections.abc import Iterator
 from dataclasses import asdict
@@ -25,10 +25,10 @@ CSV_COLUMNS = ("block", "source", "day", "association", "measure", "value")
 
 
 def evaluation_report(found: Evaluation) -> Json:
-    """The document that `--json` prints, rounded to what means something.
+    """Return the document that `--json` prints, rounded to meaningful precision.
 
-    `r2` is that of a straight line fitted to camera over calipers, as in the paper;
-    differences are camera less calipers.
+    `r2` is for a linear fit of camera on caliper sizes, as in the paper. Differences are camera
+    minus calipers.
     """
     return {
         "schema": SCHEMA_VERSION,
@@ -43,7 +43,7 @@ def evaluation_report(found: Evaluation) -> Json:
 
 
 def evaluation_csv(found: Evaluation) -> str:
-    """The same figures, one in each row; those that are not known are left out."""
+    """Return the same statistics as CSV, one per row, omitting unknown ones."""
     rows = _csv_rows(evaluation_report(found))
     return csv_text([CSV_COLUMNS, *([found.block, *row] for row in rows if row[-1] is not None)])
 
@@ -66,7 +66,7 @@ def _csv_rows(document: Json) -> Iterator[CsvRow]:
 
 
 def _measures(source: str, day: str, association: str, figures: Json) -> Iterator[CsvRow]:
-    """Single figures first, then those of a kind with its name before theirs."""
+    """Flatten statistics into rows: scalars first, then nested ones with a prefix."""
     for measure, value in sorted(figures.items(), key=lambda item: isinstance(item[1], dict)):
         if isinstance(value, dict):
             inner = {f"{measure}_{each}": figure for each, figure in value.items()}

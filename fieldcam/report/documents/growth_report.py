@@ -1,4 +1,4 @@
-"""A block's forecast as the JSON document of `fieldcam growth --json`, with tags or without."""
+"""The JSON document of `fieldcam growth --json`, and the GeoJSON (RFC 7946) tree map."""
 
 from collections.abc import Sequence
 from dataclasses import asdict
@@ -20,9 +20,9 @@ from fieldcam.values import SizeSource
 def growth_report(
     growth: Outlook, notes: Sequence[str], trees: Sequence[TreeForecast] = ()
 ) -> Json:
-    """The binding fields first, then what else is known; dates as YYYY-MM-DD.
+    """Return a tagged block's document, contract fields first, with dates as YYYY-MM-DD.
 
-    `notes` are what was assumed, a sentence each.
+    `notes` lists the assumptions made while reading the data.
     """
     found = growth.found
     reference = found.reference
@@ -55,7 +55,7 @@ def growth_report(
 
 
 def untagged_report(growth: SizeOutlook, notes: Sequence[str]) -> Json:
-    """The document of a block that nobody tagged: names as in the others, and no fruitlets."""
+    """Return an untagged block's document, which has the same keys but no fruitlets."""
     found, by_sizes = growth.found, _by_sizes(growth)
     shared = ("from", "to", "set_pct_of_initial", "interval90_pct", "warnings")
     return {
@@ -72,7 +72,7 @@ def untagged_report(growth: SizeOutlook, notes: Sequence[str]) -> Json:
 
 
 def _by_sizes(growth: SizeOutlook) -> Json:
-    """The two walks, and what their sizes say; shares are None while they decide nothing."""
+    """Return the size distribution forecast. The fruit set is None while it is undecided."""
     found = growth.found
     decided = not found.undecided
     return {
@@ -108,7 +108,6 @@ def _crop(recommendation: Recommendation) -> Json | None:
 
 
 def _interval(interval: Interval | None) -> list[float] | None:
-    """Its ends."""
     return None if interval is None else list(interval)
 
 

@@ -1,4 +1,4 @@
-"""The document that `fieldcam size --json` prints; scripts of others rely on it."""
+"""The JSON document of `fieldcam size --json`, which other people's scripts rely on."""
 
 from msgspec import to_builtins
 
@@ -7,9 +7,9 @@ from fieldcam.values import ClusterReading, Fruitlet, TagPose
 
 
 def reading_report(reading: ClusterReading) -> Json:
-    """The reading for people and scripts, rounded to what means something.
+    """Return an analysis result as JSON, rounded to meaningful precision.
 
-    Pixels are those of the rectified left image.
+    Pixel coordinates refer to the rectified left image.
     """
     return {
         "tag": None if reading.tag is None else _tag_report(reading.tag),

@@ -8,13 +8,13 @@ from fieldcam.growth.trees import TreeForecast
 from fieldcam.report.documents.recommendation import crop_verdict, recommendation_document
 
 DEGREE_DIGITS = 7
-"""A centimetre; longitude stands first."""
+"""Seven decimal places resolve about one centimeter."""
 UNDECIDED = "undecided"
 """The verdict of a tree that has a target but no recommendation."""
 
 
 def task_map(found: Forecast, trees: Iterable[TreeForecast], simulated: bool) -> Json:
-    """A point for each tree whose place is known."""
+    """Return a GeoJSON point for each located tree, for a sprayer's task map or QGIS."""
     about = {
         "block": found.block.name,
         "from": str(found.start.first),
@@ -36,7 +36,7 @@ def task_map(found: Forecast, trees: Iterable[TreeForecast], simulated: bool) ->
 
 
 def tree_facts(tree: TreeForecast) -> Json:
-    """What is known of a tree, as plain numbers and words; None where it is not."""
+    """Return a tree's properties as plain values, with None for unknown ones."""
     sizes, crop, place = tree.sizes_mm, tree.crop, tree.place
     low, high = (None, None) if crop is None else crop.interval90_fruit or (None, None)
     return {
@@ -65,7 +65,7 @@ def _verdict(tree: TreeForecast) -> str | None:
 
 
 def coordinates(tree: TreeForecast) -> list[float] | None:
-    """Longitude and latitude; None where its place is not known."""
+    """Return a tree's longitude and latitude, or None if its location is unknown."""
     if tree.place is None:
         return None
     place = tree.place.longitude_deg, tree.place.latitude_deg
