@@ -1,6 +1,6 @@
-"""Follows each cluster once it was accepted, so that Growth knows it by the time it is opened.
+"""Background tracking of each accepted cluster, so that the Growth screen opens quickly.
 
-In a process of its own, behind everything else: it takes longer than a key may wait.
+Tracking runs in a low-priority subprocess because it would delay key presses.
 """
 
 import os
@@ -23,11 +23,11 @@ from fieldcam.values.state import WalkState
 
 NICENESS = 15
 _Wanted = tuple[Path, EntryId, int]
-"""Data folder, block and tag."""
+"""The data folder, block and tag."""
 
 
 class FollowingAhead:
-    """Hears a walk's news; its process begins with the first cluster that is accepted."""
+    """A walk listener that starts its subprocess when the first cluster is accepted."""
 
     def __init__(self) -> None:
         self._process: SpawnProcess | None = None
@@ -35,7 +35,7 @@ class FollowingAhead:
         self._state: WalkState | None = None
 
     def beside(self, listener: Listener) -> Listener:
-        """Tells the listener first."""
+        """Return a listener that calls `listener` and then checks for accepted clusters."""
 
         def hear(event: LiveEvent) -> None:
             listener(event)
@@ -45,7 +45,7 @@ class FollowingAhead:
         return hear
 
     def close(self) -> None:
-        """What is not followed yet is followed when Growth is opened."""
+        """Kill the subprocess. Remaining clusters are tracked when the Growth screen opens."""
         if self._process is not None:
             self._process.kill()
             self._process.join()
@@ -64,7 +64,7 @@ class FollowingAhead:
             self._order((state.folder, state.route.block, tag_id))
 
     def _order(self, wanted: _Wanted) -> None:
-        """The process ends with the thread that began it, which a walk's may do."""
+        """Send a request, restarting the subprocess, which exits with the thread that started it."""
         with suppress(OSError):
             if self._orders is None or self._process is None or not self._process.is_alive():
                 self._begin()
@@ -91,7 +91,7 @@ def _serve(orders: Connection, parent_pid: int) -> None:
 
 
 def follow_ordered(orders: Connection) -> None:
-    """One cluster after the other, until nobody is left to ask."""
+    """Track the requested clusters until the connection closes."""
     with closing(orders), suppress(EOFError):
         while True:
             folder, block, tag_id = orders.recv()

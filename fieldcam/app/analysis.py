@@ -8,7 +8,7 @@ from fieldcam.values.status import AnalysisStatus, Limits, Setup
 
 
 def _unheard(status: AnalysisStatus) -> None:
-    """Nobody watches it."""
+    """Ignore a status change."""
 
 
 def start_analysis(
@@ -17,5 +17,5 @@ def start_analysis(
     changed: Callable[[AnalysisStatus], None] = _unheard,
     limits: Limits = DEFAULTS,
 ) -> Supervisor:
-    """Reads pairs until it is closed; what it prints is kept in the data folder."""
+    """Start the analysis worker, logging its output in the data folder."""
     return Supervisor(setup, data / "logs" / "analysis.log", changed, limits)

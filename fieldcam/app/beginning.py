@@ -17,10 +17,10 @@ from fieldcam.tui.questions.offer import Choice, may_go_on, may_recover, offered
 def begin(
     path: Path, networks: Callable[[], tuple[Models | None, list[str]]], demo: Callable[[], None]
 ) -> None:
-    """Run the app, or the demo where the operator chooses it.
+    """Run the app, or the demo if there is no camera and the operator chooses it.
 
-    `networks` gives those that are whole, and sentences where none is. Raises what is wrong
-    with a database that the operator does not want to be mended.
+    `networks` returns the verified models, or None with error messages. A database error is raised
+    if the operator declines recovery.
     """
     lines: list[str] = []
     try:
@@ -48,14 +48,14 @@ def begin(
 
 
 def _recovered(path: Path, trouble: StorageError) -> list[str]:
-    """What was done, once the operator said yes; raises what is wrong where it was no."""
+    """Offer recovery and return its messages, raising `error` if the operator declines."""
     if not may_recover(trouble):
         raise trouble
     return list(recovery_lines(recover(path)))
 
 
 def _no_camera(data: Path) -> str:
-    """Why there is no camera; empty where there is one."""
+    """Return the reason why no camera is available, or an empty string if one is."""
     try:
         look_for_camera(data)
     except DeviceError as error:

@@ -1,4 +1,4 @@
-"""The app on the camera and the data folder of this machine."""
+"""Startup of the app on this machine's camera and data folder, with recovery if needed."""
 
 import os
 from collections.abc import Sequence
@@ -22,10 +22,10 @@ from fieldcam.values.status import Setup
 
 
 def walk_field(path: Path, models: Models | None, problems: Sequence[str] = ()) -> None:
-    """Run the app on this data folder until the operator ends it.
+    """Run the app on a data folder until the operator quits.
 
-    `models` are the networks in use, where they are whole; `problems` are sentences
-    that it begins with, besides those of the start-up check.
+    `models` is None if the networks are missing or corrupted. `problems` are shown at startup in
+    addition to the findings of the startup check.
     """
     with open_store(path, DataKind.FIELD) as store, camera_log(path / "logs"):
         found = startup_check(store).sentences
@@ -40,7 +40,7 @@ def walk_field(path: Path, models: Models | None, problems: Sequence[str] = ()) 
         setup.resume()
 
         def start(listener: Listener) -> LiveWalk:
-            assert setup.visit is not None  # the app asks for a walk only where one is set up
+            assert setup.visit is not None  # The app starts a walk only once a visit is open.
             return rig.walk(store, setup.visit, listener, setup)
 
         run(start, [*problems, *found], models=models, setup=setup)

@@ -32,11 +32,11 @@ TRICKS = {
         "The next one has left and right exchanged",
     ),
 }
-"""What a command is called, what it says, and what comes of it."""
+"""The name, confirmation message and description of each simulated fault."""
 
 
 def unused_receiver(environ: Mapping[str, str]) -> Iterator[str]:
-    """A sentence where a GPS receiver is named."""
+    """Yield a notice if a GPS receiver is configured, because it is ignored here."""
     if environ.get(VARIABLE, "").strip().lower() not in ("", "none"):
         yield f"{VARIABLE} is not used here: no picture is taken where the receiver is."
 
@@ -48,7 +48,7 @@ def start_walk(
     setup: Setup,
     listener: Listener,
 ) -> LiveWalk:
-    """A live walk before whose clusters the camera is aimed, one after the other."""
+    """Start a walk in which the virtual camera is aimed at the current cluster."""
 
     def aim_and_tell(event: LiveEvent) -> None:
         if isinstance(event, Changed):
@@ -61,7 +61,7 @@ def start_walk(
 
 
 def _stands_before(state: WalkState, tag_ids: Sequence[int]) -> int | None:
-    """Without tags the walker goes from cluster to cluster as they come."""
+    """Return the tag to aim at. Without tags, the clusters are visited in order."""
     if not state.route.without_tags:
         return state.tag_id
     behind = len(state.route.stops) - (state.tag_id is not None)
@@ -69,7 +69,7 @@ def _stands_before(state: WalkState, tag_ids: Sequence[int]) -> int | None:
 
 
 def tricks(camera: AimedCamera, mishaps: Iterable[Mishap]) -> tuple[Trick, ...]:
-    """Commands for the palette."""
+    """Return the command palette entries that control the virtual camera."""
     press = "Takes the picture, as a button on the camera does"
     return (
         *(_trick(camera, mishap) for mishap in mishaps),

@@ -1,4 +1,4 @@
-"""A simulated row walked without a screen: a loop gives the commands that keys give in the app."""
+"""Walks of the simulated orchard: the shared setup, and a walk without a screen."""
 
 from __future__ import annotations
 
@@ -50,24 +50,25 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True, eq=False)
 class RowPicture:
-    """One picture of the row, with what it truly shows."""
+    """A simulated capture with its ground truth."""
 
     day: int
     truth: Truth
 
     @property
     def words(self) -> str:
+        """The tag and day, for messages."""
         return f"Tag {self.truth.tag_id}, day {self.day}"
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class RowReading:
-    """What was read of a picture."""
+    """The result of a simulated capture."""
 
     picture: RowPicture
     reading: ClusterReading
     duration_ms: float
-    """From saved to reading."""
+    """The time from saving the capture to having the result."""
 
 
 def walk_row(
@@ -78,10 +79,10 @@ def walk_row(
     say: Say,
     without_tags: bool = False,
 ) -> Iterator[RowReading]:
-    """One picture of each cluster on each day, as they are read; the rest is said.
+    """Capture each cluster once per day and yield the results. Problems go to `report`.
 
-    `networks` is where a user's own may lie; `without_tags` walks as if nobody had hung any.
-    Raises what the camera and the store do, since nothing more can be saved then.
+    `networks` is the data folder that may hold custom networks. `without_tags` ignores the tags.
+    Camera and storage errors are raised, because nothing more can be saved.
     """
     store.sign_in(OPERATOR)
     row = row_of_block(block)
@@ -112,7 +113,7 @@ def walk_row(
 
 @dataclass(slots=True)
 class _Day:
-    """A walk of one day, and who walks it."""
+    """A scripted operator for one day's walk."""
 
     store: Store
     day: int
@@ -120,15 +121,15 @@ class _Day:
     walk: LiveWalk
     heard: SimpleQueue[LiveEvent]
     unread: dict[EntryId, RowPicture]
-    """Pictures of this day and of those before."""
+    """The unanalyzed captures of this day and earlier ones."""
     say: Say
     off: bool = False
-    """The analysis was given up."""
+    """Whether the worker has stopped permanently."""
     _awaited: set[EntryId] = field(default_factory=set)
-    """Pictures of which something is to be heard before it goes on."""
+    """The captures whose outcome is needed before continuing."""
 
     def take(self, tag_id: int | None) -> Iterator[RowReading]:
-        """One picture of this cluster, whatever was taken of it before; None: of another one."""
+        """Capture a cluster even if it is done, or the next untagged one for None."""
         if tag_id is not None:
             self.walk.do(GoTo(tag_id))
         self.walk.do(Shoot())
@@ -139,7 +140,7 @@ class _Day:
             yield from self._hear(event, " It is tried again at the end.")
 
     def read_again(self) -> Iterator[RowReading]:
-        """A machine that was busy may have time now; what fails once more stays unread."""
+        """Retry the failed captures once, since the machine may have been busy."""
         if self.off or not self.unread:
             return
         self._awaited = set(self.unread)
@@ -173,16 +174,16 @@ class _Day:
                 self._stop_waiting(state.analysis.last_error)
 
     def _read(self, event: VerdictReady) -> Iterator[RowReading]:
-        """A picture that asks nothing is accepted."""
+        """Yield a capture's result, and accept it if the verdict is ACCEPT."""
         key = event.capture.key
         self._awaited.discard(key)
         picture = self.unread.pop(key, None)
         if picture is None:
-            return  # of an earlier walk, which was cut off
+            return  # It is from an earlier, interrupted walk.
         if event.verdict.status is Status.ACCEPT:
             self.walk.do(AcceptPicture(key))
         elif is_untagged(event.tag_id or 0):
-            self.walk.do(SkipCluster())  # else the next picture would take its place
+            self.walk.do(SkipCluster())  # Otherwise the next capture would replace it.
         found = row_of(self.store.database, "current_capture", key)["result"]
         reading = stored_reading(self.store.database, found)
         yield RowReading(picture, reading, event.duration_ms)

@@ -15,13 +15,13 @@ from fieldcam.words import number_of
 OPERATOR = "demo"
 CLUSTERS_PER_TREE = 2
 RENDER_DEADLINE_S = TIMEOUT_MAX
-"""None: on a busy machine rendering takes minutes, and where its process dies that is told."""
+"""No limit: rendering can take minutes on a busy machine, and a crash is reported anyway."""
 BESIDE_RENDERING = Limits(pair_s=30.0)
-"""Rendering takes the cores that the analysis has to itself in the field."""
+"""Rendering competes for the cores that the worker has to itself in the field."""
 
 
 def untagged_row(store: Store, seed: int, clusters: int) -> EntryId:
-    """The row as a block that nobody tagged, made when it is new."""
+    """Return the untagged block for a simulated row, creating it if necessary."""
     block = store.block(Block(f"Row {seed}, {number_of(clusters, 'cluster')}, without tags"))
     if not is_without_tags(store.database, block):
         store.append(BlockSetting(block, Setting.WITHOUT_TAGS, 1))
@@ -29,7 +29,10 @@ def untagged_row(store: Store, seed: int, clusters: int) -> EntryId:
 
 
 def kept_row(store: Store, seed: int, row: SimulatedRow, walked: str) -> EntryId:
-    """The row as a block of trees with its route, made when it is new; `walked` says how."""
+    """Return the block for a simulated row, creating it with its route if necessary.
+
+    `walked` describes the kind of walk and becomes part of the block's name.
+    """
     clusters = number_of(len(row.tag_ids), "cluster")
     block = store.block(Block(f"Row {seed}, {clusters}, walked {walked}"))
     if not is_planned(store.database, block):

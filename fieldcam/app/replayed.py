@@ -26,10 +26,9 @@ Days = dict[date, list[CaptureFile]]
 
 
 def walk_recorded_folder(data: Path | None, folder: Path) -> None:
-    """Run the app until the operator ends it.
+    """Run the app on a folder of recorded captures until the operator quits.
 
-    `data` is what `--data` said; without it the captures go to a folder of their
-    own, since they were taken before.
+    `data` is the `--data` option. Without it, the captures go to a separate replay folder.
     """
     days = by_day(read_capture_folder(folder).captures)
     own = data_path(data)
@@ -47,13 +46,13 @@ def walk_recorded_folder(data: Path | None, folder: Path) -> None:
 
 
 def by_day(captures: Sequence[CaptureFile]) -> Days:
-    """What can be analysed; a day without a calibration stays only where no day has one."""
+    """Group the analyzable captures by day, or all captures if none is analyzable."""
     usable = [capture for capture in captures if not capture.obstacle] or captures
     return {day: list(taken) for day, taken in groupby(usable, key=lambda capture: capture.day)}
 
 
 def choose_visit(store: Store, name: str, days: Days) -> tuple[date, EntryId]:
-    """The first day on which something is left to do, else the last one; its clusters are known."""
+    """Return the first day with clusters left, or else the last, after adding its clusters."""
     block = store.block(Block(f"Replay of {name}"))
     for day, captures in days.items():
         visit = store.visit(block, day)

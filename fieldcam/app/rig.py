@@ -1,4 +1,4 @@
-"""A camera with the analysis of its pictures, whatever stands behind the camera's port."""
+"""The assembly of a walk from a camera and an analysis worker."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -22,23 +22,23 @@ from fieldcam.values.status import Limits, Setup
 
 @dataclass(frozen=True, slots=True)
 class Rig:
-    """What a walk takes its pictures with, and reads them."""
+    """The camera and worker configuration for a walk."""
 
     open_camera: Callable[[], FlashStereoDevice]
-    """Raises CameraUnplugged where there is none; called again when a picture is wanted."""
+    """Opens the camera or raises CameraUnpluggedError. It is called again after a loss."""
     setup: Setup
     limits: Limits = DEFAULTS
     deadline_s: float = DEADLINE_S
-    """How long a pair may take to arrive."""
+    """The time limit for receiving a pair."""
     calibration: CameraCalibration | None = None
-    """Goes with each picture; None where `setup` describes the camera."""
+    """The calibration stored with each capture, or None if `config` describes the camera."""
     find_gps: Callable[[], Source | None] = lambda: None
-    """Looks for what says where each picture is taken; it may be plugged in later."""
+    """Finds a GPS receiver, which may be plugged in later."""
 
     def walk(
         self, store: Store, visit: EntryId, listener: Listener, setup: SetUp | None = None
     ) -> LiveWalk:
-        """A walk of this visit, begun; with a `setup` the clock says which day it is."""
+        """Start a walk of this visit. With `setup`, the date is checked before each capture."""
         analysis = with_cards_of(self.setup, store.database, visit)
         return LiveWalk(
             store,
@@ -54,6 +54,6 @@ class Rig:
 
 
 def with_cards_of(setup: Setup, database: Database, visit: EntryId) -> Setup:
-    """Previews too are looked at for cards of the block's size."""
+    """Return a worker configuration with the block's tag size, which previews use too."""
     size_mm = tag_size_mm(database, row_of(database, "visit", visit)["block"])
     return replace(setup, settings=replace(setup.settings, tag_size_mm=size_mm))

@@ -1,4 +1,4 @@
-"""Runs the app's screens over a walk, and ends the walk after them."""
+"""Running the app's screens over a walk, and closing the walk afterward."""
 
 import gc
 import os
@@ -23,12 +23,17 @@ from fieldcam.values.events import Listener
 from fieldcam.values.state import CameraState
 
 SWITCH_S = 0.001
-"""How long one thread may keep the interpreter from the others: to save a picture it is
-asked for a dozen times, each of which may wait for so long behind a drawing screen."""
+"""The GIL switch interval.
+
+Saving a capture acquires the GIL a dozen times, and each may wait this long for the screen.
+"""
 COLLECT_AFTER = (700, 4, 25)
-"""Thresholds of the garbage collector. Each screen is thousands of objects: with Python's
-own, every second picture brings a full collection, and keys wait 40 to 80 ms for it. With
-these every thirtieth does; until then each picture leaves 0.2 MB of cycles."""
+"""The garbage collector's thresholds.
+
+Each screen has thousands of objects. With the defaults, every second capture triggers a full
+collection that delays keys by 40 to 80 ms. With these, every thirtieth does, and each capture
+leaves 0.2 MB of cycles until then.
+"""
 
 
 def run(
@@ -38,14 +43,15 @@ def run(
     models: Models | None = None,
     setup: SetUp | None = None,
 ) -> None:
-    """Run the app; whatever way it ends, the walk ends after it.
+    """Run the app, and close the walk however the app ends.
 
-    Raises Stopped where a signal ended it.
+    Raises:
+        SignalInterrupt: If a signal ended it.
     """
     sys.setswitchinterval(SWITCH_S)
     look = chosen_look(os.environ)
     if not look.colour:
-        # Textual's own sign; it is read when the app is made.
+        # Textual reads this when the app is created.
         os.environ["NO_COLOR"] = "1"
     look = in_theme(look, remembered_theme())
     ahead, own = FollowingAhead(), own_keys(TOGETHER)
@@ -61,7 +67,7 @@ def run(
     app.own_keymap = own.keymap
     app.sound = chosen_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
     app.manager = service_manager(os.environ)
-    gc.freeze()  # a full collection would go through all that was imported, while a key waits
+    gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
     gc.set_threshold(*COLLECT_AFTER)
     with ahead, ended_by_signals(app):
         try:
@@ -76,7 +82,7 @@ def run(
 
 
 def say(sentence: str) -> None:
-    """On the terminal that the screens gave back."""
-    with suppress(OSError):  # it may be closed
+    """Print a message to stderr, outside the screens."""
+    with suppress(OSError):  # The terminal may be closed.
         sys.stderr.write(f"{sentence}\n")
         sys.stderr.flush()

@@ -19,15 +19,18 @@ from fieldcam.values import DataKind
 
 
 def season_folder(data: Path | None) -> Path:
-    """DIR of `--data`, else a folder beside that of the demo's row."""
+    """Return the `--data` folder, or else a folder next to the demo's."""
     path = data_path(data, DataKind.SIMULATED)
     return path if data is not None else path.with_name(f"{path.name}-season")
 
 
 def keep_season(path: Path) -> None:
-    """Make the folder where there is none yet: whole, or not at all.
+    """Create the tutorial season atomically, unless it exists.
 
-    Raises BadInput where it holds something else.
+    It has three visits, the last of which is unfinished.
+
+    Raises:
+        InputError: If the folder holds something else.
     """
     if database_in(path).exists():
         return
@@ -44,7 +47,7 @@ def keep_season(path: Path) -> None:
 
 
 def walk_season(data: Path | None) -> None:
-    """Run the app on the season's last visit until the operator ends it."""
+    """Run the app on the season's last visit until the operator quits."""
     path = season_folder(data)
     with ExitStack() as stack:
         orchard = stack.enter_context(closing(OrchardProcess(plan_season)))
@@ -56,7 +59,7 @@ def walk_season(data: Path | None) -> None:
 
 
 def _write_beside(path: Path) -> None:
-    """In a process of its own, since sketching loads the image library."""
+    """Write the season in a subprocess, because rendering loads OpenCV."""
     keep_children_safe()
     with ProcessPoolExecutor(1, get_context("spawn")) as process:
         process.submit(_write, path).result()

@@ -1,6 +1,6 @@
-"""Writes the made-up season as a crew would have: pictures, decisions, sprays, calipers, notes.
+"""Generation of the tutorial season: captures, decisions, sprays, calipers and notes.
 
-The app's own process never imports this: sketching loads the image library.
+The UI process must not import this module, because rendering loads OpenCV.
 """
 
 from collections.abc import Iterator
@@ -45,18 +45,18 @@ NUMBERS = {
     Setting.PRICE_PER_FRUIT: 0.15,
 }
 GIRTHS_MM = (128, 141, 133, 126, 145, 138, 122, 130, 137, 119)
-"""Of the trunks, tree by tree."""
+"""The trunk girth of each tree."""
 SPRAYS = (("ATS", "1.5 %"), ("6-BA", "150 ppm"))
-"""Products and rates of the season's spray days."""
+"""The product and rate for each spray day."""
 CHECKED = (2, 11, 23, 34)
-"""Clusters that were measured by caliper too, on the first and on the last visit."""
+"""The clusters that were also measured by caliper on the first and last visits."""
 LOST_NOTE = "its card was lost, and this one hung in its place"
 FROST_NOTE = "Brown inside: frost in the night to 26 May."
 
 
 @dataclass(slots=True)
 class SeasonClock:
-    """Says the made-up time that it is set to."""
+    """A clock that returns the simulated time that it is set to."""
 
     at: datetime = FIRST_DAY + timedelta(days=season.SPRAY_DAYS[0])
 
@@ -66,7 +66,7 @@ class SeasonClock:
 
 
 def write_season(path: Path) -> None:
-    """A new data folder that holds it; what is at `path` when this is cut off is of no use."""
+    """Write the season to a new data folder. An interrupted run leaves an unusable folder."""
     clock = SeasonClock()
     with open_store(path, DataKind.SIMULATED, clock) as store:
         store.sign_in(OPERATOR)
@@ -75,16 +75,16 @@ def write_season(path: Path) -> None:
 
 @dataclass(frozen=True, slots=True)
 class _Taken:
-    """One picture of the season."""
+    """One capture of the season."""
 
     visit: int
-    """Counted from 0."""
+    """The visit's index, from 0."""
     cluster: int
     sketch: ClusterSketch
 
 
 class _Season:
-    """Rows in the order in which they were written."""
+    """A writer of the season's rows in chronological order."""
 
     def __init__(self, store: Store, clock: SeasonClock, plan: BlockPlan) -> None:
         self._store, self._clock, self._plan = store, clock, plan
@@ -127,7 +127,7 @@ class _Season:
             self._keep(visit, each)
 
     def _keep(self, visit: EntryId, taken: _Taken) -> None:
-        """A picture, its reading, and what was said of them."""
+        """Store a capture with its result and annotations."""
         store, sketch = self._store, taken.sketch
         tag_id = self._plan.clusters[taken.cluster].tag_id
         capture = store.save(

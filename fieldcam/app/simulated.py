@@ -1,4 +1,7 @@
-"""The app on the simulated orchard, with a data folder of its own."""
+"""The app without camera hardware: the simulated row, the tutorial season and replays.
+
+The virtual camera follows the operator along the route and can simulate faults on command.
+"""
 
 import os
 from collections.abc import Sequence
@@ -33,17 +36,17 @@ NEXT_DAY = "Started again, the demo goes on with its next day."
 
 @dataclass(frozen=True, slots=True)
 class OrchardWalk:
-    """What is walked of a simulated orchard."""
+    """A visit to a simulated orchard."""
 
     block: EntryId
     visit: EntryId
     day: date
     afterwards: str = ""
-    """What the screen also says once no cluster is due."""
+    """An extra hint shown when no cluster is due."""
 
 
 def walk_simulated_row(data: Path | None, seed: int, clusters: int, days: Sequence[int]) -> None:
-    """Run the app until the operator ends it; `data` is what `--data` said."""
+    """Run the app on a simulated row until the operator quits. `data` is the `--data` option."""
     path = data_path(data, DataKind.SIMULATED)
     with ExitStack() as stack:
         store = stack.enter_context(open_store(path, DataKind.SIMULATED))
@@ -64,7 +67,7 @@ def walk_orchard(
     data: Path | None,
     lines: Sequence[str] = (),
 ) -> None:
-    """Run the app on one visit until the operator ends it; `data` is what `--data` said."""
+    """Run the app on a simulated visit until the operator quits. `data` is the `--data` option."""
     found = (*startup_check(store).sentences, *unused_receiver(os.environ), *lines)
     set_up = SetUp(store, lambda: walk.day)
     set_up.sign_in(OPERATOR)
@@ -102,7 +105,7 @@ def _last_day(path: Path, days: Sequence[int]) -> str:
 def due_visit(
     store: Store, block: EntryId, first_day: date, days: Sequence[int]
 ) -> tuple[int, EntryId]:
-    """The first of the days on which something is left to do or to decide, else the last one."""
+    """Return the first day and visit that is not complete, or else the last one."""
     for day in days:
         visit = store.visit(block, first_day + timedelta(days=day))
         if not walk_route(store.database, visit).settled:

@@ -1,1 +1,1 @@
-"""Shows the following app in a browser; only this part imports aiohttp and textual-serve."""
+"""The read-only monitor in a browser. Only this package imports aiohttp and textual-serve."""

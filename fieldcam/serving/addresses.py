@@ -1,4 +1,4 @@
-"""Where the server listens, and whether a request was really meant for it."""
+"""Access control for the web server: its address, request checks and one-time codes."""
 
 import socket
 from contextlib import suppress
@@ -10,11 +10,11 @@ from aiohttp import web
 from fieldcam.errors import BadInput
 
 _ELSEWHERE = ("192.0.2.1", 9)
-"""An address kept for documentation: nothing is sent there."""
+"""An address reserved for documentation. No packet is sent to it."""
 
 
 def listen(host: str, port: int) -> socket.socket:
-    """A listening socket; port 0 takes one that is free."""
+    """Open a listening socket. Port 0 picks a free port."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
         return socket.create_server((host, port), family=family)
@@ -26,12 +26,12 @@ def listen(host: str, port: int) -> socket.socket:
 
 
 def is_for_this_machine_only(listener: socket.socket) -> bool:
-    """No other machine can connect there."""
+    """Return whether only this machine can connect."""
     return ip_address(listener.getsockname()[0]).is_loopback
 
 
 def page_address(listener: socket.socket) -> str:
-    """What is typed in the browser."""
+    """Return the URL to open in a browser."""
     host, port = listener.getsockname()[:2]
     if ip_address(host).is_unspecified:
         host = _own_address()
@@ -39,7 +39,7 @@ def page_address(listener: socket.socket) -> str:
 
 
 def is_own_name(host: str) -> bool:
-    """Whether a request names this machine, and not a name that somebody else made point to it."""
+    """Return whether a Host header names this machine, which prevents DNS rebinding."""
     with suppress(ValueError):
         name = urlsplit(f"//{host}").hostname or ""
         here = socket.gethostname().lower()
@@ -51,14 +51,14 @@ def is_own_name(host: str) -> bool:
 
 
 def is_own_origin(request: web.Request) -> bool:
-    """Whether it comes from a page of this server; browsers cannot hide it."""
+    """Return whether a request's Origin header, which pages cannot forge, is this server."""
     with suppress(ValueError):
         return urlsplit(request.headers.get("Origin", "")).netloc == request.host
     return False
 
 
 def _own_address() -> str:
-    """The address by which others on the network reach this machine."""
+    """Return this machine's address on the network."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, suppress(OSError):
         probe.connect(_ELSEWHERE)
         return str(probe.getsockname()[0])

@@ -7,24 +7,27 @@ from collections.abc import Callable
 
 DIGITS = 8
 TRIES = 10_000
-"""Wrong ones, before the code is another: rare enough that nobody can keep a code from being
-typed, and one in 10,000 that somebody guesses it before."""
+"""The number of wrong attempts after which the code changes.
+
+This is too many for an attacker to lock users out, and gives a 1 in 10,000 chance of guessing a
+code.
+"""
 WRONG_S = 1.0
-"""Nobody tries more than one code in this time from one address; others do not wait for it."""
+"""The minimum time between attempts from one address. Other addresses are not delayed."""
 
 
 class Gate:
-    """`show` is called with each new code."""
+    """Authentication by one-time codes that each admit one browser. `show` displays each code."""
 
     def __init__(self, show: Callable[[str], None], wrong_s: float = WRONG_S) -> None:
         self._show, self._wrong_s = show, wrong_s
         self._waiting: set[str] = set()
-        """Addresses that tried a wrong code just now."""
+        """The addresses that are locked out after a wrong code."""
         self._passes: list[str] = []
         self._renew()
 
     async def admit(self, typed: str, address: str) -> str | None:
-        """A pass for this browser, or None where it is another code, or was tried too soon."""
+        """Return a token for this browser, or None if the code is wrong or came too soon."""
         if address in self._waiting:
             return None
         if _same("".join(typed.split()), self._code):
@@ -42,7 +45,7 @@ class Gate:
         return None
 
     def knows(self, shown: str) -> bool:
-        """Whether this is a pass."""
+        """Return whether a token was issued by this gate."""
         return any([_same(shown, given) for given in self._passes])
 
     def _renew(self) -> None:
@@ -51,5 +54,5 @@ class Gate:
 
 
 def _same(left: str, right: str) -> bool:
-    """In a time that tells nothing of where they differ."""
+    """Compare two strings in constant time."""
     return hmac.compare_digest(left.encode(errors="replace"), right.encode(errors="replace"))

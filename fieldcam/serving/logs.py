@@ -10,7 +10,10 @@ _TALKERS = ("aiohttp", "asyncio", "textual")
 
 
 def keep_terminal_quiet(data: Path) -> None:
-    """Until the process ends; without a data folder that takes a log nothing is kept."""
+    """Send library logs to the data folder's serve.log, or discard them if it is unwritable.
+
+    This keeps requests from strangers off the operator's terminal.
+    """
     handler: logging.Handler = logging.NullHandler()
     with suppress(OSError):
         if data.is_dir():

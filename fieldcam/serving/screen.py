@@ -6,14 +6,14 @@ from contextlib import suppress
 from textual_serve.app_service import AppService
 
 ENDING_S = 3.0
-"""How long an app may take to end before it is killed."""
+"""The time that an app gets to exit before it is killed."""
 
 
 class Screen(AppService):
-    """Is gone for certain once it was stopped."""
+    """The app process for one browser, which is guaranteed to exit when stopped."""
 
     async def stop(self) -> None:
-        """Ask it to end; kill it when it does not, as when nobody reads what it writes."""
+        """Ask the app to exit, and kill it if it does not, as when its output is blocked."""
         with suppress(TimeoutError):
             await asyncio.wait_for(super().stop(), ENDING_S)
         if self._process is None:

@@ -1,4 +1,4 @@
-"""The web server: one page, and a following app of its own for each browser that opens it."""
+"""The web server, which runs a separate monitor app for each browser."""
 
 import asyncio
 import json
@@ -22,11 +22,11 @@ STATIC = Path(textual_serve.__file__).parent / "static"
 PASS = "fieldcam-pass"
 A_DAY_S = 86_400
 MAX_SCREENS = 4
-"""Browsers at a time, since each has a process."""
+"""The limit on concurrent browsers, since each has its own process."""
 ALIVE_S = 15.0
-"""How often a browser is asked whether it is still there."""
+"""The interval between WebSocket heartbeats."""
 CELLS = (10, 400)
-"""Fewest and most columns or rows that a browser may ask for."""
+"""The minimum and maximum number of columns or rows that a browser may request."""
 MAX_MESSAGE_BYTES = 1 << 16
 MAX_FORM_BYTES = 1 << 12
 HEADERS = {
@@ -40,16 +40,16 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class PhoneServer:
-    """Runs `command` for each browser; without a gate everybody may look."""
+    """A server that runs `command` for each browser. Without a gate, access is open."""
 
     def __init__(self, command: Sequence[str], gate: Gate | None) -> None:
-        # `exec` leaves no shell between this process and the app, which ends with its parent.
+        # `exec` removes the shell in between, so that the app exits with this process.
         self._command = f"exec {shlex.join(command)}"
         self.gate = gate
         self._open: dict[web.WebSocketResponse, Screen] = {}
 
     def application(self) -> web.Application:
-        """All routes, behind one guard."""
+        """Build the application with all routes behind the access check."""
         app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)
         app.router.add_get("/", self._page)
         app.router.add_get("/phone.js", self._script)
@@ -71,7 +71,7 @@ class PhoneServer:
         try:
             response = await handler(request)
         except (ValueError, LookupError, OSError):
-            # What a stranger sends may be anything; a browser that is gone needs no answer.
+            # The request may be malformed, or the browser may be gone.
             return _refusal("That cannot be answered.", status=400)
         if not response.prepared:
             response.headers.update(HEADERS)
@@ -88,7 +88,7 @@ class PhoneServer:
         return web.Response(text=_read("phone.js"), content_type="text/javascript")
 
     async def _here(self, request: web.Request) -> web.Response:
-        """The page asks for this to know whether what it shows is of now."""
+        """Answer the page's check that the server is still reachable."""
         return web.Response(status=204)
 
     async def _code(self, request: web.Request) -> web.Response:
@@ -127,7 +127,7 @@ class PhoneServer:
             async for message in socket:
                 await _pass_on(message, screen)
         finally:
-            # Whoever cancels this because the browser is gone must not spare the app.
+            # Stop the app even if this handler is canceled because the browser left.
             await asyncio.shield(self._end(socket))
         return socket
 
@@ -144,7 +144,7 @@ class PhoneServer:
 
 
 def run(server: PhoneServer, listener: Socket) -> None:
-    """Serve until SIGINT or SIGTERM; all apps have ended when this returns."""
+    """Serve until SIGINT or SIGTERM, and return once all apps have exited."""
     application = server.application()
     web.run_app(
         application, sock=listener, print=None, access_log=None, shutdown_timeout=2 * ENDING_S
@@ -160,7 +160,7 @@ def _read(name: str) -> str:
 
 
 def _cells(number: object) -> int:
-    """Columns or rows as a browser gives them, within reason."""
+    """Parse a browser's column or row count and clamp it to the allowed range."""
     try:
         found = int(str(number))
     except ValueError:
@@ -169,7 +169,7 @@ def _cells(number: object) -> int:
 
 
 async def _pass_on(message: WSMessage, screen: Screen) -> None:
-    """What textual-serve's script sends; anything else is ignored."""
+    """Forward input and resize messages from textual-serve's script, ignoring all others."""
     try:
         document = json.loads(message.data) if message.type is WSMsgType.TEXT else None
     except ValueError:

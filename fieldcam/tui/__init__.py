@@ -1,1 +1,1 @@
-"""Screens and widgets of the app; only this part imports Textual."""
+"""The terminal user interface. Only this package imports Textual."""

@@ -1,4 +1,4 @@
-"""The app: holds the walk, the last state and the log, and passes on what it hears."""
+"""The main app, which owns the walk, its latest state and the log, and opens the screens."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime
@@ -65,7 +65,7 @@ ScrollBar.renderer = PlainBar
 
 
 class FieldcamApp(OpeningApp):
-    """`start` makes the walk, which tells what happens to the listener it is given."""
+    """The field app. `start` creates a walk that sends its events to the given listener."""
 
     TITLE = "fieldcam"
     CSS_PATH: ClassVar[list[str | PurePath]] = ["page.tcss", "buttons.tcss"]
@@ -103,11 +103,11 @@ class FieldcamApp(OpeningApp):
         setup: SetUp | None = None,
         remember: Callable[[str], None] = lambda theme: None,
     ) -> None:
-        """`lines` are what the log begins with, such as what the start-up check found.
+        """Create the app.
 
-        `tricks` are more commands of the palette.
-        With a `setup`, `start` makes the walk of its visit. `remember` keeps the theme that
-        was chosen.
+        `lines` are the initial log messages, and `extra_commands` are added to the palette. With
+        `setup`, `start` creates the walk for its current visit. `save_theme` stores the chosen
+        theme.
         """
         super().__init__(look, models, lines)
         self._start, self._setup, self.remember = start, setup, remember
@@ -115,13 +115,13 @@ class FieldcamApp(OpeningApp):
         self.sound: Sound = Silence() if sound is None else sound
         self.manager = ServiceManager()
         self.own_keymap: Mapping[str, str] = {}
-        """Keys by command, where they are not the usual ones."""
+        """The custom keys by command."""
         self._doubts = Doubts(self, self._tell)
         self._days = (
             None if setup is None else DayQuestions(self, setup, self._open_visit, self._tell)
         )
         self._first_news: News | None = None
-        """What the next walk begins with."""
+        """The first message of the next walk."""
         self._standing = News("")
         self._tricks = tuple(tricks)
         for theme in themes.ALL:
@@ -144,14 +144,14 @@ class FieldcamApp(OpeningApp):
         self._attend()
 
     def on_key(self, event: Key) -> None:
-        """A letter that nothing else took means the same with Shift or Caps Lock."""
+        """Treat an unhandled uppercase letter as lowercase, for Shift and Caps Lock."""
         if event.character is not None and event.character.isalpha() and event.character.isupper():
             event.stop()
             self.simulate_key(event.character.lower())
 
     def _heard(self, event: events.LiveEvent) -> None:
         if isinstance(event, events.WalkCrashed):
-            raise event.error  # ends the app; the next start resumes the walk
+            raise event.error  # This ends the app. The next start resumes the walk.
         if isinstance(event, events.Changed):
             self._show(event.state)
         elif isinstance(event, events.Doubted):
@@ -169,20 +169,20 @@ class FieldcamApp(OpeningApp):
             self.leave_aim()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """What belongs to a walk waits for one; a screen without room only ends or helps."""
+        """Disable walk actions without a walk, and all but quit and help if the window is small."""
         screen = self.screen_stack[-1] if self.screen_stack else None
         if isinstance(screen, FullScreen) and screen.too_small:
             return action in WITHOUT_ROOM
         return self.walk is not None or action not in OF_THE_WALK
 
     def action_set_up(self) -> None:
-        """The Set-up screen, from any other one but a question."""
+        """Open the Set-up screen, unless a dialog is open."""
         if self._setup is not None and isinstance(self.screen, Page):
             self.back_to_walk()
             self.push_screen(SetUpScreen(self._setup, self._hear))
 
     def action_walk(self) -> None:
-        """The walk of the block that is set up; where the day is doubtful it is asked for."""
+        """Go to the walk of the current block, asking first if the date is implausible."""
         setup = self._setup
         if setup is None or self._days is None:
             self.back_to_walk()
@@ -196,44 +196,48 @@ class FieldcamApp(OpeningApp):
             self.back_to_walk()
 
     def action_learn_key(self) -> None:
+        """Ask for a remote control's key and use it as the shutter."""
         self.push_screen(LearnKey(), self._learned)
 
     def action_end(self) -> None:
-        """Asked about, as its key lies beside others; Ctrl+Q is not."""
+        """Quit after confirmation, because Q is easy to hit by accident."""
         if isinstance(self.screen, FullScreen) and self.screen.too_small:
             self.exit()
         elif isinstance(self.screen, FullScreen):
             self.push_screen(AskYes(END), lambda yes: self.exit() if yes else None)
 
     def action_switch_theme(self) -> None:
+        """Switch between the day and night themes."""
         self.theme = themes.OTHER.get(self.theme, self._look.theme)
         self.remember(self.theme)
         if self.state is not None:
-            # Only then does Textual know the theme's colours, of which bars are drawn.
+            # The bars use theme colors, which Textual updates only after this handler.
             self.call_next(self._show, self.state)
 
     def action_restart_analysis(self) -> None:
+        """Restart the analysis worker."""
         if self.walk is not None:
             self.walk.do(RestartAnalysis())
 
     def action_help_quit(self) -> None:
-        """Ctrl+C, which most people press without thinking; on the line of the screen."""
+        """Explain how to quit when Ctrl+C is pressed."""
         self._tell(News(HOW_TO_END))
 
     def action_command_palette(self) -> None:
-        """Textual's own, with a prompt that every font can show."""
+        """Open the command palette with a prompt that any font can display."""
         if isinstance(self.screen, Page):
             self.push_screen(CommandPalette(placeholder="Search for commands"))
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
+        """Return the commands for the palette."""
         return palette_commands(self, screen, self._tricks, self._play)
 
     def _begin_walk(self) -> None:
-        """In place of all screens."""
+        """Start a walk and replace all screens with its Walk screen."""
         while len(self.screen_stack) > 1:
             self.pop_screen()
         self.walk = self._start(self._hear)
-        # What it has fired at on another visit is to be taken again.
+        # Forget the clusters that were captured automatically on the previous visit.
         self.automatic = Automatic(self.automatic.on)
         self.push_screen(self.dressed(WalkScreen(self.walk)))
         if self._setup is not None:
@@ -245,7 +249,7 @@ class FieldcamApp(OpeningApp):
             self._first_news = None
 
     def _attend(self) -> None:
-        """Nobody may sit here: systemd hears that the app is well, the screen what systemd did."""
+        """Report readiness to systemd, and start the watchdog and unit message timers."""
         self.manager.tell(Word.READY)
         if self.manager.feed_every_s is not None:
             self.set_interval(self.manager.feed_every_s, self._feed)
@@ -260,7 +264,7 @@ class FieldcamApp(OpeningApp):
             self._tell(News(sentence))
 
     def look_at_the_calendar(self) -> None:
-        """The app may be left open over days, with the lid closed; what is typed is let be."""
+        """Ask about a date change unless a dialog is open. The app may stay open for days."""
         if isinstance(self.screen, FullScreen):
             self._ask_once_the_day_is_over()
 
@@ -269,7 +273,7 @@ class FieldcamApp(OpeningApp):
             self._days.once_the_day_is_over()
 
     def _open_visit(self, day: date, first_news: News | None = None) -> None:
-        """A walk of this day; it begins with the news."""
+        """Open the visit of a day and start its walk, optionally with a first message."""
         if self._setup is None:
             return
         self._first_news = first_news
@@ -282,7 +286,7 @@ class FieldcamApp(OpeningApp):
 
     @work(thread=True, group="walk")
     def _change_walk(self) -> None:
-        """The last walk saves what was asked for first, which may take a moment."""
+        """Close the previous walk, which may need a moment to save, and start the next."""
         if self.walk is not None:
             self.walk.close()
         self.call_later(self._begin_walk)
@@ -292,7 +296,7 @@ class FieldcamApp(OpeningApp):
         self._hear(carried_out(change, self._change))
 
     def _hear(self, event: events.LiveEvent) -> None:
-        """In the walk's threads, where nothing else of the app may be touched."""
+        """Forward an event from a walk thread to the UI thread."""
         self.call_later(self._heard, event)
 
     def _learned(self, key: str | None) -> None:
@@ -339,4 +343,4 @@ TOGETHER = tuple(
     ]
     for screen in (WalkScreen, AimScreen)
 )
-"""The commands before a cluster, of which no two may have one key."""
+"""The bindings of the Walk and Aim screens, within each of which keys must be unique."""

@@ -1,7 +1,7 @@
-"""Ends an app in good order when a signal asks for it.
+"""The base class of all apps, with orderly key handling and clean shutdown on signals.
 
-Textual hears no signal but Ctrl-C's: the others would kill it at once and leave the
-terminal in raw mode, on the alternate screen.
+Textual handles only Ctrl+C. Any other signal would kill it and leave the terminal in raw mode on
+the alternate screen.
 """
 
 import asyncio
@@ -29,10 +29,9 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 
 
 class Output:
-    """A terminal's output that may go away; without one nothing is written.
+    """A terminal output stream that ignores write errors and falls back to ASCII.
 
-    Textual's writing thread would die of the error, and the app wait for it for ever.
-    A terminal without UTF-8 gets ASCII only.
+    If the terminal closed, Textual's writer thread would otherwise die and the app would hang.
     """
 
     def __init__(self, terminal: TextIO) -> None:
@@ -40,19 +39,22 @@ class Output:
         self._has_utf8 = has_utf8(os.environ) and terminal.encoding.lower() in ("utf-8", "utf8")
 
     def write(self, text: str) -> None:
+        """Write text, converted to ASCII if the terminal lacks UTF-8."""
         with suppress(OSError):
             self._terminal.write(text if self._has_utf8 else in_ascii(text))
 
     def flush(self) -> None:
+        """Flush the terminal, ignoring errors."""
         with suppress(OSError):
             self._terminal.flush()
 
     def fileno(self) -> int:
+        """Return the terminal's file descriptor."""
         return self._terminal.fileno()
 
 
 def _forgiving(encoding: str) -> Callable[[], IncrementalDecoder]:
-    """In place of Textual's strict one: a key of another encoding would end the app."""
+    """Return a lenient decoder, because a key in another encoding crashes Textual's."""
     return partial(getincrementaldecoder(encoding), errors="replace")
 
 
@@ -60,27 +62,29 @@ vars(linux_driver)["getincrementaldecoder"] = _forgiving
 
 
 class TerminalDriver(LinuxDriver):
-    """Textual's own, for a terminal that may be closed."""
+    """Textual's Linux driver, made tolerant of a closed terminal."""
 
     def start_application_mode(self) -> None:
-        assert sys.__stderr__ is not None  # the app is run at a terminal only
+        """Start application mode with the error-tolerant output stream."""
+        assert sys.__stderr__ is not None  # The app always runs in a terminal.
         self._file = cast(Any, Output(sys.__stderr__))
         super().start_application_mode()  # type: ignore[no-untyped-call]
 
 
 class EndableApp(KeysInTurn[Result], Generic[Result]):
-    """An app that can be told to end at any moment, also before it runs."""
+    """An app that can be asked to exit at any time, even before it runs."""
 
     _loop_of_app: asyncio.AbstractEventLoop | None = None
     _is_to_end = False
 
     def __init__(self, ansi_color: bool | None = None) -> None:
-        """With `ansi_color` the terminal's own colours are left alone."""
+        """Create the app. With `ansi_color`, the terminal's own colors are kept."""
         if not os.environ.get("NO_COLOR"):
-            os.environ.pop("NO_COLOR", None)  # Textual would follow an empty one too
+            os.environ.pop("NO_COLOR", None)  # Textual would honor even an empty value.
         super().__init__(ansi_color=ansi_color)
 
     def get_driver_class(self) -> type[Driver]:
+        """Return the driver class, substituting `TerminalDriver` for the Linux driver."""
         found = super().get_driver_class()
         return TerminalDriver if found is LinuxDriver else found
 
@@ -90,29 +94,29 @@ class EndableApp(KeysInTurn[Result], Generic[Result]):
             self.exit()
 
     def end_soon(self) -> None:
-        """May be called from the handler of a signal."""
+        """Ask the app to exit. This is safe to call from a signal handler."""
         self._is_to_end = True
         if self._loop_of_app is not None:
             self._loop_of_app.call_soon_threadsafe(self.exit)
 
     def action_help_quit(self) -> None:
-        """Ctrl+C does nothing here; Textual's own answer covers the buttons."""
+        """Ignore Ctrl+C, because Textual's notification would cover the buttons."""
 
     def raise_defect(self) -> None:
-        """To be called when it has run; raises where it ended in the middle, and why."""
+        """Raise RuntimeError with the cause if the app crashed. Call this after `run`."""
         if self.return_code:
             error = self._exception
             cause = error.error if isinstance(error, WorkerFailed) else error
             raise RuntimeError("The screen ended in the middle.") from cause
 
     def _fatal_error(self) -> None:
-        """Without Textual's traceback on the terminal; the log gets it by `raise_defect`."""
+        """Exit without printing a traceback. `raise_if_crashed` passes it on to the log."""
         self._close_messages_no_wait()
 
 
 @contextmanager
 def ended_by_signals(app: EndableApp[Any]) -> Iterator[None]:
-    """Signals end the app, and only the app; raises Stopped after it where one came."""
+    """Make signals exit the app, and then raise SignalInterrupt if one arrived."""
     heard: list[int] = []
 
     def hear(number: int, frame: FrameType | None) -> None:
@@ -124,7 +128,7 @@ def ended_by_signals(app: EndableApp[Any]) -> Iterator[None]:
         yield
     except OSError:
         if signal.SIGHUP not in heard:
-            raise  # else the last words had no terminal to go to
+            raise  # After SIGHUP, write errors are expected because the terminal is gone.
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)

@@ -13,7 +13,7 @@ CHOICES = {
 
 
 def not_followed(environ: Mapping[str, str]) -> Iterator[str]:
-    """A sentence for each variable whose value is none of its choices."""
+    """Yield a warning for each environment variable whose value is not one of its choices."""
     for variable, choices in CHOICES.items():
         named = environ.get(variable, "")
         if named and named not in choices:

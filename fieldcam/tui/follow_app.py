@@ -1,4 +1,4 @@
-"""The app of a follower: a phone's browser, or another terminal; it only looks."""
+"""The read-only monitor app, for a phone's browser or a second terminal."""
 
 import os
 from collections.abc import Callable
@@ -15,11 +15,11 @@ from fieldcam.values.events import Previewed
 from fieldcam.values.state import WalkState
 
 ORPHAN_S = 2.0
-"""How often it looks whether whoever started it is still there."""
+"""The interval at which the app checks that its parent process is alive."""
 
 
 class FollowApp(EndableApp[None]):
-    """`start` begins to tell what is seen to whom it is given, and gives what ends that."""
+    """The monitor. `start` subscribes a callback to updates and returns a stop function."""
 
     TITLE = "fieldcam"
     CSS_PATH: ClassVar[list[str | PurePath]] = ["page.tcss", "buttons.tcss"]
@@ -50,7 +50,7 @@ class FollowApp(EndableApp[None]):
             self._stop()
 
     def _told(self, sight: Sight) -> None:
-        """In the follower's thread, where nothing of the app may be touched."""
+        """Forward an update from the monitor thread to the UI thread."""
         self.call_later(self._see, sight)
 
     def _see(self, sight: Sight) -> None:
@@ -66,15 +66,17 @@ class FollowApp(EndableApp[None]):
                 self._show()
 
     def action_other_screen(self) -> None:
+        """Switch between the Walk and Aim screens."""
         self._turn_to(FollowWalk if isinstance(self.screen, FollowAim) else FollowAim)
 
     def action_switch_theme(self) -> None:
+        """Switch between the day and night themes."""
         self.theme = OTHER.get(self.theme, DARK.name)
-        # Only then does Textual know the theme's colours, of which bars are drawn.
+        # The bars use theme colors, which Textual updates only after this handler.
         self.call_next(self._show)
 
     def _turn_to(self, kind: type[FollowScreen]) -> None:
-        # Not waited for, since the screen that goes may have asked for it.
+        # Not awaited, because the outgoing screen may be the caller.
         self.switch_screen(kind(self._sight, self._preview))
         self.call_after_refresh(self._show)
 
@@ -83,13 +85,13 @@ class FollowApp(EndableApp[None]):
             self.screen.show(self._sight, self._preview)
 
     def _end_with_parent(self) -> None:
-        """A browser's server that was killed leaves nobody to tell this to."""
+        """Exit if the parent process, such as the web server, was killed."""
         if os.getppid() != self._starter:
             self.exit()
 
 
 def follow(data: Path) -> None:
-    """Show the walk in this terminal, or in the browser that this process was started for."""
+    """Monitor the walk in this terminal, or in the browser that this process serves."""
     app = FollowApp(lambda tell: Follower(data, tell).close)
     with ended_by_signals(app):
         app.run()

@@ -1,6 +1,8 @@
-"""What the keys of a screen do, by their plain names: for the help page and the palette.
+"""Key bindings: their display names, the shutter keys and custom keys from `keys.toml`.
 
-The plain name of a binding is its tooltip; its description is the word in the footer.
+A binding's tooltip is its name on the help page and in the palette, and its description is the
+label in the footer. Each line of `keys.toml` assigns keys to a command, which is named after its
+footer label.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,9 +19,9 @@ CHOOSE = (
     Binding("up", "choose(-1)", "Fruitlet above", show=False, tooltip="Choose the fruitlet above"),
     Binding("down", "choose(1)", "Fruitlet below", show=False, tooltip="Choose the fruitlet below"),
 )
-"""Where fruitlets are listed; to stand among the keys of each screen."""
+"""The bindings shared by all screens that list fruitlets."""
 WAYS_OUT = {"escape": "Back", "q": "Quit", "ctrl+q": "Quit", "ctrl+c": "How to end"}
-"""Keys that no other command may have, and what they do on every screen."""
+"""The reserved keys, with their function on every screen."""
 _NAMES = {
     "space": "Space",
     "enter": "Enter",
@@ -29,23 +31,23 @@ _NAMES = {
     "question_mark": "?",
 }
 _MOVED: ContextVar[Mapping[str, str]] = ContextVar("moved", default=MappingProxyType({}))
-"""Names of keys by that of the usual one, for the app that runs."""
+"""The running app's custom key names by default key name."""
 
 
 @dataclass(frozen=True, slots=True)
 class KeyCommand:
-    """One command of a screen, or of the whole app."""
+    """A command of a screen or of the whole app."""
 
     key: str
-    """The first of those that do the same, as it is called on a keyboard."""
+    """The display name of its first key."""
     name: str
     action: str
     node: DOMNode
-    """Where the action belongs to."""
+    """The node that owns the action."""
 
 
 def key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
-    """Those with a plain name, in the order of the screen, then of the app."""
+    """Return the commands that have a tooltip, the screen's before the app's."""
     found: dict[tuple[str, str], KeyCommand] = {}
     for active in screen.active_bindings.values():
         binding = active.binding
@@ -59,19 +61,19 @@ def key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
 
 
 def key_of(screen: Screen[object], action: str) -> str:
-    """The first key of an action of the screen or the app; empty where it has none now."""
+    """Return the name of an action's first key, or an empty string if it has none."""
     bindings = (active.binding for active in screen.active_bindings.values())
     found = (b for b in bindings if b.action.removeprefix("app.") == action)
     return next((binding.key_display or key_name(binding.key) for binding in found), "")
 
 
 def key(usual: str) -> str:
-    """For sentences: the name of the key that does now what this one usually does."""
+    """Return the name of the key that currently replaces a default key, for messages."""
     return _MOVED.get().get(usual, usual)
 
 
 def move_keys(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> None:
-    """From now on the sentences of this app name the keys of its keymap."""
+    """Make `get_key_label` use the custom keys of this keymap."""
     moved = (each for each in bindings if each.id in keymap)
     _MOVED.set({_first(each.key): _first(keymap[each.id or ""]) for each in moved})
 
@@ -81,7 +83,7 @@ def _first(keys: str) -> str:
 
 
 def key_name(key: str) -> str:
-    """Of letters that every font has."""
+    """Return a key's display name in ASCII."""
     if key.startswith("ctrl+"):
         return f"Ctrl+{key[-1].upper()}"
     is_capital = len(key) == 1 or fullmatch(r"f\d+", key)

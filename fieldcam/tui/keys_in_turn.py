@@ -13,18 +13,22 @@ from textual.dom import DOMNode
 from textual.events import Event, Key, Paste
 
 ROUNDS = 3
-"""From the focus up to the app: the key, what its widget says of it, and the screen that opens."""
+"""The passes from the focused widget to the app: the key, its message and a new screen."""
 MAX_TURN_S = 2.0
-"""A widget that never answers must not take the keyboard with it."""
+"""A widget that never responds must not block the keyboard."""
 
 
 class KeysInTurn(App[ReturnType], Generic[ReturnType]):
-    """A key waits until the one before it has had its effect."""
+    """An app in which each key waits until the previous one has taken effect.
+
+    Textual would send a whole burst of keys, as from a slow connection, to the widget that had the
+    focus before the first.
+    """
 
     def __init__(self, ansi_color: bool | None = None) -> None:
         super().__init__(ansi_color=ansi_color)
         self._typed: deque[Key | Paste] = deque()
-        """The first one is on its way."""
+        """The queued keys. The first one is being processed."""
 
     async def on_event(self, event: Event) -> None:
         if isinstance(event, Key | Paste) and not event.is_forwarded:
@@ -35,7 +39,7 @@ class KeysInTurn(App[ReturnType], Generic[ReturnType]):
             await super().on_event(event)
 
     def simulate_key(self, key: str) -> None:
-        """It stands for the key that is on its way, so it goes before those that wait."""
+        """Queue a key ahead of the waiting ones, because it replaces the current key."""
         if self._typed:
             self._typed.insert(1, Key(key, None))
         else:
@@ -57,7 +61,7 @@ class KeysInTurn(App[ReturnType], Generic[ReturnType]):
             yield from (self.focused or self.screen).ancestors_with_self
 
     def _queue_behind(self, key: Event, way: Iterator[DOMNode]) -> None:
-        """Behind all that each of them has to do; those that are closed are passed over."""
+        """Wait behind each node's pending messages in turn, skipping closed nodes."""
         if not any(node.call_later(self._queue_behind, key, way) for node in way):
             self.call_later(self._end_turn, key)
 

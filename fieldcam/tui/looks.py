@@ -1,7 +1,12 @@
-"""How the app looks on this terminal: its colours, and how pictures are shown.
+"""The app's appearance on a terminal: color themes and the way images are drawn.
 
-`FIELDCAM_PICTURES` says `kitty`, `sixel`, `blocks`, `cells` or `none`; without it the
-terminal is asked where the extra `pictures` is installed, else half blocks are taken.
+`FIELDCAM_PICTURES` may be `kitty`, `sixel`, `blocks`, `cells` or `none`. If it is unset, the
+terminal is queried when the `pictures` extra is installed, and half blocks are used otherwise.
+
+Status colors have a contrast of at least 7:1. Green is good, yellow needs an answer, red is bad or
+excluded, and blue is selected or in progress. White and gray are neutral. The 16-color Linux
+console has its own themes, because its red lacks contrast and only black is dark enough on its
+gray.
 """
 
 import sys
@@ -20,27 +25,27 @@ LIBRARY = "textual_image"
 
 
 class PictureStyle(StrEnum):
-    """What a picture is made of."""
+    """The way in which images are drawn."""
 
     KITTY = "kitty"
-    """Pixels, by kitty's protocol."""
+    """Pixels, using the kitty graphics protocol."""
     SIXEL = "sixel"
-    """Pixels, as xterm, foot, WezTerm and others take them."""
+    """Sixel graphics, supported by xterm, foot, WezTerm and others."""
     BLOCKS = "blocks"
-    """Two pixels a cell."""
+    """Two pixels per cell."""
     CELLS = "cells"
-    """One pixel a cell, which needs no glyph."""
+    """One pixel per cell, which needs no special glyph."""
     NONE = "none"
-    """Numbers only."""
+    """No images."""
 
 
 PIXELS = (PictureStyle.KITTY, PictureStyle.SIXEL)
-"""What the extra `pictures` draws."""
+"""The styles that need the `pictures` extra."""
 
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """What fits one terminal."""
+    """The display settings for a terminal."""
 
     pictures: PictureStyle = PictureStyle.BLOCKS
     theme: str = DARK.name
@@ -48,7 +53,7 @@ class Look:
 
 
 def ask_terminal() -> PictureStyle:
-    """What the terminal can draw; only before the app starts, as it reads the answer."""
+    """Query the terminal's graphics support. This reads stdin, so call it before the app runs."""
     at_a_terminal = all(stream.isatty() for stream in (sys.stdin, sys.stdout))
     if not at_a_terminal or find_spec(LIBRARY) is None:
         return PictureStyle.BLOCKS
@@ -59,7 +64,7 @@ def ask_terminal() -> PictureStyle:
 
 
 def chosen_look(environ: Mapping[str, str], ask: Callable[[], PictureStyle] = ask_terminal) -> Look:
-    """What the environment says; `ask` is called where it leaves the choice."""
+    """Choose the appearance from the environment, calling `ask` if it leaves the style open."""
     terminal = environ.get("TERM", "")
     if environ.get("NO_COLOR") or terminal in ("dumb", "unknown") or terminal.startswith("vt"):
         return Look(PictureStyle.NONE, colour=False)
@@ -77,12 +82,12 @@ def chosen_look(environ: Mapping[str, str], ask: Callable[[], PictureStyle] = as
 
 
 def in_theme(look: Look, theme: str | None) -> Look:
-    """In the theme that was chosen last, where this terminal has it."""
+    """Apply the saved theme if it is this terminal's alternative theme."""
     return replace(look, theme=theme) if theme == OTHER[look.theme] else look
 
 
 def _load() -> None:
-    """The library asks the terminal for the size of its cells, which no running app can."""
+    """Import the image library, which queries the cell size and so must precede the app."""
     if find_spec(LIBRARY) is None:
         raise ExtraMissing(
             "Pictures in pixels need the extra `pictures`.",

@@ -14,7 +14,12 @@ from fieldcam.tui.screens.page import FullScreen
 
 
 class NavigationGuard:
-    """Asks before the key that opened a screen runs one of the screen's `DATA_ACTIONS`."""
+    """A guard that asks before the key that opened a screen runs one of its `DATA_ACTIONS`.
+
+    Screens reuse keys: 2 opens the comparison and rematches a fruitlet there, and Enter goes from
+    the route to the Walk screen and accepts a photo there. Custom keys add more such pairs. A key
+    that bounces, or is pressed again to go back, must not change data unnoticed.
+    """
 
     def __init__(self, app: App[None]) -> None:
         self._app = app

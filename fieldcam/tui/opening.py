@@ -28,10 +28,10 @@ LOG_LINES = 500
 
 
 class OpeningApp(EndableApp[None]):
-    """An app of screens over a walk; which walk that is, and what it tells, is another's."""
+    """The base of the app, which opens screens over a walk that its subclass manages."""
 
     def __init__(self, look: Look, models: Models | None, lines: Iterable[str]) -> None:
-        # Without colours the terminal's own are left alone; bold and reverse stay.
+        # Without color, keep the terminal's own colors. Bold and reverse video still work.
         super().__init__(ansi_color=None if look.colour else True)
         self._look, self._models = look, models
         self.walk: Walk | None = None
@@ -39,49 +39,58 @@ class OpeningApp(EndableApp[None]):
         self.automatic = Automatic()
         self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
         self._known: KnownBlocks = {}
-        """What the Growth screen has followed so far."""
+        """The clusters that the Growth screen has tracked so far."""
         self.navigation_guard = NavigationGuard(self)
 
     def intercept_key(self, key: str) -> bool:
+        """Let the navigation guard intercept a key."""
         return self.navigation_guard.intercept(key)
 
     def action_route(self) -> None:
+        """Open the Route screen."""
         self.open_page(RouteScreen)
 
     def action_aim(self) -> None:
+        """Open the Aim screen."""
         if not isinstance(self.screen, AimScreen):
             self.open_page(lambda walk, state: AimScreen(walk, state, self.automatic))
 
     def action_cluster(self) -> None:
+        """Open the Cluster screen."""
         back = "app.growth" if isinstance(self.screen, GrowthScreen) else "app.pop_screen"
         self.open_page(lambda walk, state: ClusterScreen(walk, state, back))
 
     def action_two_days(self) -> None:
+        """Open the Two days screen."""
         over_walk = isinstance(self.screen, WalkScreen)
         match = self.screen.asked_match if isinstance(self.screen, GrowthScreen) else None
         self.open_page(lambda walk, state: TwoDaysScreen(walk, state, over_walk, match))
 
     def action_block(self) -> None:
+        """Open the Block screen."""
         self.open_page(BlockScreen)
 
     def action_growth(self) -> None:
+        """Open the Growth screen."""
         match = self.screen.match if isinstance(self.screen, TwoDaysScreen) else None
         self.open_page(lambda walk, state: GrowthScreen(walk, state, self._known, match))
 
     def action_device(self) -> None:
+        """Open the Device screen."""
         self.open_page(lambda walk, state: DeviceScreen(walk, state, self._models))
 
     def action_log(self) -> None:
+        """Open the Log screen."""
         self.open_page(lambda walk, state: LogScreen(walk, state, self.log_lines))
 
     def action_help(self) -> None:
-        """What the screen that is open is for, and its keys."""
+        """Show the purpose and keys of the current screen."""
         screen = self.screen
         about = screen.about if isinstance(screen, FullScreen) else ""
         self.push_screen(HelpScreen(about, key_commands(screen)))
 
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
-        """Over the Walk or Aim screen, to which Escape goes back; never over a question."""
+        """Open a page over the Walk or Aim screen, unless a dialog is open."""
         if isinstance(self.screen, SetUpScreen):
             self.back_to_walk()
         if self.walk is None or not isinstance(self.screen, Page):
@@ -94,22 +103,24 @@ class OpeningApp(EndableApp[None]):
             self.switch_screen(page)
 
     def back_to_walk(self) -> None:
+        """Close all screens above the Walk screen."""
         while self.walk is not None and not isinstance(self.screen, WalkScreen):
             self.pop_screen()
         if self.walk is not None:
             self.walk.do(Refresh())
 
     def leave_aim(self) -> None:
-        """What came of the picture is on the Walk screen."""
+        """Close the Aim screen, because the Walk screen shows the new capture."""
         if isinstance(self.screen, AimScreen):
             self.pop_screen()
 
     def dressed(self, page: Page) -> Page:
+        """Apply this terminal's image style to a page and return the page."""
         page.pictures = self._look.pictures
         return page
 
     @property
     def frames(self) -> list[FullScreen]:
-        """Those that can be filled: one that is opened while the app ends gets no widgets."""
+        """The open screens that have widgets. A screen opened during shutdown has none."""
         found = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
         return [frame for frame in found if frame.is_mounted and frame.children]

@@ -18,40 +18,40 @@ from fieldcam.user_folders import UserFolder, user_folder
 from fieldcam.words import number_of
 
 Screens = Sequence[Sequence[Binding]]
-"""For each screen the commands that are there together."""
+"""The bindings that are active together on each screen."""
 _KNOWN = frozenset(key.value for key in Keys)
 MAX_TOLD = 5
-"""Problems; a file of something else has one in each line."""
+"""The limit on reported problems, since an unrelated file has one on every line."""
 _SPELLED = {
     **{alias: key for key, aliases in KEY_ALIASES.items() for alias in aliases},
     **{"esc": "escape", "pgup": "pageup", "pgdn": "pagedown", "return": "enter"},
 }
-"""Terminals send Enter for Ctrl+M, and the like."""
+"""Key aliases. For example, terminals send Enter for Ctrl+M."""
 
 
 @dataclass(frozen=True, slots=True)
 class OwnKeys:
-    """What the file says, as far as it can be done."""
+    """The valid part of `keys.toml`."""
 
     keymap: Mapping[str, str] = field(default_factory=dict)
-    """Keys by the id of a binding, as Textual takes them."""
+    """The keys by binding ID, in Textual's format."""
     problems: tuple[str, ...] = ()
-    """Sentences on what is not followed: a command keeps its usual key then."""
+    """Messages about ignored lines, whose commands keep their default keys."""
 
 
 def movable(*bindings: Binding) -> list[BindingType]:
-    """Commands that may get other keys, each named by its word in the footer."""
+    """Make bindings configurable by giving each an ID derived from its footer label."""
     return [replace(each, id=_named(each.description)) for each in bindings]
 
 
 def own_keys(screens: Screens) -> OwnKeys:
-    """Those of whoever runs this."""
+    """Load the current user's custom keys."""
     folder = user_folder(UserFolder.CONFIG)
     return OwnKeys() if folder is None else read_keys(folder / "fieldcam" / "keys.toml", screens)
 
 
 def read_keys(path: Path, screens: Screens) -> OwnKeys:
-    """None where there is no such file; a line that is wrong costs itself only."""
+    """Read custom keys, skipping invalid lines. A missing file gives no custom keys."""
     try:
         lines = path.read_text(encoding="utf-8-sig").splitlines()
     except FileNotFoundError:
@@ -80,7 +80,7 @@ def read_keys(path: Path, screens: Screens) -> OwnKeys:
 
 
 def _statement(line: str, number: int) -> dict[str, object]:
-    """One command with its keys; none where the line is empty or a remark."""
+    """Parse one line, which may be empty or a comment."""
     try:
         found = tomllib.loads(line)
     except tomllib.TOMLDecodeError:
@@ -104,7 +104,7 @@ def _command(name: str, screens: Screens) -> str:
 
 
 def _keys(name: str, value: object) -> Iterator[str]:
-    """As Textual calls them."""
+    """Yield a command's keys by their Textual names."""
     words = value.split(",") if isinstance(value, str) else value
     if not isinstance(words, list) or not words:
         raise BadInput(f'{name} needs a key in quotes, such as {name} = "f5".')
@@ -117,7 +117,7 @@ def _keys(name: str, value: object) -> Iterator[str]:
 
 
 def _names_a_sign(key: str) -> bool:
-    """Such as full_stop; Textual would take any name of Unicode, and wait for that key in vain."""
+    """Return whether a name is an ASCII symbol such as full_stop, and not any Unicode name."""
     sign = key_to_character(key)
     return sign is not None and sign.isascii() and key.isidentifier()
 
@@ -125,9 +125,9 @@ def _names_a_sign(key: str) -> bool:
 def _taken_twice(
     wanted: Mapping[str, Sequence[str]], screens: Screens
 ) -> Iterator[tuple[str, str, str]]:
-    """Commands that cannot have a key, with that key and what it does already.
+    """Yield each command whose key is taken, with the key and its current function.
 
-    The keys that take a picture stay, whatever else takes one.
+    The default shutter keys stay reserved even if the shutter gets more keys.
     """
     for screen in screens:
         does = {

@@ -1,4 +1,4 @@
-"""What the command palette offers besides the keys of the screen that is open."""
+"""The entries of the command palette."""
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
@@ -14,7 +14,7 @@ CAMERA = (
     ("Aim", "What the camera sees", "aim"),
     ("Learn a remote's key", "A button of yours takes the picture", "learn_key"),
 )
-"""Each with what it does and its action; tricks of the camera stand behind these."""
+"""The name, description and action of the commands listed before the camera's own."""
 OTHERS = (
     ("Cluster", "Pictures and sizes of all days", "cluster"),
     ("Two days", "Which fruitlet is which on another day", "two_days"),
@@ -35,7 +35,7 @@ def palette_commands(
     tricks: Sequence[Trick],
     play: Callable[[Trick], None],
 ) -> Iterator[SystemCommand]:
-    """The screen's own first."""
+    """Yield the palette's commands, starting with those of the current screen."""
     for command in key_commands(screen):
         if command.node is screen and not command.action.startswith("app."):
             yield SystemCommand(command.name, command.key, partial(_run, app, command))
@@ -52,5 +52,5 @@ def _offered(app: App[None], commands: Sequence[tuple[str, str, str]]) -> Iterat
 
 
 def _run(app: App[None], command: KeyCommand) -> None:
-    """Once the palette is gone."""
+    """Run a command after the palette has closed."""
     app.call_later(app.run_action, command.action, command.node)

@@ -1,4 +1,4 @@
-"""Notes and reasons that are taken by one key: lists that whoever walks may edit."""
+"""Preset notes and skip reasons that are chosen with one key and can be customized."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -8,13 +8,13 @@ from fieldcam.user_folders import UserFolder, user_folder
 from fieldcam.words import number_of
 
 KEYS = "1234567890"
-"""One for each line."""
+"""The key of each line."""
 MAX_CHARS = 60
-"""Characters that fit a line of a small terminal."""
+"""The length that fits on one line of a small terminal."""
 
 
 class ReadyList(Enum):
-    """The file of each list, and what is in use without it."""
+    """The file name and default lines of each list."""
 
     NOTES = (
         "notes.txt",
@@ -43,25 +43,22 @@ class ReadyList(Enum):
 
 @dataclass(frozen=True, slots=True)
 class ReadyWords:
-    """Those in use."""
+    """The presets in use."""
 
     lines: tuple[str, ...]
     problem: str = ""
-    """What of the file is not used; empty where all of it is, or where there is none."""
+    """A message about ignored lines, or empty if there are none."""
 
 
 def ready_words(which: ReadyList) -> ReadyWords:
-    """Read anew each time, so that an edited list holds at once."""
+    """Load a list of presets. It is read each time, so edits apply immediately."""
     name, usual = which.value
     folder = user_folder(UserFolder.CONFIG)
     return ReadyWords(usual) if folder is None else read_words(folder / "fieldcam" / name, usual)
 
 
 def read_words(path: Path, usual: tuple[str, ...]) -> ReadyWords:
-    """One a line; empty lines and those that begin with # are passed over.
-
-    A line that cannot be used costs itself only.
-    """
+    """Read one preset per line, skipping blank lines, # comments and unusable lines."""
     try:
         found = path.read_text(encoding="utf-8-sig").splitlines()
     except FileNotFoundError:

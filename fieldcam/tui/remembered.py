@@ -9,7 +9,7 @@ from fieldcam.user_folders import UserFolder, user_folder
 
 
 def remembered_theme() -> str | None:
-    """Its name, whether it is known or not; None where nothing was chosen."""
+    """Return the name of the last chosen theme without validating it, or None."""
     if (path := _path()) is not None:
         with suppress(OSError, UnicodeDecodeError):
             return path.read_text(encoding="utf-8").strip()
@@ -17,7 +17,7 @@ def remembered_theme() -> str | None:
 
 
 def remember_theme(name: str) -> None:
-    """Where it cannot be kept, it is chosen anew next time."""
+    """Save the chosen theme, ignoring write errors."""
     if (path := _path()) is not None:
         with suppress(StorageError):
             write_durably(path, f"{name}\n".encode())

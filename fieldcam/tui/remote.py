@@ -7,7 +7,7 @@ from textual.binding import Binding
 from fieldcam.tui.keys import WAYS_OUT
 
 VARIABLE = "FIELDCAM_SHUTTER_KEYS"
-"""More of them, by the names that `Learn a remote's key` shows, with commas."""
+"""Holds additional shutter keys, separated by commas, named as in `Learn a remote key`."""
 COMMON = "space,pageup,pagedown,raise_volume,lower_volume"
 SHOOT = Binding(
     COMMON, "shoot", "Capture", show=False, priority=True, id="capture", tooltip="Take the picture"
@@ -15,7 +15,10 @@ SHOOT = Binding(
 
 
 def shutter_keys(*more: str) -> str:
-    """All of them, as a keymap takes them; `more` are keys too, with commas. No way out is one."""
+    """Return all shutter keys for a keymap: Space, common remote keys and custom ones.
+
+    Each of `more` is a comma-separated list. Reserved keys are excluded.
+    """
     lists = COMMON, os.environ.get(VARIABLE, ""), *more
     named = (name.strip() for names in lists for name in names.split(","))
     return ",".join(dict.fromkeys(name for name in named if name and name not in WAYS_OUT))

@@ -1,4 +1,4 @@
-"""ACCEPT, CONFIRM and RETAKE sound unlike each other, since the eyes are on the plant."""
+"""Distinct sounds for ACCEPT, CONFIRM and RETAKE, since the operator is watching the tree."""
 
 import shutil
 import subprocess
@@ -16,19 +16,19 @@ PLAYERS = (
     ("aplay", "-q", "-t", "raw", "-f", "S16_LE", "-c", "1", "-r", str(RATE_HZ), "-"),
     ("paplay", "--raw", "--format=s16le", "--channels=1", f"--rate={RATE_HZ}"),
 )
-"""Of ALSA and of PulseAudio, which PipeWire has too."""
+"""The ALSA and PulseAudio players. PipeWire supports the latter too."""
 Later = Callable[[float, Callable[[], None]], object]
 
 
 class Tune(StrEnum):
-    """What is to be heard."""
+    """A sound to play."""
 
     GOOD = "good"
     """ACCEPT."""
     ASK = "ask"
     """CONFIRM."""
     BAD = "bad"
-    """RETAKE, and whatever went wrong."""
+    """RETAKE or any error."""
 
 
 _NOTES = {
@@ -36,44 +36,49 @@ _NOTES = {
     Tune.ASK: (660.0, 0.0, 660.0),
     Tune.BAD: (440.0, 330.0, 220.0),
 }
-"""In Hz: rising, level with a rest between, falling."""
+"""The frequencies in Hz: rising, repeated with a rest, and falling."""
 NOTE_S = 0.12
 _RINGS = {Tune.GOOD: 1, Tune.ASK: 2, Tune.BAD: 3}
 APART_S = 0.3
-"""Between two bells: terminals make one of those that follow at once."""
+"""The pause between bells, because terminals merge bells in quick succession."""
 
 
 class Sound(Protocol):
-    """Plays a tune and never waits for it."""
+    """A player of tunes that never blocks."""
 
     def play(self, tune: Tune) -> None: ...
 
 
 class Silence:
+    """A player that makes no sound."""
+
     def play(self, tune: Tune) -> None:
-        """Nothing is heard."""
+        """Do nothing."""
 
 
 class Bell:
-    """The terminal's bell: once, twice or three times."""
+    """A player that rings the terminal bell one to three times."""
 
     def __init__(self, ring: Callable[[], None], later: Later) -> None:
         self._ring, self._later = ring, later
 
     def play(self, tune: Tune) -> None:
+        """Ring the bell as often as the tune requires."""
         self._ring()
         for time in range(1, _RINGS[tune]):
             self._later(time * APART_S, self._ring)
 
 
 class Player:
-    """A program that takes samples on its standard input."""
+    """A player that pipes samples to an external program."""
 
     def __init__(self, command: Sequence[str]) -> None:
         self._command = tuple(command)
 
     def play(self, tune: Tune) -> None:
-        # Without a player the screen still says it all. A tune fits into the pipe at once.
+        """Start playing a tune."""
+        # Errors are ignored because the screen shows everything too. A tune fits in the pipe
+        # buffer.
         with suppress(OSError):
             quiet = subprocess.DEVNULL
             player = subprocess.Popen(
@@ -85,16 +90,16 @@ class Player:
 
 
 def waves(tune: Tune) -> bytes:
-    """16-bit samples."""
+    """Return a tune as 16-bit samples."""
     seconds = np.arange(int(RATE_HZ * NOTE_S)) / RATE_HZ
     notes = [np.sin(2 * np.pi * hertz * seconds) for hertz in _NOTES[tune]]
     return (np.concatenate(notes) * 12_000).astype("<i2").tobytes()
 
 
 def chosen_sound(name: str, ring: Callable[[], None], later: Later) -> Sound:
-    """`bell` or `none`; else the first player that there is, without one the bell.
+    """Return the sound for `bell` or `none`, or else the first available player or the bell.
 
-    `later` calls something after so many seconds.
+    `schedule` calls a function after a delay in seconds.
     """
     if name == "none":
         return Silence()

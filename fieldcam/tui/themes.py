@@ -76,4 +76,4 @@ OTHER = {
     CONSOLE.name: CONSOLE_LIGHT.name,
     CONSOLE_LIGHT.name: CONSOLE.name,
 }
-"""What the one key switches to."""
+"""The day or night counterpart of each theme."""

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Trick:
-    """What a camera without hardware does when it is told to."""
+    """A palette command that controls a virtual camera."""
 
     name: str
     does: str
-    """Shown below the name."""
+    """The text shown below the name."""
     play: Callable[[], str]
-    """Does it, and says so."""
+    """Runs the command and returns a status message."""

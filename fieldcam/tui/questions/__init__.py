@@ -1,1 +1,1 @@
-"""What is asked on top of a screen, or before there is one."""
+"""Dialogs that appear over a screen or before the app starts."""

@@ -1,4 +1,4 @@
-"""What the operator typed, as values; anything else is BadInput with a sentence."""
+"""Parsers for typed answers. Each raises InputError for invalid text."""
 
 from datetime import date
 from pathlib import Path
@@ -10,11 +10,11 @@ from fieldcam.words import is_name, normalize_name
 
 MAX_NAME_CHARS = 60
 TAG_SIZES_MM = (5.0, 200.0)
-"""Smaller ones cannot be read at 30 cm."""
+"""Smaller tags cannot be decoded at 30 cm."""
 
 
 def name(text: str, what: str) -> str:
-    """`what` names it in the sentence, such as "The block"."""
+    """Parse a name. `what` is its subject in error messages, such as "The block"."""
     found = normalize_name(text)
     if not is_name(found):
         raise BadInput(f"{what} needs a name.")
@@ -24,16 +24,17 @@ def name(text: str, what: str) -> str:
 
 
 def words(text: str) -> str:
-    """One line, perhaps empty; what no terminal shows is left out."""
+    """Normalize a possibly empty line of text and drop unprintable characters."""
     return "".join(filter(str.isprintable, normalize_name(text)))
 
 
 def count(text: str, least: int = 0, most: int = 1_000_000) -> int:
+    """Parse an integer between `least` and `most`."""
     written = text.strip()
     digits = written.removeprefix("-")
     if not (digits.isascii() and digits.isdigit()):
         raise BadInput(f"{written or 'Nothing'} is no whole number.")
-    # So many digits are out of any range, and Python refuses to read them all.
+    # Python refuses to convert very long numbers, and they are out of range anyway.
     found = int(written) if len(digits) <= len(str(most)) else most + 1
     if not least <= found <= most:
         raise BadInput(f"It must be between {least} and {most}.")
@@ -41,7 +42,7 @@ def count(text: str, least: int = 0, most: int = 1_000_000) -> int:
 
 
 def number(text: str, most: int = 1_000_000) -> float:
-    """A number from zero on."""
+    """Parse a number between 0 and `most`."""
     found = decimal(text)
     if not 0 <= found <= most:
         raise BadInput(f"It must be between 0 and {most}.")
@@ -49,7 +50,7 @@ def number(text: str, most: int = 1_000_000) -> float:
 
 
 def above_zero(text: str) -> float:
-    """A count, a target or a price."""
+    """Parse a positive number, such as a count, target or price."""
     found = number(text)
     if not found:
         raise BadInput("It must be more than 0; leave it empty where it is not known.")
@@ -57,7 +58,7 @@ def above_zero(text: str) -> float:
 
 
 def tag_size_mm(text: str) -> float:
-    """The side of a tag's black square, as a ruler on a card says it."""
+    """Parse the measured side length of a tag's black square."""
     found = number(text)
     if not TAG_SIZES_MM[0] <= found <= TAG_SIZES_MM[1]:
         raise BadInput("A tag's black square has sides of {:g} to {:g} mm.".format(*TAG_SIZES_MM))
@@ -65,11 +66,12 @@ def tag_size_mm(text: str) -> float:
 
 
 def size_mm(text: str) -> float | None:
-    """A diameter by caliper, or none."""
+    """Parse a caliper diameter, or return None for empty text."""
     return number(text, most=100) if text.strip() else None
 
 
 def day(text: str) -> date:
+    """Parse an ISO 8601 date."""
     try:
         return date.fromisoformat(text.strip())
     except ValueError as error:
@@ -77,6 +79,7 @@ def day(text: str) -> date:
 
 
 def file(text: str) -> Path:
+    """Parse a file path, expanding `~`."""
     if not text.strip():
         raise BadInput("Give the name of a file.")
     return expanded(Path(text.strip()))

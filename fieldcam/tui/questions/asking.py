@@ -17,13 +17,13 @@ from fieldcam.tui.widgets.steady_text import Words
 
 Kind = Literal["text", "integer", "number"]
 MAX_NOTE_CHARS = 200
-"""Characters of a note."""
+"""The maximum length of a note."""
 
 
 class AskYes(Dialog[bool]):
-    """Y says yes, N or Escape no.
+    """A yes or no question, answered with Y, or with N or Escape.
 
-    Enter and the shutter's keys say nothing: they may have been meant for the screen below.
+    Enter and the shutter keys are ignored because they may have been meant for the screen below.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -36,37 +36,41 @@ class AskYes(Dialog[bool]):
         self._question = question
 
     def body(self) -> ComposeResult:
+        """Yield the question and its buttons."""
         yield Words(self._question)
         with Horizontal(classes="keys"):
             yield BigButton("YES  Y", action="screen.answer(True)")
             yield BigButton("NO  N", action="screen.answer(False)")
 
     def action_answer(self, yes: bool) -> None:
+        """Close the dialog with an answer."""
         self.dismiss(yes)
 
 
 class Notice(Tell):
-    """Sentences that the operator should have seen."""
+    """A list of messages that the operator must acknowledge."""
 
     def __init__(self, sentences: Sequence[str]) -> None:
         super().__init__()
         self._sentences = tuple(sentences)
 
     def body(self) -> ComposeResult:
+        """Yield the messages."""
         for sentence in self._sentences:
             yield Words(sentence)
         yield Words("Any key: go on")
 
 
 class AskText(Ask[str]):
-    """Enter takes the text."""
+    """A prompt for one line of text, submitted with Enter."""
 
     def __init__(self, question: str, kind: Kind = "text") -> None:
-        """`kind` says whether only a whole number, or any number, is taken."""
+        """Create the prompt. `kind` can restrict the input to integers or numbers."""
         super().__init__()
         self._question, self._kind = question, kind
 
     def body(self) -> ComposeResult:
+        """Yield the question and the input field."""
         yield Words(self._question)
         field = Input(type=self._kind, max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
@@ -79,7 +83,7 @@ class AskText(Ask[str]):
 
 
 class AskWords(AskText):
-    """A digit in the empty field takes one of the ready lines; anything else is typed."""
+    """A text prompt in which a digit typed into the empty field chooses a preset."""
 
     def __init__(self, question: str, ready: ReadyWords) -> None:
         self._lines = dict(zip(KEYS, ready.lines, strict=False))
@@ -88,7 +92,7 @@ class AskWords(AskText):
         super().__init__("\n".join(filter(None, (question, *lines, ready.problem, own))))
 
     def kept_by(self, app: App[object]) -> "AskWords":
-        """The same question as it was built before, which opens in half the time."""
+        """Return the app's cached copy of this dialog, which opens twice as fast."""
         if not app.is_screen_installed(self._question):
             app.install_screen(self, self._question)
         return app.get_screen(self._question, AskWords)
@@ -104,9 +108,10 @@ class AskWords(AskText):
 
 
 class LearnKey(Dialog[str | None]):
-    """Gives the name of the next key; Escape and other ways out give none."""
+    """A dialog that returns the name of the next key, or None for a reserved key."""
 
     def body(self) -> ComposeResult:
+        """Yield the instruction."""
         yield Words("Press the remote's button.      Escape: back")
 
     def on_key(self, event: Key) -> None:

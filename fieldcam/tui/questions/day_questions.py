@@ -19,7 +19,7 @@ DAY = Field("Day, such as 2026-05-19")
 
 
 def day_question(day: AnotherDay) -> str:
-    """Asked where the calendar has gone on while a visit was walked."""
+    """Return the question to ask when the date changes during a visit."""
     of_visit, now = told(day.of_visit), told(day.now)
     return (
         f"This walk is of {of_visit}, and the clock says {now} now. Begin a visit of"
@@ -32,7 +32,7 @@ def _corrected() -> str:
 
 
 class DayQuestions:
-    """Asks on top of the screen."""
+    """The dialogs that check the date before and during a visit."""
 
     def __init__(
         self,
@@ -41,13 +41,13 @@ class DayQuestions:
         open_visit: Callable[[date, News | None], None],
         tell: Callable[[News], None],
     ) -> None:
-        """`open_visit` begins a walk of a day, with news of it."""
+        """Create the prompts. `open_visit` starts a day's walk with an optional first message."""
         self._app, self._setup = app, setup
         self._open_visit, self._tell = open_visit, tell
         self._asking = False
 
     def before_a_visit(self) -> None:
-        """A block of another season is not walked on by accident."""
+        """Open a visit after confirming an implausible season or date."""
 
         def answered(yes: bool | None) -> None:
             if yes:
@@ -61,11 +61,11 @@ class DayQuestions:
             self._app.push_screen(AskYes(doubt), answered)
 
     def once_the_day_is_over(self) -> None:
-        """One question at a time, however often the shutter is pressed."""
+        """Ask whether to start a new visit if the date has changed and no question is open."""
         try:
             day = self._setup.another_day()
         except StorageError:
-            return  # the next picture asks
+            return  # The next capture asks again.
         if day is None or self._asking:
             return
 
@@ -80,7 +80,7 @@ class DayQuestions:
         self._app.push_screen(AskYes(day_question(day)), answered)
 
     def _before_a_day(self) -> None:
-        """Whatever the answer, pictures can be taken: the visit has the day that is given."""
+        """Open a visit for today or for the entered date. Every answer opens one."""
         today = self._setup.today()
 
         def answered(yes: bool | None) -> None:

@@ -1,4 +1,4 @@
-"""Screens that ask or tell something over another one."""
+"""General-purpose dialogs: confirmations, notices, text input, forms and choices."""
 
 from typing import ClassVar, Generic
 
@@ -11,9 +11,9 @@ from textual.screen import ModalScreen, ScreenResultType
 
 
 class Dialog(ModalScreen[ScreenResultType]):
-    """Is left once, however fast keys and clicks follow each other.
+    """A modal dialog that is dismissed only once, however quickly input arrives.
 
-    Textual would take the screen below away with the second one.
+    A second dismissal would make Textual close the screen below.
     """
 
     CSS_PATH = "asking.tcss"
@@ -23,24 +23,24 @@ class Dialog(ModalScreen[ScreenResultType]):
             yield from self.body()
 
     def body(self) -> ComposeResult:
-        """What stands in its box."""
+        """Yield the widgets inside the dialog's box."""
         return ()
 
     def dismiss(self, result: ScreenResultType | None = None) -> AwaitComplete:
-        """Leave it with this answer; an answer that comes after that is too late."""
+        """Close the dialog with a result, ignoring any later call."""
         if self.app.screen is not self:
             return AwaitComplete()
         return super().dismiss(result)
 
 
 class Ask(Dialog[ScreenResultType | None], Generic[ScreenResultType]):
-    """Escape gives no answer."""
+    """A dialog that Escape cancels with the result None."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss", "Back")]
 
 
 class Tell(Dialog[None]):
-    """Any key or click closes it."""
+    """A dialog that any key or click closes."""
 
     def on_key(self, event: Key) -> None:
         event.stop()

@@ -1,4 +1,4 @@
-"""Asks whether a command that is doubted is meant all the same."""
+"""The dialogs of a walk: confirming commands, and checking the date of a visit."""
 
 from collections.abc import Callable
 
@@ -11,18 +11,20 @@ from fieldcam.values.events import Doubted
 from fieldcam.values.state import Stage, WalkState
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
-"""A tag, its picture, and how far that is."""
+"""A tag, its capture and the capture's stage."""
 
 
 class Doubts:
-    """One question at a time, on top of the screen."""
+    """A presenter of one confirmation dialog at a time."""
 
     def __init__(self, app: App[None], tell: Callable[[News], None]) -> None:
         self._app, self._tell = app, tell
         self._open: tuple[AskYes, Subject] | None = None
-        """The question, and what it is about."""
+        """The open dialog and its subject."""
 
     def ask(self, doubt: Doubted, state: WalkState | None) -> None:
+        """Ask for confirmation, and repeat the command if it is given."""
+
         def answered(yes: bool | None) -> None:
             self._open = None
             if yes:
@@ -37,13 +39,13 @@ class Doubts:
         self._app.push_screen(question, answered)
 
     def withdraw(self, state: WalkState) -> None:
-        """A question goes when what it is about has changed: its words may be true no more."""
+        """Close the dialog if its subject has changed, because its text may be outdated."""
         if self._open is not None and self._open[1] != _subject(state):
             self._open[0].dismiss(None)
 
 
 def _subject(state: WalkState | None) -> Subject:
-    """What a question of this moment is about."""
+    """Return the subject of a question asked in this state."""
     if state is None:
         return None, None, None
     if state.shown is None:

@@ -1,4 +1,4 @@
-"""A file of this machine: typed, or chosen in its folders with the arrows."""
+"""Dialogs for typing or browsing to a local file or folder."""
 
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
@@ -20,7 +20,7 @@ Answer = TypeVar("Answer")
 
 
 class Folders(DirectoryTree):
-    """Folders, and the files that will do; signs that every font has."""
+    """A tree of folders and matching files, drawn with ASCII icons."""
 
     ICON_NODE, ICON_NODE_EXPANDED, ICON_FILE = "+ ", "- ", "  "
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -33,13 +33,13 @@ class Folders(DirectoryTree):
         self._suffixes = tuple(suffixes)
 
     def filter_paths(self, paths: Iterable[Path]) -> Iterable[Path]:
-        """Without what is hidden."""
+        """Return the folders and matching files, excluding hidden ones."""
         seen = (path for path in paths if not path.name.startswith("."))
         return [path for path in seen if path.is_dir() or path.suffix.lower() in self._suffixes]
 
 
 class AskFile(Ask[Answer]):
-    """Enter takes the file that was typed or chosen, and opens a folder."""
+    """A file dialog in which Enter selects a file or opens a folder."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("backspace", "up", "Folder above"),
@@ -54,16 +54,17 @@ class AskFile(Ask[Answer]):
         suffixes: Sequence[str] = (),
         start: Path | None = None,
     ) -> None:
-        """`make` gets the name, and raises BadInput for what is wrong with it.
+        """Create the dialog.
 
-        Files of other endings are not offered, but may be typed. `start` is the folder that is
-        shown first, None for the user's own.
+        `make` receives the path and raises InputError if it is invalid. Files with other suffixes
+        are hidden but may be typed. `start` is the initial folder, by default the home folder.
         """
         super().__init__()
         self._question, self._make = question, make
         self._suffixes, self._start = suffixes, start or Path.home()
 
     def body(self) -> ComposeResult:
+        """Yield the question, input field and folder tree."""
         yield Words(self._question)
         field = Input(placeholder="Type its name, or choose it below", max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
@@ -86,10 +87,11 @@ class AskFile(Ask[Answer]):
         self.take(str(event.path))
 
     def action_up(self) -> None:
+        """Show the parent folder."""
         self._open(Path(self.query_one(Folders).path).absolute().parent)
 
     def take(self, name: str) -> None:
-        """Leave with what is made of it, or say what is wrong."""
+        """Close the dialog with the value for a path, or show why it is invalid."""
         try:
             answer = self._make(name)
         except BadInput as error:
@@ -104,7 +106,7 @@ class AskFile(Ask[Answer]):
 
 
 class AskFolder(AskFile[Answer]):
-    """Enter takes the folder, and Right looks into it."""
+    """A folder dialog in which Enter selects a folder and Right expands it."""
 
     keys = "Down, arrows: choose   Right: look into it   Backspace: folder above"
 

@@ -21,17 +21,17 @@ Answer = TypeVar("Answer")
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One line to fill in."""
+    """One input field of a form."""
 
     label: str
     first: str = ""
-    """What stands in it already."""
+    """The initial text."""
     check: Callable[[str], object] | None = None
-    """Raises BadInput for what is wrong in it, as soon as the field is left."""
+    """A validator that raises InputError, called when the field loses focus."""
 
 
 class AskForm(Ask[Answer]):
-    """Enter goes from field to field and takes the last one."""
+    """A form in which Enter moves to the next field and submits from the last."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("down", "app.focus_next", "Next field", show=False),
@@ -39,11 +39,12 @@ class AskForm(Ask[Answer]):
     ]
 
     def __init__(self, question: str, fields: Sequence[Field], make: Callable[..., Answer]) -> None:
-        """`make` gets the text of each field, and raises BadInput for what is wrong in it."""
+        """Create a form. `make` receives each field's text and raises InputError if invalid."""
         super().__init__()
         self._question, self._fields, self._make = question, tuple(fields), make
 
     def body(self) -> ComposeResult:
+        """Yield the question, fields and buttons."""
         yield Words(self._question)
         for field in self._fields:
             with Horizontal(classes="field"):
@@ -60,13 +61,13 @@ class AskForm(Ask[Answer]):
             field.cursor_blink = False
 
     def on_descendant_focus(self) -> None:
-        """Enter takes the form in its last field only."""
+        """Update the buttons, since Enter submits only from the last field."""
         last = self.focused is self.query(Input).last()
         self.query_one("#next").display = not last
         self.query_one("#take", BigButton).label = "TAKE IT  Enter" if last else "TAKE IT"
 
     def on_input_blurred(self, event: Input.Blurred) -> None:
-        """What is wrong is put right before the next field."""
+        """Validate a field before the operator moves on."""
         self._check(event.input)
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
@@ -76,6 +77,7 @@ class AskForm(Ask[Answer]):
             self.focus_next()
 
     def action_take(self) -> None:
+        """Validate all fields and submit the form."""
         if not all(self._check(each) for each in self.query(Input)):
             return
         try:
@@ -86,7 +88,7 @@ class AskForm(Ask[Answer]):
             self.dismiss(answer)
 
     def _check(self, line: Input) -> bool:
-        """Says what is wrong in the line, and marks it and goes back to it."""
+        """Validate a field. If it is invalid, show the error, mark the field and focus it."""
         field, wrong = self._fields[list(self.query(Input)).index(line)], ""
         try:
             if field.check is not None:
@@ -101,13 +103,14 @@ class AskForm(Ask[Answer]):
 
 
 class AskChoice(Ask[int]):
-    """Gives the place of the line that was chosen."""
+    """A list of choices that returns the index of the chosen one."""
 
     def __init__(self, question: str, lines: Sequence[str]) -> None:
         super().__init__()
         self._question, self._lines = question, tuple(lines)
 
     def body(self) -> ComposeResult:
+        """Yield the question and the choices."""
         yield Words(self._question)
         yield OptionList(*(Option(line) for line in self._lines), markup=False)
         with Horizontal(classes="keys"):

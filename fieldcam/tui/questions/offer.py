@@ -1,4 +1,4 @@
-"""What is asked before there is an app: neither camera nor data, or a database that is damaged."""
+"""Prompts before the app starts, for a missing camera or a damaged data folder."""
 
 from enum import StrEnum
 from pathlib import PurePath
@@ -16,23 +16,23 @@ from fieldcam.tui.widgets.steady_text import Words
 
 
 class Choice(StrEnum):
-    """What the operator wants to see."""
+    """The operator's choice when there is no camera and no data."""
 
     DEMO = "demo"
     SET_UP = "set_up"
 
 
 class Offered(EndableApp[Result], Generic[Result]):
-    """One key chooses; None: nothing of it."""
+    """A one-key prompt that runs as its own app and returns None on quit."""
 
     CSS_PATH: ClassVar[list[str | PurePath]] = ["../buttons.tcss", "offer.tcss"]
     BINDINGS: ClassVar[list[BindingType]] = [Binding("q,escape,ctrl+c", "quit", "End")]
     buttons: ClassVar[tuple[tuple[str, str, str], ...]]
-    """Label, action and colour of each."""
+    """The label, action and color class of each button."""
     below: ClassVar[str]
 
     def __init__(self, trouble: str) -> None:
-        """`trouble` is the sentence that says why it is asked."""
+        """Create the prompt. `problem` explains why it is shown."""
         super().__init__()
         self._trouble = trouble
         self.register_theme(DARK)
@@ -48,7 +48,7 @@ class Offered(EndableApp[Result], Generic[Result]):
 
 
 class Offer(Offered[Choice]):
-    """Where there is neither a camera nor any data."""
+    """The prompt for when there is neither a camera nor data."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter,d", "choose('demo')", "Demo"),
@@ -62,44 +62,47 @@ class Offer(Offered[Choice]):
     below = "The demo walks a simulated orchard in a folder of its own."
 
     def action_choose(self, choice: str) -> None:
+        """Exit with a choice."""
         self.exit(Choice(choice))
 
 
 class RecoverOffer(Offered[bool]):
-    """R recovers; anything else leaves all as it is."""
+    """The prompt to recover a data folder. Only R changes anything."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "recover", "Recover")]
     buttons = (("END  Q", "quit", "-good"), ("RECOVER  R", "recover", "-busy"))
     below = WHAT_RECOVERING_DOES
 
     def action_recover(self) -> None:
+        """Exit with consent to recover."""
         self.exit(True)
 
 
 class HalfThere(Offered[bool]):
-    """G goes on; anything else leaves all as it is."""
+    """The prompt to continue although images are missing. Only G continues."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Go on")]
     buttons = (("END  Q", "quit", "-good"), ("GO ON  G", "go_on", "-busy"))
     below = "Where the images are lost, go on: sizes that were read are kept."
 
     def action_go_on(self) -> None:
+        """Exit with consent to continue."""
         self.exit(True)
 
 
 def offered(no_camera: str) -> Choice | None:
-    """Ask; raises Stopped where a signal ended it."""
+    """Offer the demo or the setup, raising SignalInterrupt on a signal."""
     return _answer(Offer(f"{no_camera}\n\nThere is no data here yet."))
 
 
 def may_recover(trouble: StorageError) -> bool:
-    """Ask; raises Stopped where a signal ended it."""
+    """Ask whether to recover the data folder, raising SignalInterrupt on a signal."""
     wanted = _answer(RecoverOffer(trouble.message))
     return bool(wanted)
 
 
 def may_go_on(trouble: StorageError) -> bool:
-    """The same where pictures are missing."""
+    """Ask whether to continue with missing images, raising SignalInterrupt on a signal."""
     wanted = _answer(HalfThere(str(trouble)))
     return bool(wanted)
 

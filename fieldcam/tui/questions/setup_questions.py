@@ -1,4 +1,4 @@
-"""What each line of the Set-up screen asks, and which change the answer makes."""
+"""The dialog for each line of the Set-up screen, and the change that its answer makes."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -27,7 +27,7 @@ from fieldcam.tui.text.setup_telling import Subject, spray_line, tree_line, trun
 from fieldcam.values import TAG_SIZE_MM, EntryId, Setting, events
 
 Change = Callable[[], str]
-"""Writes something, and says what."""
+"""A function that writes a change and returns a status message."""
 SEASONS = (1900, 2200)
 TABLES = (".csv", ".txt", ".tsv", ".xlsx", ".ods")
 GIRTH = Setting.TRUNK_GIRTH_MM
@@ -58,7 +58,7 @@ def carried_out(change: Change, submit: Callable[[Change], object]) -> events.Li
 
 @dataclass(frozen=True, slots=True)
 class Questions:
-    """Asks on top of the screen; `take` gets the change that was asked for."""
+    """The setup dialogs. `submit` receives the change that the operator enters."""
 
     app: App[None]
     setup: SetUp
@@ -66,7 +66,7 @@ class Questions:
     take: Callable[[Change], object]
 
     def ask(self, subject: Subject) -> None:
-        """Ask about one line."""
+        """Open the dialog for one line."""
         {
             Subject.OPERATOR: self.operator,
             Subject.BLOCK: self.block,
@@ -85,6 +85,7 @@ class Questions:
         }[subject]()
 
     def operator(self) -> None:
+        """Ask for the operator."""
         known = self.state.operators
 
         def change(name: str) -> Change:
@@ -99,6 +100,7 @@ class Questions:
         self._choose("Who walks?", known, "Someone new", known_one, someone_new)
 
     def block(self) -> None:
+        """Ask for an existing or new block."""
         known = self.state.blocks
 
         def known_one(index: int) -> None:
@@ -113,6 +115,7 @@ class Questions:
         self._choose("Which block?", known, "A new block", known_one, another)
 
     def facts(self) -> None:
+        """Ask for the block's orchard, variety and season."""
         if (block := self.state.block) is None:
             return
         fields = [
@@ -124,6 +127,8 @@ class Questions:
         self._form(f"What block {block.name} is:", fields, self._facts)
 
     def tagged(self) -> None:
+        """Ask whether the block has tags."""
+
         def chosen(index: int | None) -> None:
             if index is not None:
                 self.take(partial(self.setup.walk_without_tags, bool(index)))
@@ -132,6 +137,8 @@ class Questions:
         self.app.push_screen(AskChoice("Do tags hang at the block's clusters?", lines), chosen)
 
     def tags(self) -> None:
+        """Ask for the tag size."""
+
         def change(size: str) -> Change:
             return partial(self.setup.set_number, Setting.TAG_SIZE_MM, answers.tag_size_mm(size))
 
@@ -140,6 +147,8 @@ class Questions:
         self._form("How long is a side of the black square on the block's cards?", [field], change)
 
     def trees(self) -> None:
+        """Ask for the number of trees."""
+
         def change(count: str) -> Change:
             wanted = answers.count(count, 1, MAX_TREES)
             check_trees(wanted, len(self.state.trees), self.state.planned)
@@ -148,6 +157,7 @@ class Questions:
         self._form("How many trees does the block have?", [Field("Trees")], change)
 
     def bloom(self) -> None:
+        """Ask for the bloom count of one tree or all trees."""
         trees = self.state.trees
 
         def of_tree(index: int) -> None:
@@ -162,9 +172,11 @@ class Questions:
         self._choose("Bloom clusters", lines, "Every tree", of_tree, of_every_tree)
 
     def target(self) -> None:
+        """Ask for the target crop load."""
         self._wanted("How many apples should a tree carry at harvest?", TARGET)
 
     def trunk(self) -> None:
+        """Ask for the trunk girth of one tree or all trees."""
         trees, how = self.state.trees, "Girth with its unit, as 12.6 cm; or diameter, as d 4 cm."
 
         def of_tree(index: int) -> None:
@@ -179,7 +191,7 @@ class Questions:
         self._choose("Trunks", lines, "Every tree", of_tree, of_every_tree)
 
     def density(self) -> None:
-        """Counts where nobody said how many each tree should carry."""
+        """Ask for the target per cm2 TCSA, which applies if there is no target per tree."""
         usual = "" if self.state.block is None else usual_load(self.state.block.variety)
         asked = f"Apples for each cm\N{SUPERSCRIPT TWO} of trunk?{usual}"
         name = Setting.TARGET_FRUIT_PER_CM2
@@ -187,10 +199,12 @@ class Questions:
         self._number(asked, name, known, lambda text: checked_load(answers.above_zero(text)))
 
     def price(self) -> None:
+        """Ask for the price per apple."""
         asked = "What does an apple bring at harvest? The number alone, in your own money."
         self._wanted(asked, Setting.PRICE_PER_FRUIT)
 
     def sprays(self) -> None:
+        """Ask for a spray to add or remove."""
         known = self.state.sprays
 
         def another() -> None:
@@ -213,7 +227,7 @@ class Questions:
         self._choose("Sprays", lines, "A new spray", strike, another)
 
     def visits(self) -> None:
-        """Which one, and which day it was."""
+        """Ask for a visit and its correct date."""
         known, said = self.state.visits, self.state.corrections
 
         def chosen(index: int | None) -> None:
@@ -235,6 +249,8 @@ class Questions:
         self.app.push_screen(AskChoice("Which visit has the wrong day?", lines), chosen)
 
     def route(self) -> None:
+        """Ask for a route file."""
+
         def change(name: str) -> Change:
             return partial(self.setup.plan_route, read_route(answers.file(name)))
 
@@ -262,7 +278,7 @@ class Questions:
         return partial(self.setup.add_spray, answers.day(day), found, answers.words(rate))
 
     def _wanted(self, question: str, name: Setting) -> None:
-        """Of the block as a whole."""
+        """Ask for a block-wide setting."""
         self._number(question, name, self.state.number(name))
 
     def _girth(self, question: str, known_mm: float | None, tree: TreeFacts | None = None) -> None:
@@ -276,7 +292,7 @@ class Questions:
         read: Callable[[str], float] = answers.above_zero,
         tree: TreeFacts | None = None,
     ) -> None:
-        """The operator may also take it away by emptying its field."""
+        """Ask for a numeric setting. An empty field clears it."""
         key: EntryId | None = None if tree is None else tree.id
 
         def change(text: str) -> Change:
@@ -302,7 +318,7 @@ class Questions:
         chosen: Callable[[int], None],
         otherwise: Callable[[], None],
     ) -> None:
-        """One of the lines, or the other thing, which comes at once where there are none."""
+        """Offer a list plus one other option, which is chosen directly if the list is empty."""
 
         def answered(index: int | None) -> None:
             if index is not None:

@@ -1,1 +1,1 @@
-"""Full screens of the app, and what only they share."""
+"""The app's full screens and their base classes."""

@@ -1,4 +1,4 @@
-"""The Aim screen: what the camera sees, and what to do until the picture can be taken."""
+"""The Aim screen, with the live preview and cues for taking the capture."""
 
 from typing import ClassVar
 
@@ -33,7 +33,7 @@ TO_WALK = Key("WALK", "walk", Tone.PLAIN)
 
 
 class AimScreen(AtCluster):
-    """Looks through the camera as long as nothing covers it."""
+    """A screen that requests previews while it is on top."""
 
     CSS_PATH = "aim_screen.tcss"
     TITLE = "Aim"
@@ -54,6 +54,7 @@ class AimScreen(AtCluster):
         self._cue: Cue | None = None
 
     def body(self) -> ComposeResult:
+        """Yield the preview, cues and buttons."""
         with Horizontal(id="sight"):
             with Vertical(id="views") as views:
                 views.display = self.pictures is not PictureStyle.NONE
@@ -77,12 +78,13 @@ class AimScreen(AtCluster):
         self.walk.do(StopPreview())
 
     def show(self, state: WalkState) -> None:
+        """Display a new state."""
         moved_on = self.state is None or state.tag_id != self.state.tag_id
         super().show(state)
         if moved_on:
             self.query_one("#heard", Words).update("")
         if moved_on or state.camera is CameraState.LOST:
-            # An old picture must not look like a live one.
+            # An old preview must not appear to be live.
             self._cue = None
             self.query_one(PreviewView).show(None)
             self.show_last()
@@ -90,14 +92,14 @@ class AimScreen(AtCluster):
         self._write(state)
 
     def show_last(self) -> None:
-        """The last visit's picture below the live one."""
+        """Show the last visit's capture below the preview."""
         last, picture = self.last, self.query_one(PictureView)
         picture.display = last is not None and self.pictures is not PictureStyle.NONE
         picture.draw(None if last is None else Still(last.shown, title=last_title(last)))
         self.query_one("#last", Words).update("" if last is None else last_sizes(last))
 
     def look(self, event: Previewed) -> None:
-        """A new preview; fires where everything is right and it is to be done by itself."""
+        """Show a new preview, and capture if automatic mode is on and the cues are good."""
         if self.state is None:
             return
         self._cue = event.cue
@@ -108,16 +110,19 @@ class AimScreen(AtCluster):
             self.walk.do(Shoot())
 
     def hear(self, told: News) -> None:
+        """Show a status message."""
         heard = self.query_one("#heard", Words)
         heard.update(told.sentence)
         heard.set_class(told.bad, "-bad")
 
     def action_automatic(self) -> None:
+        """Turn automatic capture on or off."""
         self._automatic.switch()
         if self.state is not None:
             self._write(self.state)
 
     def action_walk(self) -> None:
+        """Return to the Walk screen."""
         self.app.pop_screen()
 
     def _write(self, state: WalkState) -> None:

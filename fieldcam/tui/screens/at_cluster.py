@@ -19,7 +19,10 @@ STEPS = {-1: "Previous tag …", 1: "Next tag …"}
 
 
 class AtCluster(Page):
-    """Skipping and undoing have their keys in each screen, as not both show them below."""
+    """The base of the Walk and Aim screens, which both show the current cluster.
+
+    Each binds skip and undo itself, because their footers differ.
+    """
 
     BINDINGS: ClassVar[list[BindingType]] = [
         SHOOT,
@@ -32,35 +35,39 @@ class AtCluster(Page):
     _last: LastVisit | None = None
 
     def show(self, state: WalkState) -> None:
+        """Display a new state and load the cluster's last visit."""
         super().show(state)
         question = partial(last_visit, state=state, before=self._last)
         self.look_up(state.folder, question, self._looked_back)
 
     @property
     def last(self) -> LastVisit | None:
-        """Of the cluster where the operator stands; None before it is found, or without one."""
+        """The current cluster's last visit, or None if there is none or it is still loading."""
         last, state = self._last, self.state
         here = last is not None and state is not None and last.tag_id == state.tag_id
         return last if here else None
 
     def show_last(self) -> None:
-        """The last visit was found, or that there is none."""
+        """Update the screen after the last visit has been looked up."""
 
     def _looked_back(self, found: LastVisit | None) -> None:
         self._last = found
         self.show_last()
 
     def ask(self, sentence: str, command: Command) -> None:
-        """Give a command; the sentence is for a screen that says at once what it heard."""
+        """Submit a command. Subclasses may show `message` as immediate feedback."""
         self.walk.do(command)
 
     def action_shoot(self) -> None:
+        """Take a capture."""
         self.ask("Taking the picture …", Shoot())
 
     def action_step(self, by: int) -> None:
+        """Move to the previous or next tag."""
         self.ask(STEPS[by], Step(by))
 
     def action_skip(self) -> None:
+        """Ask for a reason and skip the cluster."""
         question = (
             "Skip it today. Why? Enter: no reason.\n"
             f"All fallen? First a picture, {key('R')}, and {key('F')} for each fruitlet."
@@ -73,4 +80,5 @@ class AtCluster(Page):
             self.ask("Skip …", SkipCluster(why.strip()))
 
     def action_undo(self) -> None:
+        """Undo the last command."""
         self.ask("Undo …", UndoLast())

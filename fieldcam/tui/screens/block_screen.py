@@ -1,4 +1,4 @@
-"""The Block screen: sizes so far by day, how fast the walk was, and what is missing."""
+"""The Block screen, with sizes by day, walking times and the missing clusters."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -26,11 +26,12 @@ HEADINGS = ("day", "accepted", "retaken", "skipped", "to read", "duration", "s a
 
 
 class SizesByDay(Words):
-    """A histogram as large as the widget."""
+    """A histogram of sizes by day that fills the widget."""
 
     _days: tuple[BlockDay, ...] | None = None
 
     def show(self, days: tuple[BlockDay, ...]) -> None:
+        """Display the sizes of these days."""
         self._days = days
         self.on_resize()
 
@@ -43,7 +44,7 @@ class SizesByDay(Words):
 
 
 class BlockScreen(Page):
-    """Enter goes to the chosen one of the missing clusters."""
+    """A summary of the block, in which Enter goes to the selected missing cluster."""
 
     CSS_PATH = "block_screen.tcss"
     TITLE = "Block"
@@ -54,6 +55,7 @@ class BlockScreen(Page):
     ]
 
     def body(self) -> ComposeResult:
+        """Yield the histogram, the missing clusters and the counts."""
         with Horizontal(id="block"):
             yield SizesByDay(id="histogram")
             with Vertical(id="rest"):
@@ -63,6 +65,7 @@ class BlockScreen(Page):
         yield Words(id="said")
 
     def show(self, state: WalkState) -> None:
+        """Display a new state and load the block's days."""
         super().show(state)
         self._list_missing([s for s in state.route.stops if s.state is not ClusterState.ACCEPTED])
         self.look_up(state.folder, partial(block_days, block=state.route.block), self._write)
@@ -89,7 +92,7 @@ class BlockScreen(Page):
 
 
 def count_lines(days: Sequence[BlockDay]) -> list[str]:
-    """A table with a row for each day, and what the paper says of calipers."""
+    """Format a table with one row per day, and the paper's caliper time for comparison."""
     table = [HEADINGS, *(_counts(day) for day in days)]
     widths = [max(len(row[n]) for row in table) for n in range(len(HEADINGS))]
     lines = [
@@ -116,7 +119,7 @@ def _counts(day: BlockDay) -> tuple[str, ...]:
 
 
 def duration(seconds: float) -> str:
-    """Such as 1 h 05 min, or 48 s."""
+    """Format a duration as in `1 h 05 min` or `48 s`."""
     minutes = int(seconds // 60)
     if minutes < 1:
         return f"{seconds:.0f} s"

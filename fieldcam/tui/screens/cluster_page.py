@@ -12,24 +12,25 @@ ONWARD = (
     Binding("p", "other_tag(-1)", "Tag before", show=False),
     Binding("g", "app.growth", "Growth", show=False, tooltip="Growth: how many will stay"),
 )
-"""To stand among the keys of each screen."""
+"""The bindings shared by the Cluster and Two days screens."""
 
 
 class ClusterPage(Page):
-    """Of the cluster that was asked for, else of the one where the operator stands."""
+    """The base of screens that show the selected cluster, or else the current one."""
 
     tag_id: int | None = None
-    """What is shown."""
+    """The displayed tag."""
     tags: tuple[int, ...] = ()
-    """All that could be."""
+    """All tags that can be displayed."""
 
     def action_other_tag(self, by: int) -> None:
+        """Show the next or previous tag."""
         if self.state is None or not self.tags:
             return
-        # What is shown may be a key behind.
+        # The display may lag one key behind the selection.
         last = self.tag_id if self.looks_at is None else self.looks_at
         here = self.tags.index(last) if last in self.tags else -by
         self.looks_at = self.tags[(here + by) % len(self.tags)]
-        # What was said of the cluster before is not said of this one.
+        # Clear the message about the previous cluster.
         self.hear(News(""))
         self.show(self.state)

@@ -1,4 +1,4 @@
-"""The Cluster screen: every picture of one cluster, day by day, and what was said about it."""
+"""The Cluster screen, with all captures and annotations of one cluster by day."""
 
 from functools import partial
 from typing import ClassVar
@@ -51,7 +51,7 @@ NO_FRUITLET = "No fruitlet of this cluster was found in this picture."
 
 
 class ClusterScreen(ClusterPage):
-    """With keys for words on single fruitlets."""
+    """A cluster's history, with keys for annotating individual fruitlets."""
 
     CSS_PATH = "cluster_screen.tcss"
     TITLE = "Cluster"
@@ -78,15 +78,16 @@ class ClusterScreen(ClusterPage):
     def __init__(
         self, walk: Walk, state: WalkState | None = None, back: str = "app.pop_screen"
     ) -> None:
-        """`back` is the action that leads where it was opened."""
+        """Create the screen. `back` is the action that returns to the previous screen."""
         super().__init__(walk, state)
         self._back = back
 
     _history: ClusterHistory | None = None
     _picture: EntryId | None = None
-    """The capture that was chosen; None: the last one."""
+    """The selected capture, or None for the last one."""
 
     def body(self) -> ComposeResult:
+        """Yield the image, sizes, days and annotations."""
         yield Words(id="heading")
         with Horizontal(id="findings"):
             yield picture_view(self.pictures)
@@ -100,13 +101,16 @@ class ClusterScreen(ClusterPage):
         yield Words(id="said")
 
     def show(self, state: WalkState) -> None:
+        """Display a new state and reload the history."""
         super().show(state)
         self._look()
 
     async def action_back(self) -> None:
+        """Return to the previous screen."""
         await self.run_action(self._back)
 
     def action_browse(self, by: int) -> None:
+        """Show the previous or next capture."""
         pictures = () if self._history is None else self._history.pictures
         ids = [picture.id for picture in pictures]
         if len(ids) < 2:
@@ -117,6 +121,7 @@ class ClusterScreen(ClusterPage):
         self._look()
 
     def action_choose(self, by: int) -> None:
+        """Select the previous or next fruitlet."""
         self.query_one(SizesView).choose(by)
         self._point()
 
@@ -125,7 +130,7 @@ class ClusterScreen(ClusterPage):
         self._point()
 
     def action_decide(self) -> None:
-        """On Walk, where all that speaks for and against a picture is said."""
+        """Go to the Walk screen to decide on the capture, or ask if it is from another visit."""
         shown, state = self._shown, self.state
         if shown is None or state is None or self.tag_id is None:
             self.hear(News(NO_PICTURE))
@@ -138,7 +143,7 @@ class ClusterScreen(ClusterPage):
             self.app.pop_screen()
 
     def _ask_to_accept(self, shown: Shown) -> None:
-        """One of an earlier visit, before which nobody stands any more."""
+        """Ask whether to accept a capture from an earlier visit."""
 
         def answered(yes: bool | None) -> None:
             if yes:
@@ -149,10 +154,12 @@ class ClusterScreen(ClusterPage):
         self.app.push_screen(AskYes(f"{asked} Does it count?"), answered)
 
     def action_king(self) -> None:
+        """Mark the selected fruitlet as the king fruit."""
         if (found := self._chosen()) is not None:
             self.walk.do(CrownKing(found[0].id, found[1]))
 
     def action_add_by_hand(self) -> None:
+        """Ask for the diameter of an undetected fruitlet and add it."""
         shown = self._shown
         if shown is None:
             self.hear(News(NO_PICTURE))
@@ -165,6 +172,7 @@ class ClusterScreen(ClusterPage):
         self.app.push_screen(AskText("Its diameter in mm, by caliper:", "number"), measured)
 
     def action_caliper(self) -> None:
+        """Ask for the selected fruitlet's caliper size and name."""
         if (found := self._chosen()) is None or self._history is None:
             return
         shown, fruitlet = found
@@ -183,21 +191,23 @@ class ClusterScreen(ClusterPage):
         self.app.push_screen(AskForm(question, fields, _measurement), measured)
 
     def action_undo(self) -> None:
+        """Undo the cluster's last size, name or king mark."""
         if self.tag_id is not None:
             self.walk.do(UndoFruit(self.tag_id))
 
     def action_scroll_words(self, by: int) -> None:
+        """Scroll the annotations by one page."""
         words = self.query_one("#words", Past)
         words.scroll_relative(y=by * max(1, words.size.height - 1), animate=False)
 
     def _point(self) -> None:
-        """The chosen fruitlet stands out in the picture."""
+        """Highlight the selected fruitlet in the image."""
         shown, chosen = self._shown, self.query_one(SizesView).chosen
         sketch = None if shown is None else Still(shown, chosen)
         self.query_one(PictureView).draw(sketch)
 
     def _chosen(self) -> tuple[Shown, int] | None:
-        """The picture and the fruitlet that stands out in it; says so where there is none."""
+        """Return the capture and selected fruitlet, or show a message and return None."""
         shown, fruitlet = self._shown, self.query_one(SizesView).chosen
         if shown is not None and fruitlet is not None:
             return shown, fruitlet

@@ -1,4 +1,4 @@
-"""The Device screen: whether camera, networks, disk, battery and analysis are fit for a walk."""
+"""The Device screen, with the status of camera, networks, disk, battery and analysis."""
 
 from functools import partial
 from pathlib import Path
@@ -38,7 +38,7 @@ WHERE = "Where do the pictures go? A folder, as on a stick; or HOST:FOLDER or s3
 
 
 class DeviceScreen(Page):
-    """Facts, those that need somebody's hand in another colour and with a mark."""
+    """A status list in which items that need attention are colored and marked."""
 
     CSS_PATH = "device_screen.tcss"
     TITLE = "Device"
@@ -58,9 +58,10 @@ class DeviceScreen(Page):
         self._checked: tuple[EntryId, ...] | None = None
         self._sizes: TagSizes | None = None
         self._homeless = False
-        """Nothing was synced yet."""
+        """Whether no remote has been reached yet."""
 
     def body(self) -> ComposeResult:
+        """Yield the status list."""
         with VerticalScroll(id="facts"):
             yield Words(id="fact-lines")
         yield Words(id="said")
@@ -70,14 +71,16 @@ class DeviceScreen(Page):
         self.set_interval(LOCATED_EVERY_S, self._locate)
 
     def show(self, state: WalkState) -> None:
+        """Display a new state and reload the equipment status."""
         super().show(state)
         self.look_up(state.folder, equipment, partial(self._found, state))
 
     def action_restart(self) -> None:
+        """Restart the analysis worker."""
         self.walk.do(RestartAnalysis())
 
     def action_bring_home(self) -> None:
-        """The first time it is asked where that is."""
+        """Start a sync, asking for the remote the first time."""
         if self._homeless:
             start = next((folder for folder in STICKS if any(folder.glob("*"))), None)
             self.app.push_screen(AskFolder(WHERE, full_name, start=start), self._bring_to)
@@ -89,7 +92,7 @@ class DeviceScreen(Page):
             self.walk.do(BringHome(target))
 
     def _locate(self) -> None:
-        """A position is news only to whoever looks at it."""
+        """Poll the GPS position, which is not published while nobody is watching."""
         if self.state is not None and self.state.gps is not None:
             self.walk.do(Refresh())
 
@@ -103,7 +106,7 @@ class DeviceScreen(Page):
             self._checked, self._sizes = found.readings, sizes
             self._write(state, found)
 
-        # It takes a while, so it comes after what is known at once.
+        # The calibration check is slow, so it runs after the rest is shown.
         self.look_up(state.folder, partial(sizes_of_tags, readings=found.readings), show)
 
     def _write(self, state: WalkState, found: Equipment) -> None:

@@ -1,4 +1,4 @@
-"""The screens of a follower: what the app shows, without a key that changes anything."""
+"""The monitor's read-only versions of the Walk and Aim screens."""
 
 from pathlib import PurePath
 from typing import ClassVar
@@ -30,7 +30,7 @@ THEME = Key("DAY/NIGHT", "switch_theme", Tone.PLAIN)
 
 
 class FollowScreen(FullScreen):
-    """Upright on a phone, or lying as a terminal does."""
+    """A monitor screen with portrait and landscape layouts."""
 
     CSS_PATH: ClassVar[list[str | PurePath]] = [
         "walk_screen.tcss",
@@ -51,38 +51,40 @@ class FollowScreen(FullScreen):
         self.show(*self._first)
 
     def body(self) -> ComposeResult:
+        """Yield the content, the progress line and the buttons."""
         yield from self.findings()
         yield Words(id="progress")
         with Horizontal(id="keys"):
             yield from map(KeyButton, (self.other, THEME))
 
     def findings(self) -> ComposeResult:
-        """What this screen has to say."""
+        """Yield the screen's own content."""
         return ()
 
     def show(self, sight: WalkState | NothingToFollow, preview: Previewed | None) -> None:
-        """Show this state, or why there is none; `preview` is None while nobody aims."""
+        """Display a state or the reason for its absence. `preview` is None unless aiming."""
         if isinstance(sight, WalkState):
             self.show_bar(sight.block, sight.day, sight.simulated, sight.free_bytes)
         words = progress(sight) if isinstance(sight, WalkState) else ""
         self.query_one("#progress", Words).update(words)
 
     async def action_other_screen(self) -> None:
-        """The button's; the key is the app's."""
+        """Forward the button's action to the app."""
         await self.run_action("app.other_screen")
 
     async def action_switch_theme(self) -> None:
-        """The button's; the key is the app's."""
+        """Forward the button's action to the app."""
         await self.run_action("app.switch_theme")
 
 
 class FollowWalk(FollowScreen):
-    """The Walk screen's findings."""
+    """The monitor's view of the verdict and sizes."""
 
     TITLE = "Walk"
     other = TO_AIM
 
     def findings(self) -> ComposeResult:
+        """Yield the verdict, image and sizes."""
         yield BannerView(id="banner")
         yield LightsView(id="lights")
         with Horizontal(id="findings"):
@@ -90,6 +92,7 @@ class FollowWalk(FollowScreen):
             yield SizesView(id="sizes")
 
     def show(self, sight: WalkState | NothingToFollow, preview: Previewed | None) -> None:
+        """Display the walk's current capture."""
         super().show(sight, preview)
         walk = sight if isinstance(sight, WalkState) else None
         shown = None if walk is None else walk.shown
@@ -103,12 +106,13 @@ class FollowWalk(FollowScreen):
 
 
 class FollowAim(FollowScreen):
-    """The Aim screen's cues, while somebody aims."""
+    """The monitor's view of the preview and aiming cues."""
 
     TITLE = "Aim"
     other = TO_WALK
 
     def findings(self) -> ComposeResult:
+        """Yield the preview and cues."""
         with Horizontal(id="sight"):
             yield PreviewView(self.pictures, id="preview")
             with Vertical(id="cue"):
@@ -117,9 +121,10 @@ class FollowAim(FollowScreen):
                 yield CuesView(id="cues")
 
     def show(self, sight: WalkState | NothingToFollow, preview: Previewed | None) -> None:
+        """Display the current preview."""
         super().show(sight, preview)
         due = sight.tag_id if isinstance(sight, WalkState) else None
-        # A look at the last cluster must not pass for one at this.
+        # Ignore a preview of the previous cluster.
         live = preview if preview is not None and due == preview.cue.due else None
         cue = None if live is None else live.cue
         said = (
@@ -134,5 +139,5 @@ class FollowAim(FollowScreen):
 
 
 def unseen(sight: NothingToFollow) -> Banner:
-    """In place of a verdict."""
+    """Return the banner that replaces the verdict when there is no walk."""
     return Banner("NO DATA", "query", Tone.ASK, sight.sentence)

@@ -1,4 +1,4 @@
-"""The Growth screen: how many fruitlets of the block will stay, and what speaks against it."""
+"""The Growth screen, with the block's predicted fruit set and its warnings."""
 
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
@@ -43,12 +43,12 @@ from fieldcam.values.commands import Walk
 from fieldcam.values.state import WalkState
 
 KnownBlocks = dict[EntryId, dict[int, KnownCluster]]
-"""Clusters that were followed, by block and tag."""
+"""The tracked clusters by block and tag."""
 FOLLOWING = "Following clusters from day to day"
 
 
 class GrowthScreen(Page):
-    """Computed in a thread of its own, cluster by cluster."""
+    """The block's forecast, computed cluster by cluster in a worker thread."""
 
     CSS_PATH = "growth_screen.tcss"
     TITLE = "Growth"
@@ -57,7 +57,7 @@ class GrowthScreen(Page):
         Binding("escape,g", "app.block", "Back", tooltip="Back to the block"),
         Binding("r", "rates", "Rates", tooltip="Rates, and what-ifs"),
         Binding("m", "matches", "Matches", tooltip="Matches that are doubtful"),
-        # Before the list of clusters, which has the focus, takes them for itself.
+        # These have priority because the focused cluster list would consume them.
         Binding(
             "pageup",
             "scroll(-1)",
@@ -78,24 +78,26 @@ class GrowthScreen(Page):
         known: KnownBlocks,
         match: DoubtfulMatch | None = None,
     ) -> None:
-        """`known` outlives the screen, and is added to: following takes long.
+        """Create the screen.
 
-        It opens on the list of matches where one of them was looked at.
+        `known` is a cache that outlives the screen and is updated by it. With `match`, the screen
+        opens on the list of uncertain matches.
         """
         super().__init__(walk, state)
         self._blocks = known
         self._block: EntryId | None = None
         self._growth: Outlook | SizeOutlook | None = None
-        """The last one, to be drawn in another width."""
+        """The latest report, kept for redrawing at another width."""
         self._rates, self._matches = False, match is not None
-        """Which are shown in place of the words, and of the clusters."""
+        """Whether the rates replace the text, and whether the matches replace the clusters."""
         self._tags: tuple[int, ...] = ()
-        """Of the lines of the list."""
+        """The tag of each line in the list."""
         self._doubtful: tuple[DoubtfulMatch, ...] = ()
         self.asked_match = match
-        """The one to be looked at on Two days, or that was."""
+        """The match that is or was opened on the Two days screen."""
 
     def body(self) -> ComposeResult:
+        """Yield the recommendation, details and cluster list."""
         yield Words(f"{FOLLOWING}.", id="heading")
         yield Words(id="verdict")
         yield Words(id="numbers")
@@ -118,6 +120,7 @@ class GrowthScreen(Page):
         self.watch(self.query_one("#told"), "room", self._fit_rates, init=False)
 
     def show(self, state: WalkState) -> None:
+        """Display a new state and recompute the forecast."""
         super().show(state)
         block = state.route.block
         if block != self._block:
@@ -143,12 +146,12 @@ class GrowthScreen(Page):
         self.call_later(self.run_action, "app.two_days" if self._matches else "app.cluster")
 
     def action_rates(self) -> None:
-        """The rates in place of the words, or the other way round."""
+        """Switch between the text and the growth rates."""
         self._rates = not self._rates
         self._write_again()
 
     def action_matches(self) -> None:
-        """The doubtful matches in place of the clusters, or the other way round."""
+        """Switch between the clusters and the uncertain matches."""
         self._matches = not self._matches
         self._write_again()
 
@@ -158,16 +161,17 @@ class GrowthScreen(Page):
             self.query_one("#told", Past).scroll_home(animate=False)
 
     def action_scroll(self, by: int) -> None:
+        """Scroll the text by one page."""
         past = self.query_one("#told", Past)
         past.scroll_relative(y=by * max(1, past.size.height - 1), animate=False)
 
     def _heard(self, block: EntryId, cluster: KnownCluster, done: int, clusters: int) -> bool:
-        """In the thread that follows them, which stops when nobody waits for it any more."""
+        """Forward progress from the worker thread, and return False once it is canceled."""
         self.call_later(self._learned, block, cluster, done, clusters)
         return not get_current_worker().is_cancelled
 
     def _learned(self, block: EntryId, cluster: KnownCluster, done: int, clusters: int) -> None:
-        """Kept at once, since news of the walk begins the whole anew."""
+        """Cache a cluster immediately, because a new state restarts the computation."""
         self._blocks[block][cluster.rows.tag_id] = cluster
         if block == self._block and self._growth is None:
             line = f"{FOLLOWING}, {done} of {clusters}."
@@ -183,7 +187,7 @@ class GrowthScreen(Page):
         self.query_one("#influence").display = False
 
     def _write_untagged(self, growth: SizeOutlook) -> None:
-        """No fruitlet was followed, so that there are no rates and no clusters to look into."""
+        """Show an untagged block's report, which has no rates or cluster list."""
         self._write_parts(
             {
                 "#heading": [untagged_heading(growth)],
@@ -241,19 +245,19 @@ class GrowthScreen(Page):
         listed.focus()
 
     def _fit_rates(self) -> None:
-        """The bars are made for the room that the lines above leave."""
+        """Redraw the rate histogram for the available space."""
         if self._rates and isinstance(self._growth, Outlook):
             self._tell(self._growth)
 
     @property
     def _line_left(self) -> int:
-        """Of what was looked at; where that match is settled, the one in its place."""
+        """The index of the line last opened or, if that match is resolved, of the next one."""
         if self._matches and self.asked_match is not None:
             return bisect_left([each.rank for each in self._doubtful], self.asked_match.rank)
         return self._tags.index(self.looks_at) if self.looks_at in self._tags else 0
 
     def _moved(self) -> None:
-        """Only after the layout is the room known in which the words stand."""
+        """Update the scroll hint after the layout has settled."""
         self.call_after_refresh(self._say_more)
 
     def _say_more(self) -> None:

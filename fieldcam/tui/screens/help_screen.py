@@ -1,4 +1,4 @@
-"""The keys of the screen below, and what it is for."""
+"""The help page, with the purpose and keys of the screen below it."""
 
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
@@ -15,12 +15,12 @@ CLOSE = "Any key closes this page."
 
 
 class HelpScreen(Tell):
-    """Shown over any other screen."""
+    """A help page that can open over any screen."""
 
     CSS_PATH = "help_screen.tcss"
 
     def __init__(self, about: str, commands: Sequence[KeyCommand]) -> None:
-        """`about` says what the screen is for."""
+        """Create the page. `about` describes the screen below."""
         super().__init__()
         self._about, self._commands = about, tuple(commands)
 
@@ -30,7 +30,7 @@ class HelpScreen(Tell):
 
 
 def help_lines(about: str, commands: Sequence[KeyCommand]) -> Iterator[str]:
-    """What it is for, then the keys in two columns."""
+    """Yield the description, followed by the keys in two columns."""
     lines = [_line(command) for command in commands]
     half = (len(lines) + 1) // 2
     yield about

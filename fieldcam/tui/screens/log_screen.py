@@ -1,4 +1,4 @@
-"""The Log screen: what happened on this walk, the newest line last."""
+"""The Log screen, with the events of this walk, newest last."""
 
 from collections.abc import Sequence
 from typing import ClassVar
@@ -15,7 +15,7 @@ from fieldcam.values.state import WalkState
 
 
 class LogScreen(Page):
-    """Lines that are kept elsewhere; nothing is lost by closing it."""
+    """A view of the app's log, which persists when the screen closes."""
 
     CSS_PATH = "log_screen.tcss"
     TITLE = "Log"
@@ -29,15 +29,17 @@ class LogScreen(Page):
         self._lines = lines
 
     def body(self) -> ComposeResult:
+        """Yield the log and the status line."""
         with VerticalScroll(id="lines"):
             yield Words(id="text")
         yield Words(id="analysis")
 
     def hear(self, told: News) -> None:
-        """It is among the lines."""
+        """Redraw the log, which already contains the message."""
         self._write()
 
     def show(self, state: WalkState) -> None:
+        """Display the log and the status of the camera and worker."""
         super().show(state)
         self._write()
         status = state.analysis

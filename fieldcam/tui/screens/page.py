@@ -1,4 +1,4 @@
-"""What all full screens share: the bar on top, the footer, and a word when there is no room."""
+"""The base classes of full screens, with the top bar, footer and minimum size check."""
 
 from collections.abc import Callable
 from datetime import date
@@ -26,19 +26,19 @@ from fieldcam.values.state import WalkState
 
 _Found = TypeVar("_Found")
 MIN_SIZE = (80, 24)
-"""Columns and rows that a screen needs."""
+"""The minimum number of columns and rows."""
 WIDE = 160
-"""Columns from which on a screen may show more."""
+"""The width in columns from which a screen may show more."""
 LOW_DISK_BYTES = 1_000_000_000
-"""Below it the free space is shown in MB, and as bad."""
+"""Below this, the free space is shown in MB and as a warning."""
 
 
 class FullScreen(Screen[None]):
-    """A full screen: its bar, its body, its footer."""
+    """A full screen with a top bar, a body and a footer."""
 
     least: ClassVar[tuple[int, int]] = MIN_SIZE
     about: ClassVar[str] = ""
-    """What the screen is for, on its help page."""
+    """The screen's description on its help page."""
     DATA_ACTIONS: ClassVar[frozenset[str]] = frozenset()
     """Names of the actions that change data without a question of their own."""
 
@@ -60,11 +60,11 @@ class FullScreen(Screen[None]):
             yield KeyLine(markup=False)
 
     def body(self) -> ComposeResult:
-        """The widgets between the bar and the footer."""
+        """Yield the widgets between the bar and the footer."""
         return ()
 
     def show_bar(self, block: str, day: date, simulated: bool, free_bytes: int) -> None:
-        """What stands on top."""
+        """Update the top bar."""
         self.query_one("#simulated", Words).update("SIMULATED")
         self.query_one("#simulated").display = simulated
         self.query_one("#title", Words).update(self.TITLE or "")
@@ -77,22 +77,22 @@ class FullScreen(Screen[None]):
         self.query_one("#disk").set_class(low, "-bad")
 
     def hear(self, told: News) -> None:
-        """Say what came of a command, where the screen has a line for it."""
+        """Show a status message if the screen has a line for it."""
         for line in self.query("#said").results(Words):
             line.update(told.sentence)
             line.set_class(told.bad, "-bad")
 
-    # Without a description Textual would write out all that the question is about.
+    # Without a description, Textual would format all of the query's arguments.
     @work(thread=True, exclusive=True, group="store", exit_on_error=False, description="look up")
     def look_up(
         self, folder: Path, question: Question[_Found], show: Callable[[_Found], None]
     ) -> None:
-        """Ask the data folder in a thread of its own, then show what was found."""
+        """Run a database query in a worker thread and pass its result to `show`."""
         try:
             found = look_up(folder, question)
         except (FieldcamError, OSError) as error:
             told = partial(self.hear, News(str(error), bad=True))
-        except Exception as error:  # the thread's edge: the screen would wait for ever
+        except Exception as error:  # Otherwise the screen would wait forever.
             told = partial(self.hear, News(f"This is {recorded(error)}", bad=True))
         else:
             told = partial(show, found)
@@ -101,12 +101,12 @@ class FullScreen(Screen[None]):
 
     @property
     def too_small(self) -> bool:
-        """Nothing of the screen is to be seen but a sentence that says so."""
+        """Whether the window is too small, so that only a notice is shown."""
         (columns, rows), (least_columns, least_rows) = self.app.size, self.least
         return columns < least_columns or rows < least_rows
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """No key does what cannot be seen."""
+        """Disable all actions while the screen is too small to show their effect."""
         return not self.too_small
 
     def on_resize(self, event: Resize) -> None:
@@ -120,31 +120,31 @@ class FullScreen(Screen[None]):
 
 
 class Page(FullScreen):
-    """A full screen of the walk; `show` is called with each new state."""
+    """A full screen of a walk, whose `show` is called with each new state."""
 
     pictures: PictureStyle = PictureStyle.BLOCKS
-    """How pictures are shown; to be set before the screen is opened."""
+    """The image style, which must be set before the screen opens."""
 
     def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
-        """`state` is the last one, where one is known already."""
+        """Create the page with the latest state, if there is one."""
         super().__init__()
         self.walk = walk
         self.state = state
         self.looks_at: int | None = None
-        """The tag that was asked for, here or on the screen before; None: the walk's."""
+        """The tag selected here or on the previous screen, or None for the walk's current tag."""
 
     def on_mount(self) -> None:
         if self.state is not None:
             self.show(self.state)
 
     def on_resize(self, event: Resize) -> None:
-        """Besides what every screen does."""
+        """Switch to or from the wide layout."""
         was_wide = self.has_class("-wide")
         self.set_class(event.size.width >= WIDE, "-wide")
         if self.has_class("-wide") and not was_wide and self.state is not None:
             self.show(self.state)
 
     def show(self, state: WalkState) -> None:
-        """Show this state."""
+        """Display a new state."""
         self.state = state
         self.show_bar(state.block, state.day, state.simulated, state.free_bytes)

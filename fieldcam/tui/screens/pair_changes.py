@@ -16,14 +16,14 @@ COUNTS_AS: dict[Presence | None, str] = {
 
 
 def places_of(words: Iterable[MatchWord]) -> frozenset[Place]:
-    """The fruitlets that the words are about."""
+    """Return the fruitlets that these annotations reference."""
     return frozenset(place for word in words for place in (word.one, word.other) if place)
 
 
 def told_changes(
     before: Sequence[Track], after: Sequence[Track], pair: Pair, said: frozenset[Place]
 ) -> str:
-    """A sentence on all fruitlets but those that were `said`; empty where none has changed."""
+    """Describe the side effects of a match on fruitlets not in `edited`, if there are any."""
     rows = pair_rows(before, pair), pair_rows(after, pair)
     told = list(_in_pair(*rows, pair, said))
     readings = {shown.record.result.id for shown in pair if shown.record.result is not None}
@@ -54,7 +54,7 @@ def _in_pair(
 
 
 def _outside(tracks: Sequence[Track], readings: set[str]) -> set[frozenset[Place]]:
-    """Which fruitlets of all other pictures are one."""
+    """Return the grouping into tracks of the fruitlets in all other captures."""
     return {
         frozenset(
             place

@@ -1,4 +1,4 @@
-"""Two pictures side by side with a line from each fruitlet to itself on the other day."""
+"""A drawing of two captures side by side, with lines between matched fruitlets."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -22,26 +22,28 @@ from fieldcam.values import Fruitlet, ImageU8, Place
 from fieldcam.values.state import Shown
 
 GAP = 40
-"""The room between the pictures is one such part of the width."""
+"""The gap between the captures is the width divided by this."""
 DASH = 0.02
-"""Of a doubtful line, as a share of the width."""
+"""The dash length for an uncertain match, as a fraction of the width."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class TwoStills:
-    """The earlier picture on the left; the chosen row stands out."""
+    """A sketch with the earlier capture on the left and the selected row highlighted."""
 
     pair: Pair
     rows: tuple[PairRow, ...]
     chosen: int
     alone: tuple[tuple[Fruitlet, ...], ...] = ((), ())
-    """Each picture's fruitlets without depth, which have a letter and no number."""
+    """Each capture's fruitlets without depth, which have a letter but no track number."""
 
     @property
     def key(self) -> object:
+        """A value that changes whenever the sketch must be redrawn."""
         return [(shown.left, shown.record.result) for shown in self.pair], self.rows, self.chosen
 
     def paint(self, size: Size) -> Painted:
+        """Draw both captures and their matches."""
         half, second = _halves(size)
         row = next((row for row in self.rows if row.number == self.chosen), None)
         image = np.zeros((size[1], size[0], 3), np.uint8)
@@ -74,6 +76,7 @@ class TwoStills:
                 yield Label(x0 + x, y, f"{letter_in(shown, fruitlet.id)}?", ASKED)
 
     def at(self, x: float, y: float, size: Size) -> Place | None:
+        """Return the fruitlet nearest to a point in the sketch."""
         half, second = _halves(size)
         shown, x0 = (self.pair[0], 0) if x < half[0] else (self.pair[1], second)
         frame = _frame(shown, half)
@@ -97,13 +100,13 @@ class TwoStills:
 
 
 def _halves(size: Size) -> tuple[Size, int]:
-    """The size of each picture, and where the second one begins."""
+    """Return the size of each half and the x offset of the second."""
     half = max(1, (size[0] - max(2, size[0] // GAP)) // 2)
     return (half, size[1]), size[0] - half
 
 
 def _frame(shown: Shown, half: Size) -> Cutout | None:
-    """Nearer than with the tag; None where there is no target."""
+    """Return a tight crop around the target without the tag, or None without a target."""
     boxes = [fruitlet.box_px for fruitlet in targets(shown)]
     return frame_around(boxes, half) if boxes else None
 
@@ -111,7 +114,7 @@ def _frame(shown: Shown, half: Size) -> Cutout | None:
 def _ends(
     row: PairRow, pair: Pair, half: Size, second: int
 ) -> tuple[tuple[float, float] | None, tuple[float, float] | None]:
-    """Where a fruitlet is in the two pictures, in small pixels."""
+    """Return a fruitlet's position in both halves, in sketch pixels."""
     return _place(pair[0], row.one, half, 0), _place(pair[1], row.other, half, second)
 
 

@@ -1,4 +1,4 @@
-"""Two pictures of one cluster and which fruitlet is which; no widgets."""
+"""The table of fruitlet matches between two captures, and the effects of a manual match."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -18,41 +18,42 @@ NOTHING_TOLD: Mapping[Place, Answer] = {}
 NEITHER = "Neither of the two pictures shows a fruitlet of this cluster."
 NO_FRUIT = {Doubt.GROWTH: "grows", Doubt.SHRUNK: "shrinks"}
 MIN_WIDTH = 9
-"""Of a column of sizes."""
+"""The minimum width of a size column."""
 
 
 @dataclass(frozen=True, slots=True)
 class PairRow:
-    """One fruitlet in two pictures, or in one of them."""
+    """One fruitlet in one or both captures of a pair."""
 
     number: int
-    """The track's, which the report and the tables name too."""
+    """The track number, as in reports and tables."""
     one: Place | None
-    """In the earlier picture."""
+    """The fruitlet in the earlier capture."""
     other: Place | None
     sizes_mm: tuple[float | None, float | None]
     presences: tuple[Presence | None, Presence | None]
-    """What became of it on the two days; None before the first day on which it was seen."""
+    """Its presence on each day, or None before it was first seen."""
     confidence: float
-    """Of the match, where both pictures show it."""
+    """The confidence of the match, if both captures show the fruitlet."""
     by_hand: bool
-    """The operator's word made or confirmed the match, or said that there is none."""
+    """Whether the operator made, confirmed or removed the match."""
     told: Answer | None = None
-    """What the operator said of one that the later picture does not show."""
+    """The operator's answer for a fruitlet that the later capture does not show."""
     sds_mm: tuple[float | None, float | None] = (None, None)
-    """Standard deviations of the two sizes; None where unknown."""
+    """The standard deviations of the two sizes, or None if unknown."""
 
     @property
     def doubtful(self) -> bool:
+        """Whether the match has low confidence and was not confirmed."""
         return self.confidence < SURE and not self.by_hand
 
     @property
     def missing(self) -> bool:
-        """The later picture does not show it."""
+        """Whether the later capture does not show the fruitlet."""
         return self.other is None
 
     def growth(self, elapsed_days: int) -> Growth | None:
-        """None without two sizes, or where both pictures are of one day."""
+        """Return the growth, or None without two sizes from different days."""
         one, other = self.sizes_mm
         if one is None or other is None or not elapsed_days:
             return None
@@ -65,10 +66,9 @@ def pair_rows(
     words: Sequence[MatchWord] = (),
     told: Mapping[Place, Answer] = NOTHING_TOLD,
 ) -> tuple[PairRow, ...]:
-    """The fruitlets that one of the pictures shows, in the order of their tracks.
+    """Return a row for each fruitlet in either capture, in track order.
 
-    `words` are the operator's, by which a fruitlet may have no match; `told` are the answers
-    on the later day.
+    `annotations` are the manual matches, and `given` holds the answers on the later day.
     """
     rows = [row for track in tracks if (row := _row(track, pair)) is not None]
     alone = {(word.one, word.not_in) for word in words if word.other is None}
@@ -83,7 +83,7 @@ def pair_rows(
 
 
 def unplaced(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitlet, ...], ...]:
-    """What each picture shows that has no depth: it can be nobody of the other day."""
+    """Return each capture's fruitlets that have no depth and so cannot be matched."""
     known = {place for track in tracks for visit in track.visits.values() for place in visit.places}
     return tuple(
         tuple(
@@ -97,9 +97,9 @@ def unplaced(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitlet, ...],
 
 
 def said_word(rows: Sequence[PairRow], chosen: int, number: int, pair: Pair) -> MatchWord | None:
-    """That the chosen fruitlet is the one of row `number`; 0: that the other shows none.
+    """Build the annotation that matches row `chosen` to row `number`, or to nothing for 0.
 
-    None where there is nothing to say: no such row, or not one of each picture.
+    Returns None if a row does not exist or the two are not from different captures.
     """
     here = next((row for row in rows if row.number == chosen), None)
     there = next((row for row in rows if row.number == number), None)
@@ -123,10 +123,10 @@ def pair_lines(
     alone: Sequence[Sequence[Fruitlet]] = ((), ()),
     asked: bool = False,
 ) -> Iterator[str]:
-    """A table: sizes of both days, growth, and how sure the match is.
+    """Yield a table of both days' sizes, the growth and the match confidence.
 
-    `alone` are each picture's fruitlets without depth; `asked`: what is missing in the later
-    picture waits for an answer.
+    `alone` holds each capture's fruitlets without depth. `asked` means that the missing fruitlets
+    await an answer.
     """
     if not rows and not any(alone):
         yield NEITHER
@@ -173,7 +173,7 @@ def _row(track: Track, pair: Pair) -> PairRow | None:
 
 
 def _unmatched(row: PairRow, pair: Pair, alone: Collection[tuple[Place, EntryId | None]]) -> bool:
-    """Whether the operator said that the other picture does not show it."""
+    """Return whether the operator stated that the other capture does not show the fruitlet."""
     earlier, later = (shown.record.result for shown in pair)
     if row.one is None and row.other is not None and earlier is not None:
         return (row.other, earlier.id) in alone
@@ -243,7 +243,7 @@ def _said(row: PairRow, first_day: str, growth: Growth | None) -> str:
 
 
 def _asked(row: PairRow) -> str:
-    """Of a picture that is not decided: what was told, else what the picture says itself."""
+    """Describe a missing fruitlet by the operator's answer, or else by the image."""
     if row.told is not None:
         return f"{row.told}, told by hand"
     empty = row.presences[1] is Presence.FALLEN
@@ -252,7 +252,7 @@ def _asked(row: PairRow) -> str:
 
 
 def _told(row: PairRow, tracks: Sequence[Track], answers: Mapping[Place, Answer]) -> Answer | None:
-    """Whichever of its earlier pictures the answer was given on."""
+    """Return the answer given for any earlier capture of the row's track."""
     track = next(track for track in tracks if track.number == row.number)
     places = (place for visit in track.visits.values() for place in visit.places)
     return next((answers[place] for place in places if place in answers), None)

@@ -1,4 +1,4 @@
-"""The Route screen: trees by clusters, coloured by state; Enter goes there."""
+"""The Route screen, with a grid of trees and clusters colored by state."""
 
 from collections.abc import Mapping, Sequence
 from itertools import groupby, zip_longest
@@ -45,17 +45,17 @@ SIGNS = {
     ClusterState.ACCEPTED: "ok",
     ClusterState.SKIPPED: "s",
 }
-"""Where the words of all clusters of a tree do not fit."""
+"""The short labels, used if the full ones do not fit."""
 HINT = "Arrows choose a cluster, Enter goes there."
 LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. reading  s skipped   Enter goes there."
 PADDING = 2
-"""Of each cell, both sides together."""
+"""The total horizontal padding of a cell."""
 IN_A_ROW = 8
-"""Clusters without a tag."""
+"""The number of untagged clusters per row."""
 
 
 class RouteScreen(Page):
-    """A row for each tree, a cell for each of its clusters."""
+    """A grid with a row for each tree and a cell for each cluster."""
 
     CSS_PATH = "route_screen.tcss"
     TITLE = "Route"
@@ -71,11 +71,13 @@ class RouteScreen(Page):
         self._tags: dict[Coordinate, int] = {}
 
     def body(self) -> ComposeResult:
+        """Yield the grid and the status lines."""
         yield DataTable[Text](id="trees", cursor_type="cell")
         yield Words(HINT, id="hint")
         yield Words(id="progress")
 
     def show(self, state: WalkState) -> None:
+        """Display the route's current state."""
         super().show(state)
         table = self.query_one("#trees", DataTable)
         first = not self._tags
@@ -89,13 +91,13 @@ class RouteScreen(Page):
         self.query_one("#progress", Words).update(progress(state))
 
     def on_resize(self, event: Resize) -> None:
-        """Words or signs, as fits."""
+        """Switch between full and short labels as space allows."""
         super().on_resize(event)
         if self.state is not None:
             self.show(self.state)
 
     def hear(self, told: News) -> None:
-        """In place of the hint."""
+        """Show a status message in place of the hint."""
         self.query_one("#hint", Words).update(Text(told.sentence))
 
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
@@ -107,6 +109,7 @@ class RouteScreen(Page):
         self.app.pop_screen()
 
     def action_undo(self) -> None:
+        """Undo the last command."""
         self.walk.do(UndoLast())
 
     def _fill(self, table: DataTable[Text], state: WalkState) -> None:
@@ -127,12 +130,12 @@ class RouteScreen(Page):
             table.add_row(Text(stops[0].tree_label or "?"), *cells, *empty)
 
     def _width(self, trees: Trees, words: StateWords, headings: str) -> int:
-        """Of the whole table."""
+        """Return the width of the whole table."""
         widths = _tree_width(trees), *self._widths(trees, words, headings)
         return sum(width + PADDING for width in widths)
 
     def _widths(self, trees: Trees, words: StateWords, headings: str) -> list[int]:
-        """Of each column of clusters."""
+        """Return the width of each cluster column."""
         columns = zip_longest(*trees)
         return [
             max(len(headings.format(n)), *(len(_text(s, words)) for s in column if s is not None))
@@ -145,7 +148,7 @@ class RouteScreen(Page):
 
 
 def _rows(route: WalkRoute) -> Trees:
-    """One for each tree; without tags nobody says which it was."""
+    """Group the stops by tree, or into fixed-length rows if the block has no tags."""
     if route.without_tags:
         return [route.stops[at : at + IN_A_ROW] for at in range(0, len(route.stops), IN_A_ROW)]
     return [list(stops) for _, stops in groupby(route.stops, key=lambda stop: stop.tree)]

@@ -1,4 +1,4 @@
-"""The Set-up screen: who walks which block, and what is known of it."""
+"""The Set-up screen, with the operator, the block and its settings."""
 
 from typing import ClassVar
 
@@ -21,7 +21,7 @@ HINT = "Arrows choose a line, Enter changes it. All but the block may wait."
 
 
 class SetUpScreen(FullScreen):
-    """Each line is changed by a question of its own."""
+    """A list of settings, each of which is edited in its own dialog."""
 
     CSS_PATH = "setup_screen.tcss"
     TITLE = "Set-up"
@@ -33,12 +33,13 @@ class SetUpScreen(FullScreen):
     ]
 
     def __init__(self, setup: SetUp, tell: Listener) -> None:
-        """`tell` hears what came of a change, in a thread."""
+        """Create the screen. `listener` receives each change's outcome in a worker thread."""
         super().__init__()
         self._setup, self._tell = setup, tell
         self.state: SetUpState | None = None
 
     def body(self) -> ComposeResult:
+        """Yield the settings and buttons."""
         yield OptionList(id="subjects", markup=False)
         yield Words(HINT, id="hint")
         yield Words(id="said")
@@ -72,14 +73,16 @@ class SetUpScreen(FullScreen):
             Questions(self.app, self._setup, self.state, self._write).ask(subject)
 
     def action_change(self) -> None:
+        """Edit the selected line."""
         self.query_one(OptionList).action_select()
 
     def action_undo(self) -> None:
+        """Undo the last setup change."""
         self._write(self._setup.undo)
 
     @work(thread=True, group="set-up")
     def _write(self, change: Change) -> None:
-        """Beside the screen, since another program may hold the database for a while."""
+        """Apply a change in a worker thread, because another process may hold the database lock."""
         self._tell(carried_out(change, self._write))
         self._look_now()
 

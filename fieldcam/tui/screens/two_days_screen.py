@@ -1,4 +1,4 @@
-"""One cluster on two days side by side: which fruitlet is which, and one key to say better."""
+"""The Two days screen, which compares a cluster on two visits and corrects matches."""
 
 from collections.abc import Iterable
 from functools import partial
@@ -40,11 +40,11 @@ NO_OTHER_DAYS = "This cluster has no pictures of other days."
 NO_OTHER_VIEWS = "There are no other pictures of these days."
 NOTHING = "These two are not one of each picture: a match needs one on either side."
 TALL = 36
-"""Rows of the window from which on the table gets more room."""
+"""The window height in rows from which the table gets more space."""
 
 
 class TwoDaysScreen(ClusterPage):
-    """Opens on the last two days, or on those of a doubtful match."""
+    """A comparison that opens on the last two days, or on those of an uncertain match."""
 
     CSS_PATH = "two_days_screen.tcss"
     TITLE = "Two days"
@@ -72,7 +72,7 @@ class TwoDaysScreen(ClusterPage):
         Binding("f", "tell('fallen')", "Fallen", show=False, tooltip="Fallen: the chosen one"),
         Binding("h", "tell('hidden')", "Hidden", show=False, tooltip="Hidden: the chosen one"),
         Binding("u", "undo", "Undo", tooltip="Undo the last match or answer"),
-        # There is no room for them below.
+        # These do not fit in the footer.
         Binding("o", "app.route", "Route", show=False),
         Binding("i", "app.device", "Device", show=False),
     ]
@@ -84,7 +84,7 @@ class TwoDaysScreen(ClusterPage):
         over_walk: bool = False,
         match: DoubtfulMatch | None = None,
     ) -> None:
-        """`over_walk`: it goes back to the Walk screen, else to the match's list or Cluster."""
+        """Create the screen. It returns to Walk if `over_walk`, else to Growth or Cluster."""
         super().__init__(walk, state)
         self._over_walk, self.match = over_walk, match
         self._followed: FollowedPictures | None = None
@@ -94,6 +94,7 @@ class TwoDaysScreen(ClusterPage):
         self._heard = ""
 
     def body(self) -> ComposeResult:
+        """Yield the sketch, the table and the hints."""
         yield Words(id="heading")
         yield picture_view(self.pictures)
         with Past(id="pairs"):
@@ -102,10 +103,11 @@ class TwoDaysScreen(ClusterPage):
         yield Words(id="said")
 
     def show(self, state: WalkState) -> None:
+        """Display a new state and reload the comparison."""
         walked_on = self.state is not None and self.state.tag_id != state.tag_id
         super().show(state)
         if walked_on and self._over_walk and self.looks_at is None and self.app.screen is self:
-            # The last answer was given: the walk stands before another cluster.
+            # The last answer moved the walk to another cluster.
             self.app.pop_screen()
             return
         self.set_class(self.pictures is PictureStyle.NONE, "-words")
@@ -116,11 +118,12 @@ class TwoDaysScreen(ClusterPage):
         self.look_up(state.folder, question, self._found)
 
     def hear(self, told: News) -> None:
+        """Show a status message and remember it for appending side effects."""
         super().hear(told)
         self._heard = told.sentence
 
     def on_picture_view_picked(self, event: PictureView.Picked) -> None:
-        """On the left it chooses, on the right it is the partner."""
+        """Select a fruitlet clicked on the left, or match it to one clicked on the right."""
         row = next((r for r in self._rows if event.place in (r.one, r.other)), None)
         if row is not None and event.place == row.one:
             self._choose(row)
@@ -128,6 +131,7 @@ class TwoDaysScreen(ClusterPage):
             self.action_match(row.number)
 
     def action_browse(self, by: int) -> None:
+        """Show the previous or next pair of days."""
         if len(self._groups) > 1:
             self._group, self._pair = (self._group + by) % len(self._groups), 0
             self._write()
@@ -135,7 +139,7 @@ class TwoDaysScreen(ClusterPage):
             self.hear(News(NO_OTHER_DAYS))
 
     def action_other_views(self) -> None:
-        """The pairs of other pictures of the two days."""
+        """Show the next pair of captures of the same two days."""
         if len(self._pairs) > 1:
             self._pair = (self._pair + 1) % len(self._pairs)
             self._write()
@@ -143,10 +147,12 @@ class TwoDaysScreen(ClusterPage):
             self.hear(News(NO_OTHER_VIEWS))
 
     def action_choose(self, by: int) -> None:
+        """Select the previous or next fruitlet."""
         if rows := self._rows:
             self._choose(rows[(self._row + by) % len(rows)])
 
     def action_match(self, number: int) -> None:
+        """Match the selected fruitlet to the one with this number, or to none for 0."""
         if (pair := self._pictures) is None:
             return
         if number and all(row.number != number for row in self._rows):
@@ -159,7 +165,7 @@ class TwoDaysScreen(ClusterPage):
             self.walk.do(MatchFruit(word))
 
     def action_tell(self, answer: str) -> None:
-        """Why the later picture does not show the chosen fruitlet."""
+        """Mark the selected missing fruitlet as fallen or hidden."""
         row = next((row for row in self._rows if row.number == self._number), None)
         if (pair := self._pictures) is None or row is None:
             return
@@ -171,11 +177,12 @@ class TwoDaysScreen(ClusterPage):
             self.hear(News(f"{row.number} is not missing: up and down choose one.", bad=True))
 
     async def action_back(self) -> None:
+        """Return to the previous screen."""
         before = "app.cluster" if self.match is None else "app.growth"
         await self.run_action("app.pop_screen" if self._over_walk else before)
 
     def action_undo(self) -> None:
-        """Of what is told here the newest; the answers are the walk's."""
+        """Undo the last answer if there is one, or else the last match."""
         pair = self._pictures
         if self._followed is not None and pair is not None and self._followed.told(pair):
             self.walk.do(UndoLast())
@@ -192,26 +199,26 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _pictures(self) -> Pair | None:
-        """The two that are compared."""
+        """The two captures being compared."""
         return self._pairs[self._pair] if self._pairs else None
 
     @property
     def _asking(self) -> int:
-        """Which of the last days' pairs waits for answers; else the first."""
+        """The index of the latest days' pair that awaits answers, or 0."""
         left = {} if self._followed is None else self._followed.left
         pairs = self._groups[-1] if self._groups else ()
         return next((n for n, pair in enumerate(pairs) if pair[1].id in left), 0)
 
     @property
     def _left(self) -> int:
-        """How many answers the later picture waits for."""
+        """The number of answers that the later capture awaits."""
         if self._followed is None or (pair := self._pictures) is None:
             return 0
         return self._followed.left.get(pair[1].id, 0)
 
     @property
     def _untold(self) -> bool:
-        """Whether a row is missing and waits for its answer; one without depth has no row."""
+        """Whether a listed fruitlet awaits an answer. Those without depth are not listed."""
         return any(row.missing and row.told is None for row in self._rows)
 
     @property
@@ -222,7 +229,7 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _row(self) -> int:
-        """Where the chosen fruitlet stands; without one, the first that is asked about."""
+        """The index of the selected row, or else of the first that awaits an answer."""
         rows = self._rows
         if self._chosen is None:
             asked = (n for n, row in enumerate(rows) if row.missing and row.told is None)
@@ -231,7 +238,7 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _number(self) -> int:
-        """Of the chosen fruitlet; 0 where there is none."""
+        """The track number of the selected fruitlet, or 0 if there is none."""
         return self._rows[self._row].number if self._rows else 0
 
     def _choose(self, row: PairRow) -> None:
@@ -252,7 +259,7 @@ class TwoDaysScreen(ClusterPage):
             self._tell_changes(before, followed, pair)
 
     def _go_to(self, match: DoubtfulMatch, followed: FollowedPictures) -> None:
-        """To its day and the one before, in pictures that both show the fruitlet if there are."""
+        """Show a match's day and the previous one, preferring captures that both show it."""
         shown = [
             (group, number, row)
             for group, pairs in enumerate(followed.groups)
@@ -266,7 +273,7 @@ class TwoDaysScreen(ClusterPage):
             self._chosen = row.other
 
     def _tell_changes(self, before: FollowedPictures, now: FollowedPictures, pair: Pair) -> None:
-        """A word on one fruitlet may move others."""
+        """Report the other fruitlets that a manual match has affected."""
         if before.rows.tag_id != now.rows.tag_id or before.rows.visits != now.rows.visits:
             return
         said = places_of({*before.rows.words} ^ {*now.rows.words})
@@ -304,5 +311,5 @@ class TwoDaysScreen(ClusterPage):
 
 
 def _days(followed: FollowedPictures) -> tuple[int, int]:
-    """Of which cluster, and how many."""
+    """Return the tag and the number of day pairs."""
     return followed.rows.tag_id, len(followed.groups)

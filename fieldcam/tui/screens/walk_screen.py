@@ -1,4 +1,4 @@
-"""The Walk screen: one cluster, its picture, its sizes, and what to do with them."""
+"""The Walk screen, with the current cluster's capture, sizes and verdict."""
 
 from dataclasses import replace
 from functools import partial
@@ -61,7 +61,7 @@ from fieldcam.values.state import CameraState, WalkState
 
 
 class WalkScreen(AtCluster):
-    """Each key calls one command of the walk; what came of it is told later."""
+    """The main screen. Each key submits one command, whose outcome arrives later."""
 
     CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
@@ -107,9 +107,10 @@ class WalkScreen(AtCluster):
         super().__init__(walk)
         self._unsaved = ""
         self._rates: dict[int, tuple[float, ...]] = {}
-        """What fruitlets grew in mm a day, by the tags of this walk's clusters."""
+        """The growth rates in mm/day of this walk's clusters, by tag."""
 
     def body(self) -> ComposeResult:
+        """Yield the verdict, image, sizes and buttons."""
         yield BannerView(id="banner")
         yield LightsView(id="lights")
         with Horizontal(id="findings"):
@@ -121,21 +122,23 @@ class WalkScreen(AtCluster):
         yield BigButtons(id="buttons")
 
     def show(self, state: WalkState) -> None:
+        """Display a new state."""
         super().show(state)
         self._write()
 
     def show_last(self) -> None:
+        """Record the cluster's growth rates and redraw."""
         if self.last is not None and self.last.grown:
             self._rates[self.last.tag_id] = sure_rates(self.last)
         self._write()
         self._look_further_back()
 
     def _write(self) -> None:
-        """What is known of the cluster now, else what the last visit shows."""
+        """Show the current capture, or else the last visit's."""
         if (state := self.state) is None:
             return
         if state.camera is CameraState.EXPOSING:
-            # The last picture's numbers must not look like those of the next one.
+            # The previous capture's numbers must not appear to be the next one's.
             state = replace(state, shown=None)
         said = self._banner(state) if not self._unsaved else not_saved(self._unsaved)
         self.query_one(BannerView).show(said, "" if self._unsaved else counted(state))
@@ -146,7 +149,7 @@ class WalkScreen(AtCluster):
         self.query_one("#progress", Words).update(progress(state))
 
     def _banner(self, state: WalkState) -> Banner:
-        """With what a second view may decide."""
+        """Return the banner, with a hint if a second view could help."""
         said, since = banner(state), self._since(state)
         if since is None or state.shown is None:
             return said
@@ -172,12 +175,12 @@ class WalkScreen(AtCluster):
         return Still(self.last.shown, self._chosen, title=last_title(self.last))
 
     def _since(self, state: WalkState) -> LastVisit | None:
-        """The last visit, where the picture that is shown was compared with it."""
+        """Return the last visit if it was compared with the displayed capture."""
         reading, last = state.shown and state.shown.record.result, self.last
         return last if last and reading and last.reading == reading.id else None
 
     def _look_further_back(self) -> None:
-        """Where there is room for it."""
+        """Load the cluster's earlier days if the screen is wide enough."""
         days, state = self.query_one(DaysView), self.state
         if state is None or state.tag_id is None:
             days.show(())
@@ -186,46 +189,56 @@ class WalkScreen(AtCluster):
             self.look_up(state.folder, question, days.show)
 
     def hear(self, told: News) -> None:
+        """Show a status message, and remember it if something was not saved."""
         super().hear(told)
         self._unsaved = told.sentence if told.unsaved else ""
 
     def ask(self, sentence: str, command: Command) -> None:
-        """Say at once that a key was heard: the walk answers when its rows are durable."""
+        """Submit a command and acknowledge it at once, since the walk replies after committing."""
         said = self.query_one("#said", Words)
         said.update(sentence)
         said.remove_class("-bad")
         super().ask(sentence, command)
 
     def action_accept(self) -> None:
+        """Accept the capture."""
         self.ask("Accept …", Accept())
 
     def action_retake(self) -> None:
+        """Mark the capture for retake."""
         self.ask("Retake …", Retake())
 
     def action_second_view(self) -> None:
+        """Take a second view of the cluster."""
         self.ask("Second view …", SecondView())
 
     def action_fallen(self) -> None:
+        """Mark the missing fruitlets as fallen."""
         self.ask("Fallen …", AnswerQuestion(Answer.FALLEN))
 
     def action_hidden(self) -> None:
+        """Mark the missing fruitlets as hidden."""
         self.ask("Hidden …", AnswerQuestion(Answer.HIDDEN))
 
     async def action_two_days(self) -> None:
-        """What helps to answer CONFIRM; the button's too."""
+        """Open the Two days screen, which helps to answer CONFIRM."""
         await self.run_action("app.two_days")
 
     def action_other_target(self) -> None:
+        """Make another cluster in the capture the target."""
         self.ask("Other target …", OtherTarget())
 
     def action_strike(self) -> None:
+        """Mark the selected detection as not being a fruitlet."""
         if self._has_picture() and (chosen := self._chosen) is not None:
             self.ask("Strike …", Strike(chosen))
 
     def action_next_tree(self) -> None:
+        """Move to the next tree."""
         self.ask("Next tree …", NextTree())
 
     def action_choose(self, by: int) -> None:
+        """Select the previous or next fruitlet."""
         self.query_one(SizesView).choose(by)
         self._write()
 
@@ -234,17 +247,19 @@ class WalkScreen(AtCluster):
         self._write()
 
     def action_note(self) -> None:
+        """Ask for a note on the capture or visit."""
         subject = "picture" if self.state and self.state.shown else "visit"
         asked = AskWords(f"A note on this {subject}:", ready_words(ReadyList.NOTES))
         self.app.push_screen(asked.kept_by(self.app), self._noted)
 
     def action_correct_tag(self) -> None:
+        """Ask for the capture's correct tag."""
         if self._has_picture():
             asked = AskText("Which tag is in this picture?", "integer")
             self.app.push_screen(asked, self._corrected)
 
     def _has_picture(self) -> bool:
-        """Of now; what is shown may be the last visit's."""
+        """Return whether this visit has a capture here, showing a message if it has none."""
         found = self.state is not None and self.state.shown is not None
         if not found:
             self.hear(News("There is no picture of this cluster yet.", bad=True))
@@ -252,7 +267,7 @@ class WalkScreen(AtCluster):
 
     @property
     def _chosen(self) -> int | None:
-        """The fruitlet that the list points at."""
+        """The fruitlet selected in the list."""
         return self.query_one(SizesView).chosen
 
     def _noted(self, text: str | None) -> None:
@@ -265,6 +280,6 @@ class WalkScreen(AtCluster):
 
 
 def _unseen(since: LastVisit) -> tuple[Unseen, ...]:
-    """Fruitlets of the last visit that are to be marked in the picture of now."""
+    """Return the missing fruitlets to outline in the current capture."""
     places = ((missing_label(each), each.outline) for each in since.missing)
     return tuple(Unseen(name, outline) for name, outline in places if outline is not None)

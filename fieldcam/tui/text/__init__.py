@@ -1,1 +1,1 @@
-"""What screens say, as words and tones; no widgets."""
+"""Text formatting for the screens, independent of widgets."""

@@ -1,4 +1,4 @@
-"""What the Aim screen says of a cue, as words and tones; no widgets."""
+"""The banner and cues of the Aim screen."""
 
 from dataclasses import dataclass
 
@@ -9,14 +9,14 @@ from fieldcam.values.cue import Cue, Zone
 from fieldcam.values.state import CameraState, WalkState
 
 SHOWN_MM = (200.0, 700.0)
-"""Of the range bar, from end to end."""
+"""The distances at the two ends of the range bar."""
 OUTSIDE, WORKING, BEST = ".", "=", "█"
 ENDS = ("near ", " far")
 
 
 @dataclass(frozen=True, slots=True)
 class CueLine:
-    """One of the things that must be right; `good` is None while it is not known."""
+    """One condition for a good capture. `good` is None while it is unknown."""
 
     name: str
     found: str
@@ -24,7 +24,7 @@ class CueLine:
 
 
 def aim_banner(state: WalkState, cue: Cue | None, automatic: Automatic) -> Banner:
-    """The one thing to do next."""
+    """Return the banner with the next thing to do."""
     if state.tag_id is None and not state.learning:
         return all_done(state)
     if state.camera is CameraState.EXPOSING:
@@ -44,7 +44,7 @@ def aim_banner(state: WalkState, cue: Cue | None, automatic: Automatic) -> Banne
 
 
 def cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
-    """Tag, range, stillness, flash."""
+    """Return the lines for tag, range, stillness and flash."""
     if cue is None:
         return tuple(CueLine(name, "", None) for name in ("tag", "range", "still", "flash"))
     return (
@@ -56,7 +56,7 @@ def cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
 
 
 def range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
-    """A line with a mark at the tag's range, and the bar below it: working range and its best."""
+    """Return a marker line for the tag's range, and a bar of the working and best ranges."""
     length = max(1, width - sum(map(len, ENDS)))
     lowest, highest = SHOWN_MM
     middles = [lowest + (n + 0.5) * (highest - lowest) / length for n in range(length)]
@@ -69,7 +69,7 @@ def range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
 
 
 def automatic_line(state: WalkState, automatic: Automatic) -> str:
-    """Whether it fires by itself here."""
+    """Describe whether automatic capture applies here."""
     if not automatic.on:
         return "Automatic off: Space takes it."
     if state.tag_id is None:
@@ -80,7 +80,7 @@ def automatic_line(state: WalkState, automatic: Automatic) -> str:
 
 
 def _of_cue(cue: Cue) -> Banner | None:
-    """What is not right, the first thing first."""
+    """Return a banner for the most important unmet condition, if there is one."""
     if cue.problem:
         return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Space takes the picture.")
     if cue.due is None:
@@ -96,7 +96,7 @@ def _of_cue(cue: Cue) -> Banner | None:
 
 
 def _of_new_tag(cue: Cue) -> Banner | None:
-    """Where a new cluster is to be learned."""
+    """Return a banner for a tag problem when a new cluster is being added."""
     if not cue.read:
         return Banner("NO TAG", "query", Tone.ASK, "Bring a tag into view: it joins the route.")
     if not cue.in_view:

@@ -6,7 +6,7 @@ from unicodedata import normalize
 from rich.cells import cell_len
 
 _COERCED = ("C.UTF-8", "C.utf8", "UTF-8")
-"""What Python itself sets LC_CTYPE to where the locale is C."""
+"""The values that Python itself gives LC_CTYPE in the C locale."""
 _LIKE = str.maketrans(
     {
         **dict.fromkeys("█▀▄▌▐▇▆▅▃▂", "#"),
@@ -21,7 +21,7 @@ _LIKE = str.maketrans(
 
 
 def has_utf8(environ: Mapping[str, str]) -> bool:
-    """What the locale says; one that says nothing is taken for a modern one."""
+    """Return whether the locale uses UTF-8, assuming so if none is set."""
     ctype = environ.get("LC_CTYPE", "")
     lang = environ.get("LANG", "")
     said = environ.get("LC_ALL") or (ctype if ctype not in _COERCED else lang or ctype) or lang
@@ -29,12 +29,12 @@ def has_utf8(environ: Mapping[str, str]) -> bool:
 
 
 def in_ascii(text: str) -> str:
-    """As wide on the screen as the text was."""
+    """Convert text to the nearest ASCII of the same display width."""
     return text if text.isascii() else "".join(map(_nearest, text.translate(_LIKE)))
 
 
 def _nearest(letter: str) -> str:
-    """Letters without their marks; a question mark for each cell of what ASCII has not."""
+    """Strip a letter's accents, or replace each of its cells with a question mark."""
     if letter.isascii():
         return letter
     plain = normalize("NFKD", letter)[0]

@@ -1,4 +1,4 @@
-"""What the Device screen says of camera, networks, disk, battery, position and analysis."""
+"""The status lines of the Device screen."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -22,12 +22,12 @@ CAMERA = {
     CameraState.LOST: "does not answer: check its cable, then press Space on the walk",
 }
 HASH = 12
-"""Characters of a hash that are shown, as everywhere."""
+"""The number of hash digits shown, as in the rest of the app."""
 
 
 @dataclass(frozen=True, slots=True)
 class Fact:
-    """One line; `bad` where somebody should do something."""
+    """One status line. `bad` means that it needs attention."""
 
     name: str
     text: str
@@ -37,7 +37,7 @@ class Fact:
 def camera_facts(
     state: CameraState, last: LastCamera | None, notes: Sequence[str] = ()
 ) -> Iterator[Fact]:
-    """`notes` are those of its last opening."""
+    """Yield the camera's status. `notes` are from when it was last opened."""
     yield Fact("camera", CAMERA[state], state is CameraState.LOST)
     yield from (Fact("", note) for note in notes)
     if last is not None:
@@ -46,6 +46,7 @@ def camera_facts(
 
 
 def model_facts(models: Models | None) -> Iterator[Fact]:
+    """Yield the hash, origin and training data of each network."""
     if models is None:
         yield Fact("networks", "not known here")
         return
@@ -55,6 +56,7 @@ def model_facts(models: Models | None) -> Iterator[Fact]:
 
 
 def disk_fact(disk: Disk) -> Fact:
+    """Return the free space, reserve and remaining capacity."""
     left = disk.captures_left
     room = "" if left is None else f", room for {number_of(left, 'picture')}"
     reserve = "no reserve"
@@ -65,7 +67,7 @@ def disk_fact(disk: Disk) -> Fact:
 
 
 def home_lines(home: HomeFacts, sync: Homeward) -> Iterator[Fact]:
-    """What waits, what an office has, and when a place was last reached."""
+    """Yield the numbers of unsynced and confirmed captures, and the last sync."""
     pictures = f"{home.waiting:,} of {number_of(home.pictures, 'picture')} only on this disk"
     yield Fact("home", f"{pictures}; an office confirmed {home.confirmed:,}")
     if sync.running:
@@ -80,7 +82,7 @@ def home_lines(home: HomeFacts, sync: Homeward) -> Iterator[Fact]:
 
 
 def position_facts(found: GpsStatus | None) -> Iterator[Fact]:
-    """None where there is no receiver."""
+    """Yield the GPS status, or nothing without a receiver."""
     if found is None:
         return
     if found.position is None:
@@ -90,6 +92,7 @@ def position_facts(found: GpsStatus | None) -> Iterator[Fact]:
 
 
 def battery_fact(batteries: Sequence[Battery]) -> Fact:
+    """Return the charge and status of the batteries."""
     if not batteries:
         return Fact("battery", "no battery")
     text = ", ".join(f"{battery.percent} % {battery.status}".rstrip() for battery in batteries)
@@ -97,7 +100,7 @@ def battery_fact(batteries: Sequence[Battery]) -> Fact:
 
 
 def calibration_facts(uncalibrated: str, sizes: TagSizes | None) -> Iterator[Fact]:
-    """The printed tag against what the camera makes of it; None while that is computed."""
+    """Yield the comparison of printed and measured tag size. `sizes` is None while loading."""
     if uncalibrated:
         yield Fact("calibration", uncalibrated, bad=True)
         return
@@ -123,6 +126,7 @@ def calibration_facts(uncalibrated: str, sizes: TagSizes | None) -> Iterator[Fac
 
 
 def analysis_facts(status: AnalysisStatus) -> Iterator[Fact]:
+    """Yield the worker's state and last error."""
     restarts = f"restarts {status.restarts}, waiting {status.pending}"
     off = status.state is AnalysisState.STOPPED
     yield Fact("analysis", f"{status.state}, {restarts}{'; R starts it again' if off else ''}", off)
@@ -130,7 +134,7 @@ def analysis_facts(status: AnalysisStatus) -> Iterator[Fact]:
 
 
 def _training(model: ModelFile) -> str:
-    """What its data were, in a line; how they were made is in the manifest."""
+    """Summarize a network's training data in one line. The manifest has the details."""
     data = model.facts.get("data")
     if not isinstance(data, str):
         return "trained on data unknown here"

@@ -1,4 +1,4 @@
-"""What the Growth screen says of a block's forecast; no widgets."""
+"""The text, tables and rate histogram of the Growth screen."""
 
 from collections.abc import Iterator, Sequence
 
@@ -13,7 +13,7 @@ from fieldcam.tui.text.letters import BLOCK
 from fieldcam.words import number_of
 
 MAX_TREE_CHARS = 6
-"""Letters of a tree's label that fit."""
+"""The number of characters of a tree label that fit."""
 CLUSTERS = ("tag", "tree", "first", "stay", "fall", "without")
 MATCHES = ("tag", "tree", "fruit", "", "sure")
 DOUBTFUL = "Who may be another one than before. Enter: both days, to say who is who."
@@ -21,7 +21,7 @@ WITHOUT = "without: what the forecast would be without that tag. Enter: its pict
 
 
 def heading(growth: Outlook) -> str:
-    """The two visits, and how long before the second one was sprayed."""
+    """Format the two visit dates and the time since the last spray."""
     found, spray, since = growth.found, growth.last_spray, growth.days_since_spray
     parts = [f"{found.start.first:%d %b} to {found.end.first:%d %b}"]
     parts.append(number_of(round(found.days), "day"))
@@ -46,7 +46,7 @@ def verdict_lines(growth: Outlook | SizeOutlook, width: int) -> Iterator[str]:
 
 
 def told_lines(growth: Outlook) -> Iterator[str]:
-    """The trend over the visits, then the warnings."""
+    """Yield the trend over the visits, followed by the warnings."""
     if trend := [*trend_lines(growth)]:
         yield "Visit by visit"
         yield from (f"  {line}" for line in trend)
@@ -57,7 +57,7 @@ def told_lines(growth: Outlook) -> Iterator[str]:
 
 
 def cluster_lines(growth: Outlook) -> Iterator[str]:
-    """The heading of a table, then a line for each cluster: which drive the prediction."""
+    """Format a table of the clusters and their influence on the forecast."""
     return _aligned([CLUSTERS, *map(_cluster, growth.clusters)])
 
 
@@ -68,7 +68,7 @@ def _aligned(table: Sequence[Sequence[str]]) -> Iterator[str]:
 
 
 def match_lines(matches: Sequence[DoubtfulMatch]) -> Iterator[str]:
-    """The same for the doubtful matches of the block."""
+    """Format a table of the block's uncertain matches."""
     states = {FruitletState.PERSIST: "stays", FruitletState.ABSCISE: "falls"}
     rows = (
         (
@@ -86,7 +86,7 @@ def match_lines(matches: Sequence[DoubtfulMatch]) -> Iterator[str]:
 def gauge(
     value: float, interval: Interval | None, target: float | None, most: float, width: int
 ) -> str:
-    """From 0 to `most`: the interval in brackets, the prediction a block, the target a T."""
+    """Render a scale from 0 to `most`: brackets for the interval, a block, and T for target."""
     room = max(8, width)
 
     def column(at: float) -> int:
@@ -101,7 +101,7 @@ def gauge(
 
 
 def more_line(lines_below: int, lines_above: int) -> str:
-    """That not all of the words are in view."""
+    """Return a hint that more text is above or below."""
     if lines_below > 0:
         return f"PgDn: {number_of(lines_below, 'more line')} below"
     return "PgUp: back up" if lines_above > 0 else ""

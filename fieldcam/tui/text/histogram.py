@@ -9,19 +9,19 @@ from fieldcam.tui.text.letters import BLOCK
 
 STEPS_MM = (1, 2, 5, 10)
 LABEL = 7
-"""Columns of a row's name."""
+"""The width of a row label."""
 MIN_COLUMN = 12
 
 
 def histogram(days: Sequence[tuple[date, Sequence[float]]], columns: int, rows: int) -> list[str]:
-    """At most this many columns and rows, headings included; the last days where not all fit."""
+    """Render sizes with a row per bin and a column per day, keeping the last days that fit."""
     fitting = max(1, (columns - LABEL) // MIN_COLUMN)
     shown = [(day, sizes) for day, sizes in days if sizes][-fitting:]
     if not shown:
         return ["No accepted sizes yet."]
     low = math.floor(min(min(sizes) for _, sizes in shown))
     high = max(max(sizes) for _, sizes in shown)
-    # The coarsest step is taken where none fits; the screen cuts the rest off.
+    # If no step fits, use the coarsest and let the screen clip the rest.
     step = next((s for s in STEPS_MM if (high - low) // s + 2 <= rows), STEPS_MM[-1])
     low = low // step * step
     bins = range(low, math.floor(high) + 1, step)
@@ -38,7 +38,7 @@ def histogram(days: Sequence[tuple[date, Sequence[float]]], columns: int, rows: 
 
 
 def _bar(count: int, most: int, width: int) -> str:
-    """The bar and its number; nothing where there is none."""
+    """Render a bar with its count, or blanks for zero."""
     if not count:
         return " " * width
     longest = width - len(f" {most} ") - 1

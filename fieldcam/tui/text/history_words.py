@@ -1,4 +1,4 @@
-"""What the Cluster screen says of pictures, days and words; no widgets."""
+"""The text of the Cluster screen: captures, days and annotations."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -16,9 +16,9 @@ UNDECIDED = "not decided: Enter goes to Walk"
 
 
 def picture_line(record: CaptureRecord, place: int, count: int) -> str:
-    """Which picture is shown; `place` counts from 1."""
+    """Format a capture's caption. `number` counts from 1."""
     verdict = "no sizes" if record.result is None else record.result.status.upper()
-    # What decides comes first: a small terminal cuts the end.
+    # The important parts come first because a small terminal clips the end.
     decided = UNDECIDED if record.action is None else record.action.done
     parts = [f"Picture {place}/{count}", verdict, decided, _when(record)]
     if record.retake_of is not None:
@@ -29,20 +29,20 @@ def picture_line(record: CaptureRecord, place: int, count: int) -> str:
 
 
 def _when(record: CaptureRecord) -> str:
-    """On the day of its visit, whatever a wrong clock said; a walk may go on past midnight."""
+    """Format a capture's time, using the visit's date if the clock was wrong."""
     taken, of_visit = record.taken_at.date(), record.day
     wrong = of_visit is not None and not timedelta(0) <= taken - of_visit <= timedelta(days=1)
     return f"{of_visit if wrong else taken:%d %b} {record.taken_at:%H:%M}"
 
 
 def picture_heading(record: CaptureRecord) -> str:
-    """Above the sizes of one picture."""
+    """Format the heading above a capture's sizes."""
     reading = record.result
     return "No sizes yet" if reading is None else number_of(reading.living, "fruitlet")
 
 
 def day_lines(days: Sequence[ClusterDay]) -> Iterator[str]:
-    """Count, mean and its growth since the day before, then the sizes and the marks."""
+    """Yield each day's count, mean size and growth, followed by its sizes and marks."""
     if days:
         yield "Mean by day (~: of unlike counts)"
     before: ClusterDay | None = None
@@ -57,7 +57,7 @@ def day_lines(days: Sequence[ClusterDay]) -> Iterator[str]:
 
 
 def word_line(word: StandingWord, places: Mapping[EntryId, int]) -> str:
-    """One line of what was said; `places` counts the pictures from 1."""
+    """Format an annotation. `numbers` holds each capture's number, counted from 1."""
     who = f" {word.who}" if word.who else ""
     place = places.get(word.capture or "")
     picture = "" if place is None else f", picture {place}"
@@ -73,7 +73,7 @@ def _counted(day: ClusterDay) -> str:
 
 
 def _growth(before: ClusterDay, day: ClusterDay) -> str:
-    """Of unlike counts it can only be said roughly, as those that fell were small."""
+    """Format the mean growth, which is approximate if counts differ since small fruit drop."""
     elapsed = (day.day - before.day).days
     if not day.sizes_mm or not elapsed:
         return ""
@@ -88,25 +88,25 @@ def _sizes(day: ClusterDay) -> list[str]:
 
 
 def _marks(day: ClusterDay) -> list[str]:
-    """Those on the cluster, then those on fruitlets of the pictures that count."""
+    """Format the marks on the cluster, then those on fruitlets in its accepted captures."""
     found = [f"{mark.count} {mark.mark.told}" for mark in day.marks]
     most: Counter[MarkKind] = Counter()
     for picture in day.counted:
         if (reading := picture.result) is not None:
             marks = Counter(mark for fruitlet in reading.fruitlets for mark in fruitlet.marks)
-            # Two pictures show the same fruitlets.
+            # Two views show the same fruitlets.
             most |= marks + Counter({MarkKind.ADDED_BY_HAND: len(reading.by_hand_mm)})
     return [*found, *(f"{count} {mark.told}" for mark, count in most.items())]
 
 
 def named(fruit: Called) -> str:
-    """Its name and its size."""
+    """Format a fruit's name and caliper size."""
     measured = "" if fruit.calipers_mm is None else f" {fruit.calipers_mm:.2f}"
     return f'"{fruit.fruit}"{measured}'
 
 
 def agreement_line(found: Agreement | None) -> str:
-    """Camera less calipers over the block; empty where nothing was measured both ways."""
+    """Format the block's camera-minus-caliper bias, or an empty string without paired data."""
     if found is None:
         return ""
     told = f"Camera less caliper, {number_of(found.n, 'fruitlet')}: {found.bias_mm:+.2f} mm"

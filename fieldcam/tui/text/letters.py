@@ -1,4 +1,7 @@
-"""Huge letters and shapes of full blocks, which the Linux console can show too."""
+"""Character graphics: large block letters, histograms and the fallback to ASCII.
+
+Only full blocks are used, which the Linux console can display.
+"""
 
 HEIGHT = 5
 BLOCK = "█"
@@ -51,12 +54,12 @@ _ART = {
 
 
 def big(text: str, scale: int = 1) -> list[str]:
-    """Five lines; each pixel is `scale` columns wide."""
+    """Render text as five lines of block letters, with `scale` columns per pixel."""
     return _join([_ART[letter] for letter in text], scale)
 
 
 def shape(name: str, scale: int = 1) -> list[str]:
-    """One of tick, query, cross, dots, none."""
+    """Render one of the shapes tick, query, cross, dots and none."""
     return _join([_ART[name]], scale)
 
 

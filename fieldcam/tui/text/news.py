@@ -1,4 +1,4 @@
-"""What an event is worth: a sentence, whether it is bad, and a sound."""
+"""The conversion of walk events into status messages and sounds."""
 
 from dataclasses import dataclass, replace
 
@@ -14,23 +14,26 @@ TUNES = {Status.ACCEPT: Tune.GOOD, Status.CONFIRM: Tune.ASK, Status.RETAKE: Tune
 
 @dataclass(frozen=True, slots=True)
 class News:
-    """One line for the operator."""
+    """A status message for the operator."""
 
     sentence: str
     bad: bool = False
     tune: Tune | None = None
     unsaved: bool = False
-    """Something could not be written."""
+    """Whether something could not be written."""
     late: bool = False
-    """It comes when the operator may have gone on, and must not hide the answer to a key."""
+    """Whether it is asynchronous, so that it must not replace the reply to a key."""
 
     def followed_by(self, sentence: str) -> "News":
-        """The same news, with more on its line."""
+        """Return this notice with more text appended."""
         return replace(self, sentence=f"{self.sentence} {sentence}".lstrip())
 
 
 def news(event: events.LiveEvent, state: WalkState | None = None) -> News | None:
-    """None where the event only changes what is shown; `state` is the last one that was."""
+    """Return the notice for an event, or None if it only changes the display.
+
+    `state` is the last state that was shown.
+    """
     match event:
         case events.Done(sentence):
             return News(sentence)
@@ -81,7 +84,7 @@ def _format_sync_result(result: SyncResult) -> str:
 
 
 def refusal(sentence: str, instead: Instead | None) -> str:
-    """Why a command was not carried out, and which keys help."""
+    """Format the reason why a command was refused, with the keys that help."""
     return sentence if instead is None else f"{sentence.removesuffix('.')}: {_helps(instead)}."
 
 

@@ -11,12 +11,12 @@ from fieldcam.tui.text.letters import BLOCK
 
 STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
 LABEL = 8
-"""Columns of a bar's name and the space behind it."""
+"""The width of a bar's label, including the space after it."""
 JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE)
 
 
 def rate_lines(growth: Outlook, columns: int, rows: int) -> Iterator[str]:
-    """Bars, the fastest first, then what would change the forecast; `rows` are for the bars."""
+    """Yield a histogram of growth rates in `rows` rows, then the sensitivity analysis."""
     yield from _bars(growth.found, columns, rows)
     counts = growth.found.counts
     yield f"Without a rate: {counts.fallen} fallen, {counts.not_seen} unsized"
@@ -26,7 +26,7 @@ def rate_lines(growth: Outlook, columns: int, rows: int) -> Iterator[str]:
 
 
 def _bars(found: Forecast, columns: int, rows: int) -> Iterator[str]:
-    """The cutoff is a line between two bars, so that each bar stays or falls as a whole."""
+    """Yield the bars, with the cutoff on a bin edge so that no bar straddles it."""
     cutoff = found.reference.cutoff_mm_per_day
     rates = [
         each.rate_mm_per_day
@@ -36,7 +36,7 @@ def _bars(found: Forecast, columns: int, rows: int) -> Iterator[str]:
     if not rates:
         return
     step = _step(rates, cutoff, rows)
-    # Rounded, since whoever is at the cutoff itself falls.
+    # Rounded, so that a rate exactly at the cutoff counts as abscising.
     bars = Counter(math.ceil(round((rate - cutoff) / step, 6)) - 1 for rate in rates)
     most = max(bars.values())
     yield "mm a day"
@@ -44,14 +44,14 @@ def _bars(found: Forecast, columns: int, rows: int) -> Iterator[str]:
         count = bars[place]
         wide = round(count / most * (columns - LABEL - len(f" {most}")))
         bar = f"{BLOCK * max(1, wide)} {count}" if count else ""
-        low = round(cutoff + place * step, 2) + 0.0  # which is never -0
+        low = round(cutoff + place * step, 2) + 0.0  # Adding 0.0 avoids -0.
         yield f"{low:{LABEL - 2}.2f}  {bar}".rstrip()
         if place == 0:
             yield f"-- {cutoff:.2f}: what grows faster stays --"
 
 
 def _step(rates: Sequence[float], cutoff: float, rows: int) -> float:
-    """The finest one with which all bars fit, else the coarsest; the rest is scrolled to."""
+    """Return the finest bin width at which all bars fit, or else the coarsest."""
 
     def bars(step: float) -> int:
         above, below = (max(rates) - cutoff) / step, (cutoff - min(rates)) / step

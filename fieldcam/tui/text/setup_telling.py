@@ -1,4 +1,4 @@
-"""What the Set-up screen says of a block, one line for each thing; no widgets."""
+"""The lines of the Set-up screen."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -16,14 +16,14 @@ from fieldcam.values import (
 from fieldcam.words import number_of
 
 WIDTH = 28
-"""Columns of the names."""
+"""The width of the label column."""
 UNKNOWN = "not known"
 WITH_TAGS = "yes"
 WITHOUT_TAGS = "none: any clusters, a forecast by sizes alone"
 
 
 class Subject(StrEnum):
-    """What a line is about, by its name on the screen."""
+    """A line of the screen, whose value is its label."""
 
     OPERATOR = "Operator"
     BLOCK = "Block"
@@ -43,7 +43,7 @@ class Subject(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """One line; a dead one waits for a block."""
+    """One line, which is disabled until it can be edited."""
 
     subject: Subject
     text: str
@@ -51,7 +51,7 @@ class Line:
 
 
 def lines(state: SetUpState) -> tuple[Line, ...]:
-    """All lines, from top to bottom."""
+    """Return all lines from top to bottom."""
     values = {
         Subject.OPERATOR: state.operator or UNKNOWN,
         Subject.BLOCK: UNKNOWN if state.block is None else state.block.name,
@@ -79,13 +79,13 @@ def lines(state: SetUpState) -> tuple[Line, ...]:
 
 
 def facts_line(block: BlockSummary) -> str:
-    """What is known of a block."""
+    """Format a block's orchard, variety and season."""
     season = str(block.season) if block.season else ""
     return ", ".join(filter(None, [block.orchard, block.variety, season])) or UNKNOWN
 
 
 def visit_line(visit: VisitSummary, correction: DayCorrection | None = None) -> str:
-    """With what it was before, who said so and why."""
+    """Format a visit, with its original date, author and reason if it was corrected."""
     line = f"{visit.day}  {number_of(visit.captures, 'picture')}"
     if correction is None:
         return line
@@ -94,14 +94,17 @@ def visit_line(visit: VisitSummary, correction: DayCorrection | None = None) -> 
 
 
 def spray_line(spray: SprayRecord) -> str:
+    """Format a spray's date, product and rate."""
     return f"{spray.sprayed_on}  {spray.product}  {spray.rate}".rstrip()
 
 
 def tree_line(tree: TreeFacts) -> str:
+    """Format a tree's bloom count."""
     return f"tree {tree.label}: {_number(tree.bloom_clusters)}"
 
 
 def trunk_line(tree: TreeFacts) -> str:
+    """Format a tree's trunk girth."""
     return f"tree {tree.label}: {_girth(tree.girth_mm)}"
 
 
@@ -140,13 +143,13 @@ def _sprays(state: SetUpState) -> str:
 
 
 def _tags(state: SetUpState) -> str:
-    """As long as nobody says otherwise the cards are the usual ones."""
+    """Format the tag size, which is the default unless it was set."""
     said = state.number(Setting.TAG_SIZE_MM)
     return f"{TAG_SIZE_MM:g}, the usual ones" if said is None else f"{said:g}"
 
 
 def _alive(state: SetUpState, subject: Subject) -> bool:
-    """Without a block, or a visit, there is nothing to say of it."""
+    """Return whether a line can be edited, which needs a block or, for dates, a visit."""
     if subject is Subject.VISITS:
         return bool(state.visits)
     return state.block is not None or subject in (Subject.OPERATOR, Subject.BLOCK)

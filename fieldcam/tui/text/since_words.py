@@ -12,18 +12,18 @@ from fieldcam.words import number_of, or_dash
 
 
 def last_heading(last: LastVisit) -> str:
-    """Above the sizes of the last visit."""
+    """Format the heading above the last visit's sizes."""
     count = number_of(last.shown.living or 0, "fruitlet")
     return f"Last visit, {last.shown.record.day:%d %b}: {count}"
 
 
 def last_title(last: LastVisit) -> str:
-    """On its picture, which must not look like one of now."""
+    """Format the label that distinguishes the last visit's image from a current one."""
     return f"LAST VISIT {last.shown.record.day:%d %b}".upper()
 
 
 def last_sizes(last: LastVisit) -> str:
-    """Two lines, such as "Last visit, 18 May, mm:" and "A 9.1 B 8.7"."""
+    """Format two lines, such as "Last visit, 18 May, mm:" and "A 9.1 B 8.7"."""
     reading = last.shown.record.result
     if reading is None:
         return ""
@@ -36,7 +36,7 @@ def last_sizes(last: LastVisit) -> str:
 
 
 def grown_words(last: LastVisit) -> dict[int, str]:
-    """What each fruitlet of the picture of now grew since, and a day; by its id."""
+    """Format each current fruitlet's total and daily growth, by ID."""
     return {
         fruitlet: _grown(each.growth) + (" ?" if each.doubtful else "")
         for fruitlet, each in last.grown.items()
@@ -45,27 +45,27 @@ def grown_words(last: LastVisit) -> dict[int, str]:
 
 
 def missing_lines(last: LastVisit) -> Iterator[str]:
-    """A line for each fruitlet that is missing, with its number as in the picture."""
+    """Yield a line for each missing fruitlet, labeled as in the image."""
     for each in last.missing:
         size = "no size" if each.diameter_mm is None else f"{each.diameter_mm:5.2f} mm"
         yield f" {missing_label(each):>3}  {size}: {_became(each)}"
 
 
 def missing_label(missing: MissingSince) -> str:
-    """Its number on Two days; letters are those of fruitlets that can be seen."""
+    """Return a missing fruitlet's track number. Letters are for visible fruitlets."""
     return f"{missing.number}?"
 
 
 def sure_rates(last: LastVisit) -> tuple[float, ...]:
-    """What its fruitlets grew in mm a day, as far as nothing speaks against it."""
+    """Return the growth rates in mm/day of the fruitlets that are not uncertain."""
     sure = (each.growth for each in last.grown.values() if not each.doubtful)
     return tuple(growth.rate_mm_per_day for growth in sure if growth is not None)
 
 
 def second_view_words(last: LastVisit, shown: Shown, cutoff: float | None) -> str:
-    """What another picture of the cluster may decide; empty where that is nothing.
+    """Describe what a second view could settle, or return an empty string.
 
-    `cutoff` is the rate in mm a day below which a fruitlet falls, None where it is not known.
+    `cutoff` is the rate in mm/day below which a fruitlet abscises, or None if unknown.
     """
     reading = shown.record.result
     asked = shown.record.view == 1 and shown.record.action is None

@@ -1,4 +1,4 @@
-"""What the Walk screen says of a state, as words and tones; no widgets."""
+"""The text of the Walk screen: banner, quality lights, progress and the last visit."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ from fieldcam.words import number_of
 
 
 class Tone(StrEnum):
-    """How something is meant; the theme has a colour for each."""
+    """The kind of a message. The theme has a color for each."""
 
     GOOD = "good"
     ASK = "ask"
@@ -25,7 +25,7 @@ class Tone(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Banner:
-    """One word in huge letters, with its shape and sentence."""
+    """A headline in large letters, with a shape and a message."""
 
     word: str
     shape: str
@@ -61,7 +61,7 @@ VERDICT_STYLES = {
 
 
 def banner(state: WalkState) -> Banner:
-    """The most important thing now."""
+    """Return the banner for the most important thing in a state."""
     if state.camera is CameraState.EXPOSING:
         what = _here(state).lower()
         sentence = f"Taking {what}: hold still. {state.patience}".rstrip()
@@ -81,7 +81,7 @@ def banner(state: WalkState) -> Banner:
 
 
 def all_done(state: WalkState) -> Banner:
-    """Where no cluster is due: whether something was left out."""
+    """Return the banner for when no cluster is due, listing any unfinished ones."""
     summary = "" if state.summary is None else summed_up(state.summary)
     if rest := left_over(state.route):
         parts = f"{rest} {key('O')} goes there.", summary, "Q ends the walk.", state.afterwards
@@ -93,7 +93,7 @@ def all_done(state: WalkState) -> Banner:
 
 
 def summed_up(summary: WalkSummary) -> str:
-    """Such as "Taken 8, retaken 1, skipped 0; missing: 2 fallen, 1 hidden; doubtful: tag 9."."""
+    """Format the counts of taken, retaken and skipped clusters and of missing fruitlets."""
     doubtful = f"doubtful: {named_tags(summary.doubtful)}" if summary.doubtful else "doubtful: none"
     missing = f"missing: {summary.fallen} fallen, {summary.hidden} hidden"
     counts = f"Taken {summary.taken}, retaken {summary.retaken}, skipped {summary.skipped}"
@@ -101,7 +101,7 @@ def summed_up(summary: WalkSummary) -> str:
 
 
 def what_next(summary: WalkSummary) -> str:
-    """A forecast needs two visits."""
+    """Return the next step, which depends on whether there are two visits for a forecast."""
     if summary.visited_before:
         return f"{key('B')}, then G: how many will stay, and whether to thin again."
     again = "Walk it again in some days, best three or more"
@@ -109,7 +109,7 @@ def what_next(summary: WalkSummary) -> str:
 
 
 def any_cluster(route: WalkRoute) -> str:
-    """What to do where nobody tagged the block."""
+    """Return the instructions for an untagged block."""
     left = ENOUGH_CLUSTERS - route.taken
     more = f"{number_of(left, 'more cluster')}: then" if left > 0 else "Enough for"
     return (
@@ -119,12 +119,12 @@ def any_cluster(route: WalkRoute) -> str:
 
 
 def not_saved(sentence: str) -> Banner:
-    """What the crew fears most, before everything else."""
+    """Return the banner for a failed save, which takes precedence over all others."""
     return Banner(NOT_SAVED, "cross", Tone.BAD, sentence)
 
 
 def lights(shown: Shown | None) -> dict[str, bool | None]:
-    """Whether each quality of the picture is good, by the verdict; None where it is not known."""
+    """Return whether each quality of a capture is good, from its verdict, or None if unknown."""
     if shown is None or shown.reading is None:
         return dict.fromkeys(LIGHTS)
     found = {reason.code for reason in shown.reading.verdict.reasons}
@@ -136,14 +136,14 @@ def lights(shown: Shown | None) -> dict[str, bool | None]:
 
 
 def _not_measured(found: set[ReasonCode]) -> set[str]:
-    """Without a tag there is no cluster whose depth counts; in the dark nothing is sharp."""
+    """Return the unknown qualities: depth without a tag, and also sharpness in bad light."""
     if ReasonCode.NO_TAG not in found:
         return set()
     return {"depth", "sharpness"} if found.intersection(LIGHTS["light"]) else {"depth"}
 
 
 def progress(state: WalkState) -> str:
-    """Where the walk is, in one line."""
+    """Format the walk's progress in one line."""
     parts = [] if state.tag_id is None else [cluster_name(state.tag_id)]
     parts += _so_far(state)
     if state.waiting:
@@ -161,7 +161,7 @@ def progress(state: WalkState) -> str:
 
 
 def _so_far(state: WalkState) -> Iterator[str]:
-    """Where the operator stands on the route, and how much of it is done."""
+    """Yield the position on the route and the number of clusters done."""
     route = state.route
     if route.without_tags:
         yield f"{number_of(route.taken, 'cluster')} taken"
@@ -175,7 +175,7 @@ def _so_far(state: WalkState) -> Iterator[str]:
 
 
 def counted(state: WalkState) -> str:
-    """Fruitlets of the target against the last visit, such as 5/6; empty before a reading."""
+    """Format the fruitlet count against the last visit, as in 5/6, once there is a result."""
     if state.shown is None or state.shown.living is None:
         return ""
     return (
@@ -184,7 +184,7 @@ def counted(state: WalkState) -> str:
 
 
 def sizes_heading(state: WalkState) -> str:
-    """The target's count in words, with what no picture shows."""
+    """Format the target's fruitlet count with the marks for unseen fruitlets."""
     if state.shown is None or state.shown.living is None:
         return ""
     before = "" if state.before is None else f", last visit {state.before}"

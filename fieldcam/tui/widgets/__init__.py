@@ -1,1 +1,1 @@
-"""Parts of screens, and what is drawn in them."""
+"""The widgets of the screens, and the drawings in them."""

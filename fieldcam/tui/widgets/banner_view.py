@@ -1,4 +1,4 @@
-"""The verdict in huge letters, with shape, colour, count and sentence."""
+"""Indicator widgets: the verdict banner, the quality lights and the aiming cues."""
 
 from collections.abc import Iterable
 
@@ -10,12 +10,12 @@ from fieldcam.tui.text.telling import Banner
 from fieldcam.tui.widgets.steady_text import Words
 
 SCALES = ((2, 2), (2, 1), (1, 1))
-"""Columns in a pixel of the word, and of its shape and count; the first that fits is taken."""
+"""The candidate scales for the headline and for the shape and count, largest first."""
 GAP = "   "
 
 
 class BannerView(Vertical):
-    """Shows one banner; count and shape stand under the word where there is height for it."""
+    """A banner in large letters, with its shape and count below if the height allows."""
 
     _banner: Banner | None = None
     _count = ""
@@ -25,7 +25,7 @@ class BannerView(Vertical):
         yield Words(id="sentence")
 
     def show(self, banner: Banner, count: str) -> None:
-        """`count` is the target's, such as 5/6; empty where there is none."""
+        """Display a banner. `count` is the fruitlet count, such as 5/6, or empty."""
         self.set_classes(f"-{banner.tone}")
         self._banner, self._count = banner, count
         self._draw(banner)
@@ -51,7 +51,7 @@ class BannerView(Vertical):
         word.update("\n".join(lines))
 
     def _fitting(self, drawn: Iterable[list[str]]) -> list[str]:
-        """The first that fits the width, else the last."""
+        """Return the first rendering that fits the width, or else the last."""
         lines: list[str] = []
         for lines in drawn:
             if len(lines[0]) <= self.content_size.width:

@@ -12,7 +12,7 @@ from fieldcam.tui.text.telling import Tone
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """A big button, which names its key."""
+    """The label, action and tone of a large button."""
 
     word: str
     action: str
@@ -27,17 +27,17 @@ HIDDEN = Key("HIDDEN", "hidden", Tone.ASK)
 COMPARE = Key("TWO DAYS", "two_days", Tone.PLAIN)
 USUAL = (CAPTURE, ACCEPT, RETAKE)
 QUESTION = (FALLEN, HIDDEN, COMPARE, RETAKE)
-"""The answers to CONFIRM's one question, and what helps to find them."""
+"""The buttons shown for a CONFIRM question."""
 ALL = (CAPTURE, ACCEPT, FALLEN, HIDDEN, COMPARE, RETAKE)
-"""As they stand from left to right, so that RETAKE never moves."""
+"""All buttons from left to right, ordered so that RETAKE never moves."""
 
 
 class BigButton(Button, can_focus=False):
-    """Never takes the focus, so that Space and Enter stay the walk's own keys."""
+    """A button three rows high, for gloves. It never takes the focus from Space and Enter."""
 
 
 class KeyButton(BigButton):
-    """Found as `#do-ACTION`."""
+    """A large button that shows its key and has the ID `do-ACTION`."""
 
     def __init__(self, key: Key) -> None:
         super().__init__(key.word, id=f"do-{key.action}", action=f"screen.{key.action}")
@@ -45,18 +45,19 @@ class KeyButton(BigButton):
         self._key = key
 
     def on_mount(self) -> None:
-        """The key may be one of the operator's own."""
+        """Add the key to the label now, since it may be a custom one."""
         self.label = f"{self._key.word}  {key_of(self.screen, self._key.action)}"
 
 
 class BigButtons(Horizontal):
-    """One of the two rows of buttons is there at a time."""
+    """The Walk screen's row of buttons."""
 
     def compose(self) -> ComposeResult:
         for key in ALL:
             yield KeyButton(key)
 
     def show(self, question: bool) -> None:
+        """Show the buttons for a CONFIRM question, or else the normal ones."""
         shown = QUESTION if question else USUAL
         for key in ALL:
             self.query_one(f"#do-{key.action}").display = key in shown

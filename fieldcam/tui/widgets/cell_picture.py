@@ -18,11 +18,11 @@ from fieldcam.values import ImageU8
 
 HALF = "▀"
 LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
-"""Of a colour's channel. With 32 of them cells repeat, and are made and spelled out only once."""
+"""A quantization to 32 levels per channel, so that cells repeat and can be cached."""
 
 
 class BlockPicture(PictureView):
-    """Half blocks: two pixels a cell."""
+    """A view made of half blocks, with two pixels per cell."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -30,22 +30,25 @@ class BlockPicture(PictureView):
         self._words: list[str] = []
 
     def painting(self, seen: Painted | str) -> Callable[[], None]:
+        """Convert an image to labeled strips, or prepare the error text."""
         if isinstance(seen, str):
             return partial(self._say, seen)
         return partial(self._put, labelled(self.strips(seen.image), seen.labels, self.CELL_PX))
 
     def strips(self, small: ImageU8) -> list[Strip]:
+        """Convert an image to one strip per row of cells."""
         return half_blocks(small)
 
     def get_line_filters(self) -> Sequence[LineFilter]:
-        """Without the one that would look for named colours in every cell."""
+        """Return the line filters, without the slow one that converts named colors."""
         return [f for f in super().get_line_filters() if not isinstance(f, ANSIToTruecolor)]
 
     def render_line(self, y: int) -> Strip:
+        """Return one line of the image or error text."""
         if y < len(self._strips):
             return self._strips[y]
         if y < len(self._words):
-            # In the theme's colours of now.
+            # Use the current theme's colors.
             width = self.size.width
             return Strip([Segment(self._words[y].ljust(width), self.rich_style)], width)
         return Strip.blank(self.size.width, self.rich_style)
@@ -60,26 +63,27 @@ class BlockPicture(PictureView):
 
 
 class CellPicture(BlockPicture):
-    """A background colour for each cell, where the console's font has no half blocks."""
+    """A view made of background colors, for fonts without half blocks."""
 
     CELL_PX = (1, 1)
 
     def strips(self, small: ImageU8) -> list[Strip]:
+        """Convert an image to one strip per row of pixels."""
         return full_cells(small)
 
 
 def half_blocks(small: ImageU8) -> list[Strip]:
-    """Two rows of pixels (h, w, 3) in one row of cells."""
+    """Render an (h, w, 3) image with two rows of pixels per row of cells."""
     return [_strip(top, bottom, HALF) for top, bottom in zip(small[::2], small[1::2], strict=True)]
 
 
 def full_cells(small: ImageU8) -> list[Strip]:
-    """One pixel of (h, w, 3) a cell, as a background: needs no glyph."""
+    """Render an (h, w, 3) image with one pixel per cell as its background color."""
     return [_strip(row, row, " ") for row in small]
 
 
 def labelled(strips: list[Strip], labels: Sequence[Label], cell_px: tuple[int, int]) -> list[Strip]:
-    """Numbers in place of cells; they stay inside the picture."""
+    """Write labels over the cells, keeping them inside the image."""
     cells = [list(strip) for strip in strips]
     for label in labels:
         row = min(max(0, int(label.y / cell_px[1])), len(cells) - 1)
@@ -103,5 +107,5 @@ def _cell(glyph: str, *colours: int) -> Segment:
 
 @lru_cache(4096)
 def _rgb(*values: int) -> Color:
-    # `Color.from_triplet` spells out each colour's name, which takes twice as long as all else.
+    # `Color.from_triplet` formats a name for each color, which triples the total time.
     return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))

@@ -11,9 +11,10 @@ COLOURS = {True: "success", False: "error", None: "foreground"}
 
 
 class CuesView(Words):
-    """Shows tag, range, stillness and flash of one look."""
+    """The tag, range, stillness and flash cues of a preview."""
 
     def show(self, cue: Cue | None) -> None:
+        """Display a cue."""
         self.update(Text("\n").join(map(self._line, cue_lines(cue))))
 
     def _line(self, line: CueLine) -> Text:
@@ -22,11 +23,12 @@ class CuesView(Words):
 
 
 class RangeView(Words):
-    """Shows one range, or the bar alone where it is not known."""
+    """A range bar, with a marker if the range is known."""
 
     _range_mm: float | None = None
 
     def show(self, range_mm: float | None) -> None:
+        """Display a range."""
         self._range_mm = range_mm
         self.update("\n".join(range_bar(range_mm, self.content_size.width)))
 

@@ -14,17 +14,17 @@ from fieldcam.tui.widgets.steady_text import Words
 
 
 class Past(VerticalScroll, can_focus=False):
-    """Never takes the focus, so that the arrows stay the screen's own keys."""
+    """A scrolling panel that never takes the focus, so that the screen keeps the arrow keys."""
 
     room = reactive(Size())
-    """Columns and rows that are seen at once."""
+    """The visible size in columns and rows."""
 
     def on_resize(self, event: Resize) -> None:
         self.room = event.size
 
 
 class DaysView(Past):
-    """The last day is in view."""
+    """A cluster's sizes by day, scrolled to the last day."""
 
     def __init__(self) -> None:
         super().__init__(id="days")
@@ -33,5 +33,6 @@ class DaysView(Past):
         yield Words(id="day-lines")
 
     def show(self, days: Sequence[ClusterDay]) -> None:
+        """Display these days."""
         self.query_one("#day-lines", Words).update("\n".join(day_lines(days)))
         self.scroll_end(animate=False)

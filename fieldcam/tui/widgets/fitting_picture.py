@@ -6,9 +6,9 @@ from fieldcam.tui.widgets.picture_view import NoPicture, PictureView
 
 
 def picture_view(pictures: PictureStyle) -> PictureView:
-    """The view for this terminal."""
+    """Create the capture view for an image style."""
     if pictures in PIXELS:
-        # Needs the extra, and asks the terminal when it is imported.
+        # This import needs the extra and queries the terminal.
         from fieldcam.tui.widgets.pixel_picture import PixelPicture
 
         return PixelPicture(pictures)

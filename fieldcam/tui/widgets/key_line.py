@@ -10,10 +10,10 @@ KEY = "bold $footer-key-foreground"
 
 
 class KeyLine(Static):
-    """Textual's `Footer` with one widget in all instead of one for each key.
+    """A footer like Textual's, but as one widget instead of one per key.
 
-    It is written anew whenever a screen opens, of which the many widgets took half the time.
-    A click does what the key does; under the mouse its plain name is told.
+    It is rebuilt whenever a screen opens, and the many widgets took half of that time. Clicking an
+    entry presses its key, and hovering shows its tooltip.
     """
 
     def on_mount(self) -> None:

@@ -11,13 +11,14 @@ WORDS = {True: "good", False: "BAD", None: "-"}
 
 
 class LightsView(Horizontal):
-    """Shows tag, sharpness, light and depth of the picture."""
+    """Quality lights for tag, sharpness, light and depth, each with text as well as color."""
 
     def compose(self) -> ComposeResult:
         for name in LIGHTS:
             yield Words(f"{name} -", id=f"light-{name}")
 
     def show(self, shown: Shown | None) -> None:
+        """Display the lights for a capture."""
         for name, good in lights(shown).items():
             lamp = self.query_one(f"#light-{name}", Words)
             lamp.update(f"{name} {WORDS[good]}")

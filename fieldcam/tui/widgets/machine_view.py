@@ -14,7 +14,7 @@ EVERY_S = 10.0
 
 
 class MachineView(Horizontal):
-    """What is not there, such as the battery of a desk's machine, takes no room."""
+    """The clock and battery level in the top bar. The battery is hidden if there is none."""
 
     def compose(self) -> ComposeResult:
         yield Words(id="clock")
@@ -24,7 +24,7 @@ class MachineView(Horizontal):
         self.set_interval(EVERY_S, self._look)
         self._look()
 
-    # Some machines take their time to say how full a battery is.
+    # Reading the battery level is slow on some machines.
     @work(thread=True, exclusive=True, group="machine", exit_on_error=False)
     def _look(self) -> None:
         self.call_later(self._show, *machine())
@@ -38,5 +38,5 @@ class MachineView(Horizontal):
 
 
 def machine() -> tuple[datetime, tuple[Battery, ...]]:
-    """What time it is, and its batteries."""
+    """Return the current time and the batteries."""
     return datetime.now(), batteries()

@@ -18,14 +18,14 @@ RESTORE = "Copy it back from a backup of the data folder; its sizes are kept."
 _Places = TypeVar("_Places", float, Floats)
 Colour = tuple[int, int, int]
 Box = tuple[float, float, float, float]
-"""x0, y0, x1, y1 in pixels of an image."""
+"""x0, y0, x1, y1 in image pixels."""
 OUTLINE: Colour = (255, 255, 255)
 ASKED: Colour = (255, 215, 95)
 STRUCK: Colour = (255, 90, 90)
 CHOSEN: Colour = (90, 200, 255)
-"""As in the themes: white is, yellow asks, red is bad or struck out, blue is in hand."""
+"""As in the themes: white is normal, yellow is a question, red is excluded, blue is selected."""
 MARGIN = 1.25
-"""Of what is shown around the cluster, against its own extent."""
+"""The size of the crop relative to the cluster's extent."""
 MIN_PX = 240.0
 
 
@@ -35,11 +35,13 @@ def still(
     chosen: int | None = None,
     frame: Cutout | None = None,
 ) -> ImageU8:
-    """(h, w, 3) of the picture that is decided on, `size` being w and h in small pixels.
+    """Render a capture with its outlines as an (h, w, 3) image, where `size` is (w, h).
 
-    The outline of the chosen fruitlet stands out. Without a `frame` the target is shown
-    with its tag.
-    Raises OSError and ImageUnreadable, of which `not_there` makes a sentence.
+    The `chosen` fruitlet is highlighted. Without `frame`, the crop shows the target and its tag.
+
+    Raises:
+        OSError: If the file cannot be read.
+        ImageReadError: If it is corrupted or offloaded.
     """
     raw = stored_image(shown.left)
     image = colours(raw, shown.record.pixel_format)
@@ -57,7 +59,7 @@ def still(
 
 
 def not_there(error: OSError | ImageUnreadable) -> str:
-    """Why there is no picture, and what to do."""
+    """Explain why an image is unavailable and what to do."""
     if isinstance(error, ImageElsewhere):
         return str(error)
     if isinstance(error, FileNotFoundError):
@@ -69,21 +71,21 @@ def not_there(error: OSError | ImageUnreadable) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Cutout:
-    """The part of an image that is shown, in its pixels."""
+    """The displayed part of an image, in image pixels."""
 
     x0: float
     y0: float
     px_per_cell: float
-    """Image pixels in one pixel of the small picture."""
+    """The number of image pixels per sketch pixel."""
 
     def place(self, px: tuple[_Places, _Places]) -> tuple[_Places, _Places]:
-        """Where a point of the image, or an array (N,) of them, is in the small picture."""
+        """Convert image coordinates, as scalars or (N,) arrays, to sketch coordinates."""
         x, y = px
         return (x + 0.5 - self.x0) / self.px_per_cell, (y + 0.5 - self.y0) / self.px_per_cell
 
 
 def colours(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
-    """(H, W, 3), a Bayer image at half its resolution."""
+    """Convert a raw image to (H, W, 3) RGB, which halves the resolution of a Bayer image."""
     if image.ndim == 3 or pixel_format not in BAYER_CELLS:
         return as_rgb(image)
     rows, columns = image.shape[0] // 2 * 2, image.shape[1] // 2 * 2
@@ -98,9 +100,9 @@ def frame_of(
     size: tuple[int, int],
     also: Sequence[Box] = (),
 ) -> Cutout:
-    """Around the target, its tag and what else is to be seen, else the whole image.
+    """Return the crop around the target, its tag and the `also` boxes, or the whole image.
 
-    `size` is width and height.
+    `size` is the sketch's width and height.
     """
     boxes = [*also] if reading is None else [*also, *boxes_of(reading)]
     if not boxes:
@@ -109,19 +111,19 @@ def frame_of(
 
 
 def boxes_of(reading: ClusterReading) -> list[Box]:
-    """Of the target's fruitlets, and the corners of its tag."""
+    """Return the boxes of the target's fruitlets and of its tag's corners."""
     corners = () if reading.tag is None else reading.tag.corners_px
     return [*(f.box_px for f in reading.target), *((*corner, *corner) for corner in corners)]
 
 
 def box_around(ellipse: Ellipse) -> Box:
-    """The square that an ellipse lies in, however it is turned."""
+    """Return the square that contains an ellipse at any rotation."""
     (x, y), reach = ellipse.center_px, ellipse.major_px / 2
     return x - reach, y - reach, x + reach, y + reach
 
 
 def frame_around(boxes: Sequence[Box], size: tuple[int, int]) -> Cutout:
-    """Around all of these boxes."""
+    """Return the crop that contains all boxes."""
     low, high = np.array(boxes)[:, :2].min(axis=0), np.array(boxes)[:, 2:].max(axis=0)
     return _framed(low, high, MARGIN, MIN_PX, size)
 
@@ -142,7 +144,7 @@ def _framed(
 
 
 def shrink(image: ImageU8, frame: Cutout, size: tuple[int, int]) -> ImageU8:
-    """Block means of the frame, black outside the image; (height, width, 3)."""
+    """Downscale a crop by block means to (height, width, 3), with black outside the image."""
     width, height = size
     columns = np.round(frame.x0 + np.arange(width + 1) * frame.px_per_cell).astype(int)
     rows = np.round(frame.y0 + np.arange(height + 1) * frame.px_per_cell).astype(int)
@@ -153,7 +155,7 @@ def shrink(image: ImageU8, frame: Cutout, size: tuple[int, int]) -> ImageU8:
         return small
     x, y = slice(inside_x[0], inside_x[-1] + 1), slice(inside_y[0], inside_y[-1] + 1)
     part = image[rows[y.start] : rows[y.stop], columns[x.start] : columns[x.stop]]
-    # A picture smaller than its cells repeats its last pixels.
+    # An image smaller than the sketch repeats its last pixels.
     first_rows = np.minimum(rows[y] - rows[y.start], part.shape[0] - 1)
     first_columns = np.minimum(columns[x] - columns[x.start], part.shape[1] - 1)
     sums = np.add.reduceat(part, first_rows, axis=0, dtype=np.uint32)
@@ -165,7 +167,7 @@ def shrink(image: ImageU8, frame: Cutout, size: tuple[int, int]) -> ImageU8:
 
 
 def draw(small: ImageU8, frame: Cutout, ellipse: Ellipse, colour: Colour) -> None:
-    """An outline, onto the small picture (h, w, 3)."""
+    """Draw an ellipse on an (h, w, 3) sketch."""
     x, y = ellipse.points_px(160).T
     _dot(small, *frame.place((x, y)), colour)
 
@@ -177,7 +179,7 @@ def draw_line(
     colour: Colour,
     dash: int | None = None,
 ) -> None:
-    """From one pixel of `small` (h, w, 3) to another; `dash` pixels on and as many off."""
+    """Draw a line on an (h, w, 3) sketch. `dash` is the length of dashes and gaps."""
     steps = int(max(abs(end[0] - start[0]), abs(end[1] - start[1]))) + 1
     along = np.linspace(0, 1, steps + 1)
     if dash is not None:
@@ -187,7 +189,7 @@ def draw_line(
 
 
 def _dot(small: ImageU8, x: Floats, y: Floats, colour: Colour) -> None:
-    """Small pixels at places (N,); those outside are left out."""
+    """Set the pixels at (N,) coordinates, ignoring those outside the sketch."""
     columns, rows = np.floor(x).astype(int), np.floor(y).astype(int)
     inside = (rows >= 0) & (rows < small.shape[0]) & (columns >= 0) & (columns < small.shape[1])
     small[rows[inside], columns[inside]] = colour

@@ -1,4 +1,4 @@
-"""The still picture: drawn in a thread, whatever it is painted with."""
+"""Widgets that show a capture or the live preview in terminal cells."""
 
 from collections.abc import Callable
 from typing import ClassVar
@@ -17,13 +17,13 @@ from fieldcam.values.state import Shown
 
 
 class PictureView(Widget):
-    """Shows one picture with its target's outlines; each kind paints it in its own way."""
+    """The base of widgets that draw a sketch in a worker thread."""
 
     CELL_PX: ClassVar[tuple[int, int]] = (1, 2)
-    """Columns and rows of pixels in a cell."""
+    """The number of pixel columns and rows per cell."""
 
     class Picked(Message):
-        """A fruitlet was clicked on."""
+        """The message that a fruitlet was clicked."""
 
         def __init__(self, place: Place) -> None:
             super().__init__()
@@ -34,10 +34,11 @@ class PictureView(Widget):
         self.sketch: Sketch | None = None
 
     def show(self, shown: Shown | None, chosen: int | None = None) -> None:
-        """One picture, with a fruitlet that stands out."""
+        """Display a capture with an optional highlighted fruitlet."""
         self.draw(None if shown is None else Still(shown, chosen))
 
     def draw(self, sketch: Sketch | None) -> None:
+        """Display a sketch, redrawing only if it has changed."""
         before, self.sketch = self.sketch, sketch
         if (sketch and sketch.key) != (before and before.key):
             self._redraw()
@@ -46,7 +47,7 @@ class PictureView(Widget):
         self._redraw()
 
     def on_click(self, event: Click) -> None:
-        """Also one on the widget that draws the pixels."""
+        """Report the clicked fruitlet, including for clicks on the child image widget."""
         columns, rows = self.CELL_PX
         x = (event.screen_x - self.content_region.x + 0.5) * columns
         y = (event.screen_y - self.content_region.y + 0.5) * rows
@@ -54,7 +55,7 @@ class PictureView(Widget):
             self.post_message(self.Picked(place))
 
     def painting(self, seen: Painted | str) -> Callable[[], None]:
-        """Makes in a thread what is then put on the screen: a picture, or words in its place."""
+        """Prepare an image or error text in a worker thread, and return the function to show it."""
         return lambda: None
 
     @property
@@ -69,7 +70,7 @@ class PictureView(Widget):
             return
         self._draw(self.sketch, self._size_px)
 
-    # Without a description Textual would write out the whole reading, arrays and all.
+    # Without a description, Textual would format the whole result, including its arrays.
     @work(thread=True, exclusive=True, group="picture", exit_on_error=False, description="still")
     def _draw(self, sketch: Sketch, size: tuple[int, int]) -> None:
         seen: Painted | str
@@ -83,10 +84,10 @@ class PictureView(Widget):
 
 
 class NoPicture(PictureView):
-    """Numbers only: takes no room and draws nothing."""
+    """A hidden view, for terminals without images."""
 
     def on_mount(self) -> None:
         self.display = False
 
     def draw(self, sketch: Sketch | None) -> None:
-        """Nothing."""
+        """Do nothing."""

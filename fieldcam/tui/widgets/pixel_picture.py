@@ -1,4 +1,4 @@
-"""The still picture in pixels, drawn by textual-image; needs the extra `pictures`."""
+"""The capture view for terminals with pixel graphics, which needs the `pictures` extra."""
 
 from collections.abc import Callable
 from functools import partial
@@ -13,14 +13,14 @@ from fieldcam.tui.widgets.sketch import Painted, stamped
 from fieldcam.tui.widgets.steady_text import Words
 
 LABEL_SCALE = 2
-"""Pixels a dot: a digit is about as high as a cell."""
+"""The pixels per label dot, which makes a digit about one cell high."""
 
 
 class PixelPicture(PictureView):
-    """The library scales the picture to the cells that it is given."""
+    """A view drawn by textual-image, which scales the image to its cells."""
 
     CELL_PX = (8, 16)
-    """As many as most terminals have or fewer, so that no time goes into pixels unseen."""
+    """At most the cell size of common terminals, so that no time is spent on unseen pixels."""
 
     def __init__(self, pictures: PictureStyle) -> None:
         super().__init__()
@@ -31,6 +31,7 @@ class PixelPicture(PictureView):
         yield self._image
 
     def painting(self, seen: Painted | str) -> Callable[[], None]:
+        """Draw the labels into the image, or prepare the error text."""
         if isinstance(seen, str):
             return partial(self._put, None, seen)
         return partial(self._put, Image.fromarray(stamped(seen, LABEL_SCALE)), "")

@@ -6,7 +6,7 @@ from textual.scrollbar import ScrollBarRender
 
 
 class PlainBar(ScrollBarRender):
-    """Ends at whole cells: the Linux console's fonts have no eighths of one."""
+    """A scroll bar of whole cells, because Linux console fonts lack eighth blocks."""
 
     VERTICAL_BARS: ClassVar[list[str]] = [" "]
     HORIZONTAL_BARS: ClassVar[list[str]] = [" "]

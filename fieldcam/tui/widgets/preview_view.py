@@ -16,7 +16,7 @@ from fieldcam.values.events import Previewed
 
 
 class PreviewView(Widget):
-    """Shows the last picture of the left eye, blank before there is one."""
+    """The left camera's live preview, which is blank until the first image."""
 
     def __init__(self, pictures: PictureStyle, id: str | None = None) -> None:
         super().__init__(id=id)
@@ -27,7 +27,7 @@ class PreviewView(Widget):
         self._strips: list[Strip] = []
 
     def show(self, picture: ImageU8 | None, around: Sequence[Box] = ()) -> None:
-        """(h, w) grey or (h, w, 3) RGB; `around` are boxes in it, without which all is shown."""
+        """Display an (h, w) gray or (h, w, 3) RGB image, cropped to the `around` boxes if given."""
         self._picture, self._around = picture, around
         self._redraw()
 
@@ -35,6 +35,7 @@ class PreviewView(Widget):
         self._redraw()
 
     def render_line(self, y: int) -> Strip:
+        """Return one line of the preview."""
         if y < len(self._strips):
             return self._strips[y]
         return Strip.blank(self.size.width, self.rich_style)
@@ -53,10 +54,10 @@ class PreviewView(Widget):
 
 
 def same_cut(last: ClusterReading | None, seen: Previewed) -> Sequence[Box]:
-    """What an earlier picture shows around its tag, as boxes about the live one's tag.
+    """Map an earlier capture's cluster boxes into the preview, for a comparable crop.
 
-    Two pictures of the same cut can be compared. Empty, for the whole picture, as long as the tag
-    is not in view at a good range.
+    The boxes are positioned relative to the tag. The list is empty unless the tag is in view at a
+    good range.
     """
     tag, place_mm = None if last is None else last.tag, seen.cue.place_mm
     if last is None or tag is None or tag.translation_mm is None:

@@ -1,4 +1,4 @@
-"""The target's diameters as a list with bars; one of them is chosen."""
+"""Widgets that list a cluster's sizes, for one capture or day by day."""
 
 from collections.abc import Iterable, Mapping
 
@@ -10,9 +10,9 @@ from fieldcam.values import FruitletSeen, MarkKind, ReadingSummary
 from fieldcam.words import give_or_take
 
 MAX_MM = 25.0
-"""Of a full bar."""
+"""The diameter of a full bar."""
 BAR_COLOURS = ("foreground", "secondary")
-"""In turn, since full blocks touch; neither means anything."""
+"""Alternating colors without meaning, because adjacent full blocks touch."""
 CHOSEN_COLOUR = "primary"
 THIN = "="
 WORDED = {MarkKind.KING: "king", MarkKind.HIDDEN: "hidden"}
@@ -20,7 +20,7 @@ MIN_BAR, MARGIN = 6, 3
 
 
 class SizesView(Words):
-    """Shows the fruitlets of the target cluster."""
+    """A list of the target cluster's diameters with bars, of which one is selected."""
 
     def __init__(self, id: str | None = None) -> None:
         super().__init__(id=id)
@@ -32,7 +32,7 @@ class SizesView(Words):
 
     @property
     def chosen(self) -> int | None:
-        """The id of the chosen fruitlet."""
+        """The ID of the selected fruitlet."""
         target = self._target
         return target[min(self._row, len(target) - 1)].id if target else None
 
@@ -43,19 +43,19 @@ class SizesView(Words):
         more: Mapping[int, str] | None = None,
         below: Iterable[str] = (),
     ) -> None:
-        """`more` stands behind the sizes, by the ids of their fruitlets; `below` under them all."""
+        """Display a result. `more` is appended to sizes by fruitlet ID, and `below` follows them."""
         self._heading, self._reading = heading, reading
         self._more, self._below = more or {}, tuple(below)
         self._write()
 
     def choose(self, by: int) -> None:
-        """Move the choice up or down."""
+        """Move the selection up or down."""
         if self._target:
             self._row = (min(self._row, len(self._target) - 1) + by) % len(self._target)
             self._write()
 
     def pick(self, fruitlet: int) -> None:
-        """Choose the fruitlet of this id."""
+        """Select the fruitlet with this ID."""
         ids = [seen.id for seen in self._target]
         if fruitlet in ids:
             self._row = ids.index(fruitlet)
@@ -88,13 +88,13 @@ class SizesView(Words):
         longest = self.size.width - MARGIN - room
         if seen.diameter_mm is None or longest < MIN_BAR:
             return Text(text)
-        # Full blocks of neighbouring rows touch; without colours they would be one.
+        # Without color, the full blocks of adjacent rows would merge.
         glyph = THIN if self.app.no_color else BLOCK
         bar = glyph * max(1, round(min(1.0, seen.diameter_mm / MAX_MM) * longest))
         return Text(text.ljust(room + 1)).append(bar, colour)
 
     def _told(self, seen: FruitletSeen) -> str:
-        """All but its bar; where there is no room for all, without the standard deviation."""
+        """Format a line without its bar, dropping the standard deviation if it does not fit."""
         told = self._all_told(seen, seen.sd_mm)
         return told if len(told) < self.size.width else self._all_told(seen, None)
 
@@ -108,7 +108,7 @@ class SizesView(Words):
         return f"{mark}{letter:>3}  {what}"
 
     def _worded(self, seen: FruitletSeen) -> str:
-        """What else is known of it, beside its size."""
+        """Format the marks and extra text after a size."""
         words = [word for kind, word in WORDED.items() if kind in seen.marks]
         more = [self._more[seen.id]] if seen.id in self._more else []
         return "".join(f" {word}" for word in [*words, *more])

@@ -1,4 +1,7 @@
-"""What is drawn where a picture is shown: pixels, and what is written on them."""
+"""Small drawings of a capture with fruitlet outlines and labels, using only NumPy.
+
+Sketch pixels are those of the small drawing, as opposed to those of the full image.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -24,16 +27,16 @@ from fieldcam.values import Ellipse, Fruitlet, ImageU8, Place
 from fieldcam.values.state import Shown
 
 Size = tuple[int, int]
-"""Width and height, in small pixels."""
+"""The width and height in sketch pixels."""
 REACH = 1.5
-"""How near to a fruitlet is meant to be on it, in its own radii."""
+"""The distance, in fruitlet radii, within which a click hits a fruitlet."""
 MIN_REACH = 3.0
-"""Small pixels."""
+"""The minimum of that distance in sketch pixels."""
 
 
 @dataclass(frozen=True, slots=True)
 class Label:
-    """A letter or number; its middle is at (x, y) in small pixels."""
+    """A letter or number centered at (x, y) in sketch pixels."""
 
     x: float
     y: float
@@ -43,50 +46,51 @@ class Label:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Painted:
-    """A drawing, (height, width, 3), and what is written on it."""
+    """A (height, width, 3) drawing and its labels."""
 
     image: ImageU8
     labels: tuple[Label, ...] = ()
 
 
 class Sketch(Protocol):
-    """Something that can be drawn in any size."""
+    """A drawing that can be painted at any size."""
 
     @property
     def key(self) -> object:
-        """Equal where the same would be drawn: drawing takes longer than all other widgets."""
+        """A value that is equal for identical drawings, used to skip slow redraws."""
         ...
 
     def paint(self, size: Size) -> Painted:
-        """Raises OSError and ImageUnreadable, of which `not_there` makes a sentence."""
+        """Paint the sketch, raising OSError or ImageReadError if its image is unavailable."""
         ...
 
     def at(self, x: float, y: float, size: Size) -> Place | None:
-        """The fruitlet at this small pixel."""
+        """Return the fruitlet at a sketch pixel."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Unseen:
-    """A fruitlet that a picture does not show."""
+    """A fruitlet that a capture does not show."""
 
     name: str
     outline: Ellipse
-    """Where it should hang."""
+    """Its predicted outline."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Still:
-    """One picture with its target and the letters of the list; one fruitlet may stand out."""
+    """A sketch of one capture with its lettered target fruitlets, one of them highlighted."""
 
     shown: Shown
     chosen: int | None = None
     missing: tuple[Unseen, ...] = ()
     title: str = ""
-    """Capital letters, digits and spaces, in the upper left corner."""
+    """The text in the upper left corner, in capital letters, digits and spaces."""
 
     @property
     def key(self) -> object:
+        """A value that changes whenever the sketch must be redrawn."""
         return (
             self.shown.left,
             self.shown.record.result,
@@ -96,6 +100,7 @@ class Still:
         )
 
     def paint(self, size: Size) -> Painted:
+        """Paint the capture with its outlines and labels."""
         frame = self._frame(size) if self.missing else None
         image = still(self.shown, size, self.chosen, frame)
         for each in self.missing:
@@ -103,15 +108,16 @@ class Still:
         return Painted(image, tuple(self._labels(size)))
 
     def at(self, x: float, y: float, size: Size) -> Place | None:
+        """Return the fruitlet at a sketch pixel."""
         return nearest(self.shown, self._frame(size), x, y) if targets(self.shown) else None
 
     def _frame(self, size: Size) -> Cutout:
-        """Around something that is known, so that the image's own size is no matter."""
+        """Return the crop around the known boxes, which makes the image size irrelevant."""
         also = [box_around(each.outline) for each in self.missing]
         return frame_of(self.shown.reading, (1, 1), size, also)
 
     def _labels(self, size: Size) -> Iterator[Label]:
-        """Where there is no room for all, those of fruitlets that can be seen stay."""
+        """Yield the labels. Those of visible fruitlets come last, so they win overlaps."""
         if self.title:
             yield Label(0.0, 0.0, self.title, ASKED)
         for each in self.missing:
@@ -128,26 +134,26 @@ class Still:
 
 
 def letter_in(shown: Shown, fruitlet: int) -> str:
-    """What a fruitlet of this picture is called; empty before it is read."""
+    """Return a fruitlet's letter in a capture, or an empty string if there is no result."""
     reading = shown.record.result
     return "" if reading is None else reading.letter(fruitlet)
 
 
 def targets(shown: Shown) -> tuple[Fruitlet, ...]:
-    """The fruitlets of the target cluster, with the operator's correction of it."""
+    """Return the fruitlets of the target cluster, after the operator's correction."""
     ids = {seen.id for seen in shown.target}
     fruitlets = () if shown.reading is None else shown.reading.fruitlets
     return tuple(fruitlet for fruitlet in fruitlets if fruitlet.id in ids)
 
 
 def living(shown: Shown) -> tuple[Fruitlet, ...]:
-    """Those of the target that count."""
+    """Return the target's living fruitlets."""
     ids = {seen.id for seen in shown.target if seen.living}
     return tuple(fruitlet for fruitlet in targets(shown) if fruitlet.id in ids)
 
 
 def nearest(shown: Shown, frame: Cutout, x: float, y: float) -> Place | None:
-    """The target's fruitlet at this small pixel of the picture."""
+    """Return the target fruitlet at a sketch pixel, if one is close enough."""
     found = targets(shown)
     if shown.record.result is None or not found:
         return None
@@ -165,7 +171,7 @@ def nearest(shown: Shown, frame: Cutout, x: float, y: float) -> Place | None:
 
 
 def stamped(painted: Painted, scale: int) -> ImageU8:
-    """The labels as pixels (h, w, 3): signs of five rows of `scale` pixels each."""
+    """Return the (h, w, 3) image with its labels drawn in, five `scale`-pixel dots high."""
     image = painted.image.copy()
     for label in painted.labels:
         dots = np.array([[letter == BLOCK for letter in line] for line in big(label.text)])
