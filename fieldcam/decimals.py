@@ -9,7 +9,11 @@ _THOUSANDS = re.compile(r"[1-9]\d{0,2}(,\d{3})+", re.ASCII)
 
 
 def decimal(text: str) -> float:
-    """A comma may part the decimals, where it cannot part thousands; else BadInput."""
+    """Parse a number with a decimal point or a decimal comma.
+
+    Raises:
+        InputError: If the text is not a number, or its comma could be a thousands separator.
+    """
     written = text.strip()
     if _THOUSANDS.fullmatch(written):
         without = written.replace(",", "")

@@ -1,9 +1,8 @@
-"""What can go wrong, sorted by what the operator can do about it.
+"""Exceptions and exit codes, grouped by what the operator can do about them.
 
-Every error carries one sentence that says what happened (`message`) and one
-that says what to do now (`hint`). The command line prints both and leaves with
-the error's `exit_code`; nothing else in the package calls `sys.exit`, but for the
-launcher, which hands on the status of its child.
+Every error has a `message` that says what happened and a `hint` that says what to do. The command
+line prints both and exits with the error's `exit_code`. The only other caller of `sys.exit` is the
+launcher, which passes on the exit status of its subprocess.
 """
 
 from enum import IntEnum
@@ -11,12 +10,12 @@ from typing import Self
 
 
 class ExitCode(IntEnum):
-    """A command's exit status; `meaning` says it in a sentence."""
+    """A command's exit status, with a description in `meaning`."""
 
     meaning: str
 
     def __new__(cls, status: int, meaning: str) -> Self:
-        """An int, as `sys.exit` wants it."""
+        """Create a member that is an int, as `sys.exit` requires."""
         code = int.__new__(cls, status)
         code._value_, code.meaning = status, meaning
         return code
@@ -30,11 +29,11 @@ class ExitCode(IntEnum):
 
 
 OF_SIGNALS = 128
-"""Shells expect this, and the signal's number more, of a program that a signal ended."""
+"""By shell convention, a program killed by a signal exits with this plus the signal number."""
 
 
 class FieldcamError(Exception):
-    """Base of every error that fieldcam raises on purpose."""
+    """The base class of all errors that fieldcam raises deliberately."""
 
     exit_code: int = ExitCode.BAD_INPUT
 
@@ -48,7 +47,7 @@ class FieldcamError(Exception):
 
 
 class BadInput(FieldcamError):
-    """A value, file or folder given by the operator cannot be used as it is."""
+    """A value, file or folder supplied by the user is invalid."""
 
 
 class ImageUnreadable(BadInput):
@@ -56,11 +55,11 @@ class ImageUnreadable(BadInput):
 
 
 class ImageElsewhere(ImageUnreadable):
-    """An image was let go here, since an office and another disk hold it."""
+    """An image was offloaded because an office and another disk hold copies."""
 
 
 class PairMismatch(BadInput):
-    """Left and right do not belong together, or not to this calibration."""
+    """The left and right images do not match each other or the calibration."""
 
 
 class CalibrationInvalid(BadInput):
@@ -68,94 +67,94 @@ class CalibrationInvalid(BadInput):
 
 
 class ReadingInvalid(BadInput):
-    """A stored reading cannot be decoded, or was written by a newer version."""
+    """A stored result cannot be decoded or was written by a newer version."""
 
 
 class ModelMissing(BadInput):
-    """A network's file is missing, or is not the file that the manifest names."""
+    """A model file is missing or does not match its manifest."""
 
 
 class FeatureFileInvalid(BadInput):
-    """A camera's description of its features (GenICam XML) cannot be used."""
+    """A camera's GenICam XML feature file is invalid."""
 
 
 class CameraSettingsInvalid(BadInput):
-    """The file that describes the camera's set-up cannot be used."""
+    """The camera settings file is invalid."""
 
 
 class ExtraMissing(BadInput):
-    """An optional part of fieldcam is not installed."""
+    """An optional dependency is not installed."""
 
 
 class DeviceError(FieldcamError):
-    """The camera did not do what it was asked to."""
+    """A camera or another device failed."""
 
     exit_code = ExitCode.DEVICE
 
 
 class CameraUnplugged(DeviceError):
-    """No camera answers."""
+    """No camera was found."""
 
 
 class CameraPowerLost(CameraUnplugged):
-    """The camera dropped off the bus just when its flash fired."""
+    """The camera disconnected when its flash fired."""
 
 
 class CameraBusy(DeviceError):
-    """Another program, or a driver of the system, holds the camera."""
+    """Another program or a kernel driver is using the camera."""
 
 
 class CameraForbidden(DeviceError):
-    """The operator may not use the camera: a udev rule is missing."""
+    """Access to the camera was denied because a udev rule is missing."""
 
 
 class CameraSilent(DeviceError):
-    """The camera is plugged in, but does not answer; plugging it in anew may help."""
+    """The camera is connected but does not respond. Reconnecting it may help."""
 
 
 class CameraRefused(DeviceError):
-    """The camera answered that it will not do what it was asked to."""
+    """The camera rejected a request."""
 
     def __init__(self, message: str, hint: str = "", why: str = "") -> None:
-        """`why` is the camera's own reason; empty where it gave none."""
+        """Store the camera's own `reason`, which is empty if it gave none."""
         super().__init__(message, hint)
         self.why = why
 
 
 class CameraUnsupported(DeviceError):
-    """The camera says something about itself or its images that fieldcam cannot use."""
+    """The camera reports properties or image formats that fieldcam does not support."""
 
 
 class UsbMemoryShort(DeviceError):
-    """The kernel grants too little memory for USB transfers."""
+    """The kernel's memory limit for USB transfers is too low."""
 
 
 class UsbLibraryMissing(DeviceError):
-    """Neither the system's libusb nor the bundled copy could be started."""
+    """Neither the system's libusb nor the bundled copy could be loaded."""
 
 
 class CaptureTimeout(DeviceError):
-    """The camera gave no pair before the deadline."""
+    """The camera did not deliver a pair in time."""
 
 
 class FrameIncomplete(DeviceError):
-    """A picture arrived damaged or in part and was dropped; taking it again may help."""
+    """A corrupted or incomplete frame was dropped. A retake may help."""
 
 
 class FlashMissing(DeviceError):
-    """A picture came and shows nothing but the light of the day: the flash did not fire."""
+    """The image shows only daylight because the flash did not fire."""
 
 
 class FeatureMissing(DeviceError):
-    """The camera has no such feature, or one of another kind."""
+    """The camera lacks a feature, or the feature has a different type."""
 
 
 class FeatureRefused(DeviceError):
-    """A feature cannot be read, set or run as asked, or not now."""
+    """A feature cannot currently be read, set or executed as requested."""
 
 
 class ReceiverTrouble(DeviceError):
-    """A GPS receiver cannot be understood."""
+    """A GPS receiver sent invalid data."""
 
 
 class StorageError(FieldcamError):
@@ -165,45 +164,45 @@ class StorageError(FieldcamError):
 
 
 class StorageFull(StorageError):
-    """There is no room left to save a capture."""
+    """There is not enough disk space to save a capture."""
 
 
 class TargetFull(StorageFull):
-    """There is no room left where a copy goes."""
+    """There is not enough disk space at the destination of a copy."""
 
 
 class OutputLost(StorageError):
-    """What a command printed could not be written where it was sent."""
+    """A command's output could not be written."""
 
 
 class StorageBusy(StorageError):
-    """Another program keeps the database locked."""
+    """Another program has locked the database."""
 
 
 WHAT_RECOVERING_DOES = (
     "Recovering keeps the database as it is under another name, takes over what can be read of"
     " it, and makes rows of the pictures. Until then nothing is written."
 )
-"""To be said to whoever is asked whether to."""
+"""The explanation shown when the operator is asked whether to recover."""
 
 
 class StorageDamaged(StorageError):
-    """The database file has damaged pages."""
+    """The database file has corrupted pages."""
 
 
 class RowsLost(StorageError):
-    """Pictures lie in a data folder whose database does not know them."""
+    """A data folder contains images that are not in its database."""
 
 
 class ImagesLost(StorageError):
-    """A data folder's database knows pictures that do not lie there."""
+    """A database refers to images that are missing from its data folder."""
 
 
 class ReadingDamaged(StorageError):
-    """A stored reading is not what was written; its picture can be read again."""
+    """A stored result is corrupted. Its capture can be analyzed again."""
 
     def __init__(self, message: str, hint: str = "", reading: str = "") -> None:
-        """`reading` is the id of its row; empty where it came from elsewhere."""
+        """Store the ID of the result's row, which is empty if it is not from the database."""
         super().__init__(message, hint)
         self.reading = reading
 
@@ -213,13 +212,13 @@ class DatabaseTooNew(StorageError):
 
 
 class RemoteError(FieldcamError):
-    """The other end refused, or did something else than what it was asked to."""
+    """The remote refused a request or responded unexpectedly."""
 
     exit_code = ExitCode.REMOTE
 
 
 class RemoteUnreachable(RemoteError):
-    """The other end does not answer, or not any more."""
+    """The remote does not respond."""
 
 
 class InternalError(FieldcamError):
@@ -229,36 +228,36 @@ class InternalError(FieldcamError):
 
 
 class AnalysisFailed(FieldcamError):
-    """A saved pair could not be analysed, through no fault of its own; the picture is kept."""
+    """The worker failed to analyze a valid saved pair. The capture is kept."""
 
     exit_code = ExitCode.DEFECT
 
 
 class AnalysisTimeout(AnalysisFailed):
-    """The analysis did not answer before the deadline."""
+    """The worker did not respond in time."""
 
 
 class AnalysisOff(AnalysisFailed):
-    """The analysis was closed, or ended too often to be started again by itself."""
+    """The worker was closed, or crashed too often to be restarted automatically."""
 
 
 class ScreenLost(FieldcamError):
-    """The screens were killed by somebody else, or by the system."""
+    """The UI process was killed by another process or by the system."""
 
     def __init__(self, message: str, hint: str = "", number: int = 9) -> None:
-        """`number` is the signal's; that of SIGKILL where it is not known."""
+        """Derive the exit code from the signal `number`, which defaults to SIGKILL."""
         super().__init__(message, hint)
         self.exit_code = OF_SIGNALS + number
 
 
 class ScreenCrashed(FieldcamError):
-    """The screens ended by a fault of their own, below Python."""
+    """The UI process crashed in native code."""
 
     exit_code = ExitCode.DEFECT
 
 
 class Stopped(KeyboardInterrupt):
-    """A signal ended the program, which had time to put everything in order."""
+    """A signal stopped the program, which shut down cleanly."""
 
     def __init__(self, number: int) -> None:
         super().__init__()

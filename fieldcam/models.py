@@ -1,7 +1,7 @@
-"""The two networks' files: where they are, what their manifest says, whether they are intact.
+"""Locating, verifying and adding the segmentation and stereo networks.
 
-The shipped files lie inside the package. `models add` puts a user's own files
-into DATA/models, and those come before the shipped ones.
+The bundled networks are inside the package. `fieldcam models add` copies custom networks to
+DATA/models, where they take precedence.
 """
 
 import json
@@ -30,26 +30,26 @@ OWN_NETWORKS = "Sizes come from networks that were added by the user."
 
 
 class NetworkRole(StrEnum):
-    """What a network is for."""
+    """The task that a network performs."""
 
     SEGMENTATION = "segmentation"
     STEREO = "stereo"
 
 
 class Precision(StrEnum):
-    """What the shipped networks compute with."""
+    """The numeric precision of the bundled networks."""
 
     FLOAT32 = "float32"
     INT8 = "int8"
 
     @property
     def folder(self) -> Path:
-        """Of the shipped networks in this precision."""
+        """The folder of the bundled networks with this precision."""
         return SHIPPED_FOLDER if self is Precision.FLOAT32 else SHIPPED_FOLDER / self
 
 
 class Origin(StrEnum):
-    """Who put a network's file where it is."""
+    """Whether a network is bundled or custom."""
 
     SHIPPED = "shipped"
     USER = "user"
@@ -62,30 +62,29 @@ class ModelFile:
     role: NetworkRole
     path: Path
     sha256: str
-    """Of the file's bytes, in lower-case hexadecimal."""
+    """The file's SHA-256 in lowercase hexadecimal."""
     origin: Origin
     facts: Mapping[str, Any]
-    """The whole manifest entry: recipe, seeds, data and measured quality included."""
+    """The whole manifest entry, including the training setup, seeds, data and measured accuracy."""
 
 
 @dataclass(frozen=True, slots=True)
 class Uncertainty:
-    """What a size's standard deviation is made of; `export.tune_uncertainty` fits it to true
-    errors.
+    """The error model of a diameter, fitted to true errors by `export.tune_uncertainty`.
 
-    The parts are independent. The outline's own says how well its points hold the ellipse, which
-    is too little: they err together, and the eye's depth errs as well.
+    The components are independent. The outline's standard deviation alone is too small, because the
+    errors of its points are correlated and the depth has an error too.
     """
 
     of_outline: float = 2.53
-    """Times the outline's standard deviation."""
+    """The factor on the outline's standard deviation."""
     of_width: float = 0.0
-    """Times what the network says of its mask's width, where it says something."""
+    """The factor on the network's predicted width error, if there is one."""
     least_mm: float = 0.0
     of_diameter: float = 0.0051
 
     def sd_mm(self, diameter_mm: float, outline_sd_mm: float, width_sd: float | None) -> float:
-        """Standard deviation of a diameter; `width_sd` is a share of it."""
+        """Return a diameter's standard deviation. `width_sd` is relative to the diameter."""
         parts = (
             self.of_outline * outline_sd_mm,
             self.of_width * (width_sd or 0.0) * diameter_mm,
@@ -100,7 +99,7 @@ class SegmentationModel(ModelFile):
     """A Mask R-CNN graph."""
 
     score_threshold: float
-    """Instances that score less are not reported."""
+    """Instances with a lower score are not reported."""
     scale: float
     """Input pixels per image pixel."""
     edge_bias_px: float
@@ -119,7 +118,7 @@ class StereoModel(ModelFile):
     scale: float
     """Input pixels per image pixel that the network was trained for."""
     offset_px: int = 0
-    """By this much the network wants all disparities larger, since it learnt none below zero."""
+    """The offset added to all disparities, because the network was not trained on negative ones."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,27 +130,28 @@ class Models:
 
     @property
     def files(self) -> tuple[SegmentationModel, StereoModel]:
+        """Both model files."""
         return self.segmentation, self.stereo
 
     @property
     def hashes(self) -> dict[str, str]:
-        """SHA-256 by role, as readings keep it."""
+        """The SHA-256 of each network by role, as stored in results."""
         return {str(model.role): model.sha256 for model in self.files}
 
     @property
     def honesty(self) -> str:
-        """The sentence that every screen and report shows about these networks."""
+        """The notice about these networks that screens and reports show."""
         shipped = any(model.origin is Origin.SHIPPED for model in self.files)
         return SHIPPED_NETWORKS if shipped else OWN_NETWORKS
 
 
 def models_folder(data: Path) -> Path:
-    """Where `models add` puts a user's own networks."""
+    """Return the folder of custom networks."""
     return data / "models"
 
 
 def chosen_precision() -> Precision:
-    """The one that the environment names, else what this machine's processor is fastest with."""
+    """Return the precision set in the environment, or else the fastest one on this CPU."""
     if (named := os.environ.get(PRECISION_VARIABLE, "")) in tuple(Precision):
         return Precision(named)
     return Precision.INT8 if processor_class() in BYTES_ARE_FAST else Precision.FLOAT32
@@ -160,9 +160,7 @@ def chosen_precision() -> Precision:
 def find_models(
     data: Path | None = None, shipped: Path | None = None, named: Path | None = None
 ) -> Models:
-    """The networks to use: of the folder that was named, else the user's own, else the shipped
-    in the chosen precision.
-    """
+    """Find the networks, preferring the `named` folder, then custom, then bundled ones."""
     entries = {} if named is None else _named_entries(named)
     if data is not None and (models_folder(data) / MANIFEST_NAME).exists():
         entries = _entries(models_folder(data), Origin.USER) | entries
@@ -180,7 +178,7 @@ def find_models(
 
 
 def verify_model(model: ModelFile) -> None:
-    """Raise ModelMissing unless the file is the one that the manifest names."""
+    """Raise ModelError unless the file's SHA-256 matches its manifest."""
     if _sha256(model.path) != model.sha256:
         raise ModelMissing(
             f"{model.path} is not the {model.role} network that its manifest names "
@@ -192,11 +190,11 @@ def verify_model(model: ModelFile) -> None:
 def add_model(
     role: NetworkRole, source: Path, data: Path, shipped: Path | None = None
 ) -> SegmentationModel | StereoModel:
-    """Copy a user's network into DATA/models, where it comes before the shipped one.
+    """Copy a custom network to DATA/models, where it overrides the bundled one.
 
-    What the app must know about it (score_threshold; search_px, multiple, scale)
-    is read from `<source>.json` where there is one, as the export tools write it,
-    else taken over from the network that it replaces.
+    Its parameters (score_threshold, or search_px, multiple and scale) are read from the sidecar
+    `<source>.json` that the export tools write. Without a sidecar, they are copied from the network
+    that it replaces.
     """
     added, content = described(role, source, data, shipped), _read(source)
     folder = models_folder(data)
@@ -210,7 +208,7 @@ def add_model(
 def described(
     role: NetworkRole, source: Path, data: Path, shipped: Path | None = None
 ) -> SegmentationModel | StereoModel:
-    """What `add_model` would make of a file; nothing is written."""
+    """Return the entry that `add_model` would create, without writing anything."""
     if not _read(source):
         raise BadInput(f"{source} is empty.", "Give an ONNX file.")
     digest = _sha256(source)
@@ -230,7 +228,7 @@ def _settings_of_replaced(role: NetworkRole, data: Path, shipped: Path | None) -
 
 
 def description_of(source: Path) -> Path:
-    """The file beside a network that says what the app must know of it."""
+    """Return the path of the JSON sidecar that holds a network's parameters."""
     return source.with_name(f"{source.name}.json")
 
 

@@ -1,4 +1,8 @@
-"""A process that ends with the one that started it, however that ends."""
+"""Process setup: subprocess lifetime, a safe module search path and CPU detection.
+
+A memory card or download may contain a `pickle.py` or `json.py`, which would shadow the standard
+library if the working directory came first on `sys.path`.
+"""
 
 import ctypes
 import os
@@ -8,10 +12,10 @@ _PR_SET_PDEATHSIG = 1
 
 
 def die_with(parent_pid: int, number: int = signal.SIGKILL) -> None:
-    """Have the kernel send this signal when the parent dies; ends at once where it has died.
+    """Have the kernel send a signal when the parent dies, or exit if it already has.
 
-    The parent is the thread that started this process. End-of-file on a pipe says
-    the same, but nobody sees it while a library holds the interpreter.
+    The parent is the thread that started this process. End-of-file on a pipe is not enough, because
+    it goes unnoticed while a native library holds the interpreter.
     """
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, number)
     if os.getppid() != parent_pid:

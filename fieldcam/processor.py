@@ -4,15 +4,17 @@ from functools import cache
 from pathlib import Path
 
 CLASSES = ("avx512_vnni", "avx_vnni", "avx512f", "avx2")
-"""As Linux calls what onnxruntime makes use of; the best first."""
+"""The Linux CPU flags that onnxruntime uses, best first."""
 BYTES_ARE_FAST = ("avx512_vnni", "avx_vnni", "avx2")
-"""VNNI multiplies and adds 8 bits in one step; with AVX2 alone a pair still takes a fifth less
-time. AVX-512 without VNNI was not measured."""
+"""VNNI does an 8-bit multiply-add in one instruction.
+
+With AVX2 alone, a pair still takes 20% less time. AVX-512 without VNNI was not measured.
+"""
 
 
 @cache
 def processor_class(described: Path = Path("/proc/cpuinfo")) -> str:
-    """One of CLASSES; empty for another processor."""
+    """Return the best of `CPU_CLASSES` that this CPU supports, or an empty string."""
     try:
         flags = described.read_text("utf-8", "replace").split()
     except OSError:

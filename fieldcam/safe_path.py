@@ -9,17 +9,17 @@ import sys
 from pathlib import Path
 
 PYTHON = (sys.executable, "-P")
-"""Begins every command that runs Python."""
+"""The prefix of every command that runs Python."""
 _FOR_CHILDREN = "PYTHONSAFEPATH"
 
 
 def keep_children_safe() -> None:
-    """Python processes that libraries start, as for multiprocessing, inherit this."""
+    """Enable the safe path in Python subprocesses started by libraries like multiprocessing."""
     os.environ[_FOR_CHILDREN] = "1"
 
 
 def leave_working_folder() -> None:
-    """Take the folder that `python -m` puts first off the path, unless fieldcam lies in it."""
+    """Remove the directory that `python -m` adds to `sys.path`, unless it contains fieldcam."""
     own = Path(__file__).resolve().parents[1]
     if not sys.flags.safe_path and sys.path and Path(sys.path[0] or ".").resolve() != own:
         del sys.path[0]

@@ -1,4 +1,4 @@
-"""The folders of whoever runs fieldcam, by the XDG Base Directory Specification."""
+"""The user's folders according to the XDG Base Directory Specification."""
 
 import os
 from enum import Enum
@@ -8,7 +8,7 @@ from fieldcam.errors import BadInput
 
 
 class UserFolder(Enum):
-    """The variable that names it, and where it lies below the home folder without that."""
+    """An XDG folder: its environment variable and its default under the home directory."""
 
     CACHE = "XDG_CACHE_HOME", ".cache"
     CONFIG = "XDG_CONFIG_HOME", ".config"
@@ -17,7 +17,7 @@ class UserFolder(Enum):
 
 
 def user_folder(which: UserFolder) -> Path | None:
-    """None where no home folder is known either, as for the user of a service."""
+    """Return an XDG folder, or None if there is no home directory, as for a service user."""
     variable, below = which.value
     named = Path(os.environ.get(variable, ""))
     if named.is_absolute():
@@ -30,12 +30,12 @@ def user_folder(which: UserFolder) -> Path | None:
 
 
 def temporary_folder() -> Path:
-    """Nothing is tried out there, as Python's own does, which fails where the disk is full."""
+    """Return the temporary folder without `tempfile`'s write test, which fails on a full disk."""
     return Path(os.environ.get("TMPDIR") or "/tmp")
 
 
 def expanded(path: Path) -> Path:
-    """With `~` and `~name` as home folders; raises BadInput where there is no such one."""
+    """Expand `~` and `~name`, raising InputError if the home directory is unknown."""
     try:
         return path.expanduser()
     except RuntimeError as error:

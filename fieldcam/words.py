@@ -1,15 +1,15 @@
-"""Words that sentences of every part share."""
+"""Helpers for formatting and parsing names and numbers."""
 
 import unicodedata
 
 
 def number_of(count: int, noun: str) -> str:
-    """Such as "1 tag" and "2 tags"; for nouns that only take an s."""
+    """Format a count such as "1 tag" or "2 tags", for nouns with a regular plural."""
     return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
 def is_name(text: str) -> bool:
-    """Whether people can type it as a name: one line that a terminal shows as it is."""
+    """Return whether text is a valid name: nonempty, trimmed and printable."""
     return bool(text) and text == text.strip() and text.isprintable()
 
 
@@ -29,27 +29,26 @@ def normalize_name(text: str) -> str:
 
 
 def or_dash(value: float | None, form: str, unit: str = "") -> str:
-    """A number in this form with its unit; a dash where it is not known."""
+    """Format a number with a format spec and unit, or return a dash for None."""
     return "-" if value is None else f"{value:{form}}{unit}"
 
 
 def span(interval: tuple[float, float], form: str = ".0f") -> str:
-    """Such as "38 to 49"; `form` is that of each number."""
+    """Format an interval such as "38–49", applying the format spec to both limits."""
     low, high = interval
     return f"{low:{form}} to {high:{form}}"
 
 
 def signed(value: float, digits: int = 2) -> str:
-    """With the sign that print uses for minus; for pages, not for terminals."""
+    """Format a signed number with a typographic minus, for HTML rather than terminals."""
     return f"{value:+.{digits}f}".replace("-", "\N{MINUS SIGN}")
 
 
 def give_or_take(sd_mm: float | None) -> str:
-    """The standard deviation of a size behind that size, such as " ±0.11"; empty: unknown."""
+    """Format a standard deviation as a suffix such as " ±0.11", or "" for None."""
     return "" if sd_mm is None else f" ±{sd_mm:.2f}"
 
 
 def spelled_out(text: str) -> str:
-    """Text that can be stored and written: bytes of a file's name that are no UTF-8 (PEP 383)
-    are spelled out, such as \\udce9."""
+    """Escape the non-UTF-8 bytes of a file name (PEP 383) so that it can be stored."""
     return text.encode("utf-8", "backslashreplace").decode("utf-8")

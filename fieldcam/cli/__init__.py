@@ -1,4 +1,4 @@
-"""The command line: one module for each group of commands, heavy imports deferred."""
+"""The command line. Each module holds a group of commands and defers heavy imports."""
 
 from fieldcam.cli.main import entry_point, main
 

@@ -21,10 +21,7 @@ NO_TERMINAL = (
 
 
 def open_app(data: Path | None, parser: Parser) -> None:
-    """Run the app, or the demo where that is chosen; `data` is what `--data` said.
-
-    Raises BadInput without a terminal.
-    """
+    """Run the app for the bare `fieldcam` command, raising InputError without a terminal."""
     if not at_a_terminal():
         raise BadInput(*NO_TERMINAL)
     launch(partial(_open, data, parser))
@@ -44,7 +41,7 @@ def _open(data: Path | None, parser: Parser) -> None:
 
 
 def _networks(data: Path | None) -> tuple[Models | None, list[str]]:
-    """Those that cannot be used stop no walk, and a sentence says why: pictures wait."""
+    """Return the verified networks, or None with the error. A walk can proceed without them."""
     try:
         return checked_models(data), []
     except FieldcamError as error:

@@ -1,4 +1,4 @@
-"""What the commands' arguments have in common."""
+"""Shared options and argument types of the commands."""
 
 from __future__ import annotations
 
@@ -17,23 +17,24 @@ from fieldcam.values import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
 from fieldcam.values.plausibility import PlausibleRange
 from fieldcam.words import is_name, normalize_name
 
-Subparsers = argparse._SubParsersAction  # argparse has no public name for it
+Subparsers = argparse._SubParsersAction  # argparse has no public name for this type.
 Handler = Callable[[argparse.Namespace], None]
 HIGHEST_PORT = 65_535
 
 
 class Parser(argparse.ArgumentParser):
-    """A parser whose complaints are BadInput, so that they end like all others."""
+    """An argument parser that raises InputError, so that usage errors are handled uniformly."""
 
     def error(self, message: str) -> NoReturn:
+        """Raise InputError with a pointer to the help."""
         raise BadInput(f"{_sentence(message)}", f"See `{self.prog} --help`.")
 
 
 def add_command(commands: Subparsers[Parser], name: str, summary: str, handler: Handler) -> Parser:
-    """A subcommand with the options that every command has."""
+    """Add a subcommand with the options that every command has."""
     parser = commands.add_parser(name, help=summary, description=summary)
     parser.set_defaults(handler=handler)
-    # SUPPRESS, so that `fieldcam --data DIR size …` is not overwritten by a default.
+    # SUPPRESS keeps a default from overwriting `fieldcam --data DIR size …`.
     parser.add_argument(
         "--data", type=folder_name, default=argparse.SUPPRESS, metavar="DIR", help="the data folder"
     )
@@ -41,7 +42,7 @@ def add_command(commands: Subparsers[Parser], name: str, summary: str, handler: 
 
 
 def folder_name(text: str) -> Path:
-    """An empty one, as a variable that is not set leaves it, would be the current folder."""
+    """Parse a folder path. An empty one, as from an unset variable, is rejected."""
     if not text:
         raise argparse.ArgumentTypeError("the folder's name is empty.")
     return Path(text)
@@ -50,13 +51,13 @@ def folder_name(text: str) -> Path:
 def add_group(
     commands: Subparsers[Parser], name: str, summary: str, what: str = "action"
 ) -> Subparsers[Parser]:
-    """A command that only leads to others; `what` the help calls one of them."""
+    """Add a group of subcommands. `what` is the help's term for one of them."""
     parser = commands.add_parser(name, help=summary)
     return parser.add_subparsers(title=f"{what}s", metavar=what.upper(), required=True)
 
 
 def add_block(parser: Parser, which: str, required: bool = False) -> None:
-    """`which` says what its block is named for."""
+    """Add `--block` with `which` as its help text."""
     parser.add_argument("--block", type=name, required=required, metavar="NAME", help=which)
 
 
@@ -71,10 +72,12 @@ def add_blank(parser: Parser) -> None:
 
 
 def add_json(parser: Parser) -> None:
+    """Add `--json`."""
     parser.add_argument("--json", action="store_true", help="print one JSON document")
 
 
 def add_method(parser: Parser) -> None:
+    """Add `--method`."""
     parser.add_argument(
         "--method",
         type=Method,
@@ -85,7 +88,7 @@ def add_method(parser: Parser) -> None:
 
 
 def add_networks(parser: Parser) -> None:
-    """Both options name a folder of networks, `models`; None for those in use."""
+    """Add `--models` and `--precision`, which both set `models` to a folder or None."""
     which = parser.add_mutually_exclusive_group()
     which.add_argument(
         "--models", type=Path, metavar="DIR", help="a folder of networks (those in use)"
@@ -108,6 +111,7 @@ def _shipped_in(precision: str) -> Path:
 
 
 def add_stereo(parser: Parser) -> None:
+    """Add `--stereo`."""
     parser.add_argument(
         "--stereo",
         type=Matcher,
@@ -118,13 +122,14 @@ def add_stereo(parser: Parser) -> None:
 
 
 def add_paper(parser: Parser) -> None:
+    """Add `--paper`."""
     parser.add_argument(
         "--paper", choices=("a4", "letter"), default="a4", help="its format (%(default)s)"
     )
 
 
 def positive_number(text: str) -> float:
-    """An argparse type for lengths and the like."""
+    """Parse a finite number greater than zero."""
     try:
         value = decimal(text)
     except BadInput as error:
@@ -151,17 +156,17 @@ def warn_if_implausible(value: float, plausible: PlausibleRange) -> float:
 
 
 def positive_count(text: str) -> int:
-    """An argparse type for counts of at least one."""
+    """Parse an integer of at least one."""
     return _whole_number(text, 1)
 
 
 def count(text: str) -> int:
-    """An argparse type for counts that may be zero."""
+    """Parse an integer of at least zero."""
     return _whole_number(text, 0)
 
 
 def port_number(text: str) -> int:
-    """An argparse type for a TCP port; 0 is any that is free."""
+    """Parse a TCP port, where 0 means any free port."""
     found = _whole_number(text, 0)
     if found > HIGHEST_PORT:
         raise argparse.ArgumentTypeError(f"{text!r} is no port: they end at {HIGHEST_PORT}")
@@ -169,7 +174,7 @@ def port_number(text: str) -> int:
 
 
 def tag_id(text: str) -> int:
-    """An argparse type for an id of the family tag36h11."""
+    """Parse a tag36h11 ID."""
     found = _whole_number(text, 0)
     if found > HIGHEST_TAG_ID:
         raise argparse.ArgumentTypeError(f"{text!r} is no tag36h11: they end at {HIGHEST_TAG_ID}")
@@ -185,7 +190,7 @@ def name(text: str) -> str:
 
 
 def day(text: str) -> date:
-    """An argparse type for a date."""
+    """Parse an ISO 8601 date."""
     try:
         return date.fromisoformat(text)
     except ValueError as error:

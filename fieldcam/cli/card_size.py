@@ -11,6 +11,7 @@ WHOSE_CARDS = "a stored block, whose cards these are"
 
 
 def add_tag_size(parser: Parser) -> None:
+    """Add `--tag-size-mm`."""
     parser.add_argument(
         "--tag-size-mm",
         type=plausible_number(SETTING_RANGES[Setting.TAG_SIZE_MM]),
@@ -20,7 +21,7 @@ def add_tag_size(parser: Parser) -> None:
 
 
 def tag_size_of(arguments: argparse.Namespace) -> float:
-    """In mm: what was said, else what is set up in the named block."""
+    """Return the tag size in mm from `--tag-size-mm`, the named block or the default."""
     from fieldcam.cli.over_days.stored_block import stored_block
     from fieldcam.store.folder import data_path
     from fieldcam.store.queries.blocks import tag_size_mm

@@ -1,4 +1,4 @@
-"""`fieldcam completion`: what a shell needs to complete commands, options and files."""
+"""`fieldcam completion`: shell completion scripts for commands, options and files."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from fieldcam.cli.console import emit
 
 SHELLS = ("bash", "zsh", "fish")
 _OF_FILES = (Path, folder_name)
-"""Types of arguments that name files and folders."""
+"""The argument types that name files and folders."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `completion` command."""
     parser = add_command(
         commands, "completion", "let a shell complete commands, options and files", _completion
     )
@@ -32,7 +33,7 @@ def _completion(arguments: argparse.Namespace) -> None:
 
 
 def _actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
-    """Of a command and all that are below it."""
+    """Yield the arguments of a command and all its subcommands."""
     for action in parser._actions:
         yield action
         if isinstance(action, argparse._SubParsersAction):

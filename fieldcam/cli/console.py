@@ -1,4 +1,4 @@
-"""Data goes to standard output, everything else to standard error."""
+"""Console output and progress: results go to stdout, and everything else to stderr."""
 
 import json
 import os
@@ -15,24 +15,24 @@ JUSTIFIERS = {"<": str.ljust, ">": str.rjust}
 
 
 def at_a_terminal() -> bool:
-    """Whether screens can be drawn here."""
+    """Return whether all standard streams are a terminal that can show the app."""
     drawable = os.environ.get("TERM", "") not in ("", "dumb", "unknown")
     return drawable and all(stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr))
 
 
 def screen_width() -> int | None:
-    """Characters in a line of the terminal that the result goes to; None for a file or pipe."""
+    """Return the terminal width of stdout, or None for a file or pipe."""
     return get_terminal_size().columns if sys.stdout.isatty() else None
 
 
 def emit(text: str) -> None:
-    """A line of the result."""
+    """Print a line of the result."""
     with _output():
         sys.stdout.write(f"{_printable_lines(text)}\n")
 
 
 def flush() -> None:
-    """Hand over what was emitted; only then is it known to have arrived."""
+    """Flush stdout, raising OutputError if the result could not be written."""
     with _output():
         sys.stdout.flush()
 
@@ -48,12 +48,12 @@ def _output() -> Iterator[None]:
 
 
 def emit_json(document: Mapping[str, Any]) -> None:
-    """The result as one JSON document; NaN has no place in it."""
+    """Print the result as one JSON document. NaN is not allowed."""
     emit(json.dumps(document, indent=2, allow_nan=False))
 
 
 def emit_either(as_json: bool, document: Mapping[str, Any], lines: Iterable[str]) -> None:
-    """The result for programs, or for reading."""
+    """Print the result as JSON or as text."""
     if as_json:
         emit_json(document)
     else:
@@ -61,26 +61,26 @@ def emit_either(as_json: bool, document: Mapping[str, Any], lines: Iterable[str]
 
 
 def narrate(text: str) -> None:
-    """A line for the person who waits."""
-    # The terminal may have been closed; then nobody waits.
+    """Print a progress or status message to stderr."""
+    # The terminal may have been closed.
     with suppress(OSError):
         sys.stderr.write(f"{_printable_lines(text)}\n")
         sys.stderr.flush()
 
 
 def can_be_asked() -> bool:
-    """Whether somebody sits at a keyboard."""
+    """Return whether stdin is a terminal."""
     return sys.stdin is not None and sys.stdin.isatty()
 
 
 def says_yes(question: str) -> bool:
-    """Whether the whole word is typed: what follows cannot be taken back."""
+    """Ask for confirmation of an irreversible action, which requires typing "yes"."""
     narrate(f"{question} Type yes:")
     return sys.stdin.readline().strip().lower() == "yes"
 
 
 def printable(text: str) -> str:
-    """One line that a device or a file's name brought, without what commands the terminal."""
+    """Replace control characters in a line of untrusted text, such as a device name."""
     return "".join(each if each.isprintable() or each == _NO_BREAK else "?" for each in text)
 
 
@@ -89,7 +89,7 @@ def _printable_lines(text: str) -> str:
 
 
 def table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
-    """Lines of a table; `alignment` holds one of < and > for each column."""
+    """Format a table. `alignment` has a < or > for each column."""
     widths = [max(len(row[i]) for row in rows) for i in range(len(alignment))]
     return [
         "  ".join(

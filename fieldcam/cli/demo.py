@@ -1,7 +1,7 @@
 """`fieldcam demo`: a walk along a simulated row.
 
-At a terminal it is the app; else the walk is made without a screen, and the sizes
-are printed beside the truth.
+In a terminal it runs the app. Otherwise it walks without a screen and prints the measured and true
+sizes.
 """
 
 from __future__ import annotations
@@ -43,10 +43,11 @@ class _Stop:
     day: int
     scored: ScoredCapture
     duration_ms: float
-    """From saved to reading."""
+    """The time from saving the capture to having the result."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `demo` command."""
     demo = add_command(commands, "demo", "walk a simulated row, sizes beside the truth", _demo)
     demo.add_argument("--headless", action="store_true", help="without a screen")
     demo.add_argument("--clusters", type=positive_count, default=4, metavar="N", help="of the row")
@@ -153,7 +154,7 @@ def _season(arguments: argparse.Namespace) -> None:
 
 
 def _walk(arguments: argparse.Namespace, block: BlockPlan) -> Iterator[_Stop]:
-    """All captures that could be read, as they come."""
+    """Yield each analyzed capture with its score."""
     from fieldcam.app.headless import walk_row
     from fieldcam.report.scoring import score_capture
     from fieldcam.store.folder import data_path
@@ -244,7 +245,7 @@ def _summary_lines(figures: Mapping[str, Any]) -> list[str]:
 
 
 def _days(text: str) -> tuple[int, ...]:
-    """An argparse type for a list of days; each is walked once."""
+    """Parse a comma-separated list of strictly increasing days."""
     days = tuple(count(day.strip()) for day in text.split(","))
     if list(days) != sorted(set(days)):
         raise argparse.ArgumentTypeError(f"{text!r}: days must rise")

@@ -1,4 +1,4 @@
-"""`fieldcam doctor`: what a walk needs, checked before it."""
+"""`fieldcam doctor`: checks of everything that a walk needs."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
 
 MIN_FREE_GB = 2.0
-"""A day's walk of 70 clusters with retakes, raw, is 0.3 GB."""
+"""A day's walk of 70 clusters with retakes takes 0.3 GB of raw images."""
 SLOW_S = 1.5
 RECEIVER_S = 8.0
-"""How long a GPS receiver may take to say where it is, or why not."""
+"""The time that a GPS receiver gets to report a position or an error."""
 
 
 class Health(StrEnum):
-    """How a check ended."""
+    """The outcome of a check."""
 
     GOOD = "good"
     WARNING = "warning"
@@ -45,7 +45,7 @@ class Health(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One thing that was looked at."""
+    """The result of one check."""
 
     name: str
     health: Health
@@ -53,6 +53,7 @@ class Check:
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `doctor` command."""
     add_json(
         add_command(commands, "doctor", "check that this machine is ready for a walk", _doctor)
     )
@@ -67,7 +68,7 @@ def _doctor(arguments: argparse.Namespace) -> None:
 
 
 def all_checks(data: Path) -> Iterator[Check]:
-    """The quick ones first."""
+    """Run all checks, the quick ones first."""
     yield _machine()
     yield clock_check()
     yield folder_check(data)
@@ -93,7 +94,7 @@ def _machine() -> Check:
 
 
 def clock_check() -> Check:
-    """Whether it says a day that can be."""
+    """Check that the system date is plausible."""
     from fieldcam.session.set_up.today import clock_doubt, day_of
     from fieldcam.store.clock import now
 
@@ -103,7 +104,7 @@ def clock_check() -> Check:
 
 
 def folder_check(data: Path) -> Check:
-    """Whether it takes files and a database that last."""
+    """Check that the data folder supports durable files and a database."""
     from fieldcam.store.connection import check_disk
 
     probe = data / f".probe-{uuid4().hex}"
@@ -133,7 +134,7 @@ def _intact_models(data: Path) -> Models:
 
 
 def _self_test(models: Models) -> Check:
-    """Time the second of two runs, as the networks are opened in the first."""
+    """Time the second of two runs, because the first loads the networks."""
     from fieldcam.vision.pipeline import Pipeline
     from fieldcam.vision.self_test import CAMERA, TAG_ID, drawn_pair
 
@@ -152,7 +153,7 @@ def _self_test(models: Models) -> Check:
 
 
 def calibration_check(data: Path) -> Check:
-    """Of the one in use."""
+    """Check the current calibration."""
     from fieldcam.calibration.formats.readers import load_camera
     from fieldcam.store.calibrations import calibration_in_use
 
@@ -183,7 +184,7 @@ def _simulator() -> Check:
 
 
 def camera_checks() -> Iterator[Check]:
-    """One for each that is attached, or one that says there is none."""
+    """Check each attached camera, or report that there is none."""
     from fieldcam.camera.usb3vision.devices import attached_cameras
 
     try:
@@ -207,7 +208,7 @@ def _camera(camera: AttachedCamera) -> Check:
 
 
 def receiver_checks() -> Iterator[Check]:
-    """None where there is no GPS receiver."""
+    """Check the GPS receiver, if there is one."""
     from fieldcam.positioning.finding import find_receiver
     from fieldcam.positioning.receiver import Receiver
 

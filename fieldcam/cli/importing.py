@@ -1,4 +1,4 @@
-"""`fieldcam import`: a folder of captures into the store, analysed."""
+"""`fieldcam import` and `fieldcam route import`: captures and routes into the store."""
 
 from __future__ import annotations
 
@@ -31,6 +31,7 @@ HOW_TO_DECIDE = (
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `import` command."""
     parser = add_command(commands, "import", "store and analyse a folder of captures", _import)
     parser.add_argument("folder", type=Path, metavar="DIR", help="the folder of captures")
     whose = "whose clusters these are: one variety of one orchard in one season"
@@ -95,7 +96,7 @@ def _outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Iterator[O
 
 
 def _doubt_the_days(database: Database, name: str, found: CaptureFolder) -> None:
-    """Those of the folder together with those that the block has."""
+    """Check the season, and warn about implausible dates among the folder's and the block's."""
     from fieldcam.growth.warnings.dates import doubtful_dates
     from fieldcam.session.set_up.named_block import check_season, days_walked
 
@@ -107,7 +108,7 @@ def _doubt_the_days(database: Database, name: str, found: CaptureFolder) -> None
 
 
 def _problems(found: CaptureFolder, outcomes: Sequence[Outcome]) -> tuple[FolderProblem, ...]:
-    """Those of the folder and those of its pairs."""
+    """Return the problems of the folder and of its pairs."""
     from fieldcam.exchange.capture_folder import FolderProblem
 
     of_pairs = (FolderProblem(each.file.left, each.problem) for each in outcomes if each.problem)
@@ -115,7 +116,7 @@ def _problems(found: CaptureFolder, outcomes: Sequence[Outcome]) -> tuple[Folder
 
 
 def _of_verdict(status: Status, outcomes: Sequence[Outcome]) -> list[FolderProblem]:
-    """Pairs that are stored, but whose pictures say too little, or ask something."""
+    """Return the stored pairs that have this verdict, with their reasons."""
     from fieldcam.exchange.capture_folder import FolderProblem
 
     verdicts = ((each.file.left, each.verdict) for each in outcomes if each.verdict is not None)
@@ -177,6 +178,6 @@ def _listed(
 
 
 def _shown(folder: Path, problem: FolderProblem) -> str:
-    """The sentence after the place, each named from the folder on."""
+    """Format a problem with its path, both relative to the folder."""
     place, text = problem.path.relative_to(folder), problem.text.replace(f"{folder}/", "")
     return text if str(place) in text else f"{place}: {text}"

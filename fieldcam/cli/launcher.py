@@ -1,8 +1,7 @@
-"""Runs the screens in a child process and puts the terminal in order behind them.
+"""Launching the app in a subprocess, so that the terminal is restored however it ends.
 
-A program that is killed cannot give its terminal back: raw mode, the alternate
-screen and mouse reports would stay on. The launcher holds nothing else, so it
-is there to clean up whatever ends the app.
+A killed program cannot restore its terminal, which would stay in raw mode on the alternate screen
+with mouse reporting on. The launcher holds no other state, so it survives to clean up.
 """
 
 import os
@@ -17,24 +16,28 @@ from fieldcam.errors import FieldcamError, ScreenCrashed, ScreenLost
 from fieldcam.parentage import die_with
 
 RESET = (
-    "\x1b[<u"  # the terminal's own keyboard protocol
-    "\x1b[?1000l\x1b[?1003l\x1b[?1006l\x1b[?1015l\x1b[?1016l"  # mouse reports
-    "\x1b[?1004l\x1b[?2004l\x1b[?2026l\x1b[?2048l"  # focus, paste, frames, sizes
-    "\x1b[?1049l\x1b[?7h\x1b[?25h\x1b[0m"  # main screen, line wrap, cursor, plain colours
+    "\x1b[<u"  # Keyboard protocol.
+    "\x1b[?1000l\x1b[?1003l\x1b[?1006l\x1b[?1015l\x1b[?1016l"  # Mouse reporting.
+    # Focus, paste, synchronized output and resize reporting.
+    "\x1b[?1004l\x1b[?2004l\x1b[?2026l\x1b[?2048l"
+    "\x1b[?1049l\x1b[?7h\x1b[?25h\x1b[0m"  # Main screen, line wrap, cursor and default colors.
 )
 _FOR_THE_SCREENS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 _CRASHES = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
 _KEPT = "All that was saved is kept: start again to go on where you stopped."
 _launched = False
-"""Whether this process is the child of a launcher."""
+"""Whether this process was started by a launcher."""
 
 
 def launch(screens: Callable[[], None]) -> None:
-    """Run the screens; both the child and this process return when they have ended.
+    """Run the UI in a forked process. Both processes return when it ends.
 
-    Raises ScreenLost where a signal ended them and ScreenCrashed where that was their
-    own fault, and leaves with their own exit status where that is not zero. Call it
-    before any thread is started. Screens that lead to others need no launcher for those.
+    Call this before starting any thread. A nested call runs the UI directly. If the subprocess
+    exits with a nonzero status, this process exits with the same.
+
+    Raises:
+        UiKilledError: If a signal from outside ended the UI.
+        UiCrashedError: If the UI crashed with a signal.
     """
     global _launched
     if _launched or not sys.stdin.isatty():
@@ -53,13 +56,13 @@ def launch(screens: Callable[[], None]) -> None:
         screens()
         return
     status = _outlive(child, terminal)
-    with suppress(termios.error):  # there is nothing to put in order where it was closed
+    with suppress(termios.error):  # A closed terminal needs no restoring.
         if os.WIFSIGNALED(status) or termios.tcgetattr(terminal) != before:
             _put_in_order(terminal, before)
     if os.WIFSIGNALED(status):
         raise _lost(os.WTERMSIG(status))
     if code := os.waitstatus_to_exitcode(status):
-        sys.exit(code)  # the child has said why
+        sys.exit(code)  # The subprocess has reported the error.
 
 
 def _lost(number: int) -> FieldcamError:
@@ -71,7 +74,7 @@ def _lost(number: int) -> FieldcamError:
 
 
 def _outlive(child: int, terminal: int) -> int:
-    """How the child ended; what is sent to this process is meant for it."""
+    """Wait for the subprocess, forwarding signals to it, and return its wait status."""
 
     def hand_on(number: int, frame: FrameType | None) -> None:
         if number != signal.SIGINT or not _sends_interrupts(terminal):
@@ -84,13 +87,13 @@ def _outlive(child: int, terminal: int) -> int:
         _, status = os.waitpid(child, os.WUNTRACED)
         if not os.WIFSTOPPED(status):
             return status
-        # The shell takes the terminal back only when its own child stops too.
+        # The shell regains the terminal only if its direct child stops too.
         os.kill(os.getpid(), signal.SIGSTOP)
         os.kill(child, signal.SIGCONT)
 
 
 def _sends_interrupts(terminal: int) -> bool:
-    """Whether Ctrl+C is a signal there, which both processes get, and not a key."""
+    """Return whether Ctrl+C raises SIGINT in both processes instead of arriving as a key."""
     try:
         return bool(termios.tcgetattr(terminal)[3] & termios.ISIG)
     except termios.error:
@@ -99,7 +102,7 @@ def _sends_interrupts(terminal: int) -> bool:
 
 def _put_in_order(terminal: int, before: list[int | list[bytes | int]]) -> None:
     signal.signal(signal.SIGTTOU, signal.SIG_IGN)
-    # What the mouse has reported meanwhile must not reach the shell.
+    # Discard pending mouse reports, so that they do not reach the shell.
     termios.tcflush(terminal, termios.TCIFLUSH)
     termios.tcsetattr(terminal, termios.TCSADRAIN, before)
     sys.stderr.write(RESET)

@@ -17,7 +17,7 @@ READ_AGAIN = "`fieldcam recover` reads their pictures again."
 
 @contextmanager
 def looked_at(data: Path | None) -> Iterator[ReadOnlyStore]:
-    """`data` is what `--data` said; damage that changes the result is told on standard error."""
+    """Open the `--data` folder read-only, warning on stderr about corrupted results."""
     from fieldcam.store.folder import data_path
     from fieldcam.store.read_only import open_read_only
     from fieldcam.store.seals import damage_sentence

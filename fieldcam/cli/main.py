@@ -1,4 +1,4 @@
-"""The `fieldcam` command: finds the subcommand, and turns errors into exit codes."""
+"""The `fieldcam` command, which dispatches subcommands and maps errors to exit statuses."""
 
 import io
 import os
@@ -61,13 +61,13 @@ GROUPS = (
 
 
 def entry_point() -> None:
-    """The installed command."""
+    """Run the installed command and exit with its status."""
     keep_children_safe()
     sys.exit(main())
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run one command; gives its exit status."""
+    """Run one command and return its exit status."""
     _open_closed_streams()
     _replace_unknown_letters()
     try:
@@ -83,11 +83,11 @@ def main(argv: Sequence[str] | None = None) -> int:
         narrate("fieldcam: stopped.")
         return OF_SIGNALS + (end.number if isinstance(end, Stopped) else signal.SIGINT)
     except BrokenPipeError:
-        # The reader of our output went away, as `| head` does. Python would complain
-        # again when it flushes at exit.
+        # The reader closed the pipe, as `| head` does. Python would report that again when flushing
+        # at exit.
         _discard_output()
         return ExitCode.OK
-    except Exception as error:  # the process edge: nothing may reach the operator as a traceback
+    except Exception as error:  # The operator must never see a traceback.
         narrate(f"fieldcam: {recorded(error)}")
         return ExitCode.DEFECT
 
@@ -104,14 +104,14 @@ def _run(argv: Sequence[str] | None) -> int:
 
 
 def _open_closed_streams() -> None:
-    """Python has None for a stream that was closed before it started."""
+    """Replace streams that were closed at startup, which Python sets to None."""
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:
             setattr(sys, name, Path(os.devnull).open("w"))  # noqa: SIM115 (it is the stream)
 
 
 def _replace_unknown_letters() -> None:
-    """Names that a camera or a file brings hold letters that not every terminal has."""
+    """Replace characters that stdout cannot encode, as in camera or file names."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
 
@@ -121,7 +121,7 @@ def _discard_output() -> None:
 
 
 def build_parser() -> Parser:
-    """The parser with all commands."""
+    """Build the parser with all commands."""
     parser = Parser(
         prog="fieldcam",
         description="Sizes tagged apple fruitlet clusters from a flash stereo camera.",

@@ -1,4 +1,4 @@
-"""`fieldcam models list|verify|add`."""
+"""`fieldcam models`: listing, verifying and adding networks."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ from fieldcam.store.folder import data_path, data_path_if_any
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `models` commands."""
     actions = add_group(commands, "models", "the networks: list, verify or replace them")
     add_json(add_command(actions, "list", "list the networks in use", _list))
     add_json(

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def checked_models(data: Path | None, named: Path | None = None) -> Models:
-    """The networks in use, or those of a named folder; `data` is what `--data` said."""
+    """Return the networks in use or in the `named` folder, after verifying their hashes."""
     models = find_models(data_path_if_any(data), named=named)
     for model in models.files:
         verify_model(model)
@@ -28,7 +28,7 @@ def checked_models(data: Path | None, named: Path | None = None) -> Models:
 
 
 def check_network(model: ModelFile, source: Path) -> None:
-    """Raise unless a file alone, without those beside it, is a network that can be used."""
+    """Raise ModelError unless a file is a usable network without any neighboring files."""
     from fieldcam.vision.self_test import drawn_pair
     from fieldcam.vision.trial import try_network
 
@@ -61,12 +61,14 @@ def _works(model: ModelFile, pair: StereoPair) -> bool:
 
 
 def open_segmenter(models: Models) -> Segmenter:
+    """Load the segmentation network."""
     from fieldcam.vision.segmentation import Segmenter
 
     return Segmenter.from_model(models.segmentation)
 
 
 def open_raft(models: Models) -> StereoMatcher:
+    """Load the RAFT-Stereo network."""
     from fieldcam.vision.stereo.raft import RaftMatcher
 
     return RaftMatcher.from_model(models.stereo)

@@ -10,17 +10,14 @@ from fieldcam.words import number_of
 
 WIDTH = 30
 STEPS = 10
-"""How many lines there are where a bar cannot be drawn over and over."""
+"""The number of progress lines printed when stderr is not a terminal."""
 TOLD_S = 10.0
-"""Less time than this is not worth a word."""
+"""A remaining time below this is not shown."""
 Item = TypeVar("Item")
 
 
 def progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:
-    """The same items; how many of them are done is shown as they go by.
-
-    `noun` says what one of them is, such as "cluster".
-    """
+    """Yield items while showing progress on stderr. `noun` names one, such as "cluster"."""
     drawing = _Drawing(noun)
     try:
         if total:
@@ -33,13 +30,13 @@ def progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:
 
 
 def reading(items: Iterable[Item], total: int) -> Iterator[Item]:
-    """The same for pictures that are read: long before the first is, something is said."""
+    """Show the progress of analyzing captures, announcing the slow start first."""
     narrate(f"Reading {number_of(total, 'picture')}; the first waits for the networks.")
     return progress(items, total, "picture")
 
 
 def follow(steps: Iterable[tuple[int, int]], noun: str) -> int:
-    """Show each step, which says how many are done and of how many; gives the last total."""
+    """Show a sequence of (done, total) updates, and return the last total."""
     drawing, total = _Drawing(noun), 0
     try:
         for done, total in steps:
@@ -51,7 +48,7 @@ def follow(steps: Iterable[tuple[int, int]], noun: str) -> int:
 
 
 class _Drawing:
-    """A bar, or a line now and then where none can be drawn over and over."""
+    """A progress bar, or occasional lines if stderr is not a terminal."""
 
     def __init__(self, noun: str) -> None:
         self._noun, self._bar, self._tenths = noun, sys.stderr.isatty(), 0
@@ -72,7 +69,7 @@ class _Drawing:
 
 
 def time_left(seconds: float) -> str:
-    """Such as ", 12 min left"; empty where it is soon over."""
+    """Format a remaining time as in ", 12 min left", or as an empty string if it is short."""
     if seconds < TOLD_S:
         return ""
     minutes = round(seconds / 60)
@@ -87,6 +84,6 @@ def _picture(done: int, total: int, noun: str) -> str:
 
 
 def _draw(text: str) -> None:
-    """Over what this line held before."""
+    """Overwrite the current line."""
     sys.stderr.write(f"\r{text}\x1b[K")
     sys.stderr.flush()

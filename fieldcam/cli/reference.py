@@ -1,4 +1,4 @@
-"""The command-line reference, made from the parsers: `make reference` writes docs/commands.md."""
+"""The generator of docs/commands.md from the parsers, run by `make reference`."""
 
 import argparse
 from collections.abc import Iterator
@@ -15,11 +15,11 @@ Made from the parsers of the program by `make reference`. What each command is f
 stands in the guides; `fieldcam COMMAND --help` prints the same as here.
 """
 _COMMON = ("help", "data", "json")
-"""Explained once for all commands."""
+"""The options that are documented once for all commands."""
 
 
 def reference() -> str:
-    """All commands with their arguments, as Markdown."""
+    """Return the reference of all commands and their arguments as Markdown."""
     parser = build_parser()
     parts = [INTRODUCTION, *_general(parser), *_commands(parser), *_exit_codes()]
     return "\n".join(parts)
@@ -32,7 +32,7 @@ def _general(parser: Parser) -> Iterator[str]:
 
 
 def _commands(parser: Parser) -> Iterator[str]:
-    """The subcommands at any depth, in the order of `--help`."""
+    """Yield the sections of all subcommands, recursively and in `--help` order."""
     for group in parser._actions:
         if not isinstance(group, argparse._SubParsersAction):
             continue
@@ -49,7 +49,7 @@ def _commands(parser: Parser) -> Iterator[str]:
 
 
 def _usage(command: Parser) -> str:
-    """Its name, with what has to be given."""
+    """Format a command's name with its required arguments."""
     needed = (
         f"{action.option_strings[-1]} {_value(action)}" if action.option_strings else _value(action)
         for action in command._actions
@@ -71,7 +71,7 @@ def _name(action: argparse.Action) -> str:
 
 
 def _value(action: argparse.Action) -> str:
-    """What stands for the value in the usage line."""
+    """Return the placeholder for an argument's value."""
     if action.metavar is not None:
         shown = action.metavar if isinstance(action.metavar, str) else " ".join(action.metavar)
     elif action.choices is not None:

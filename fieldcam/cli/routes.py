@@ -12,6 +12,7 @@ from fieldcam.errors import BadInput
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `route` command."""
     actions = add_group(commands, "route", "the order in which a block is walked", "command")
     parser = add_command(actions, "import", "plan a route from a table", _import)
     parser.add_argument(

@@ -1,4 +1,4 @@
-"""`fieldcam follow` and `fieldcam serve`: a running walk on another screen, to look at only."""
+"""`fieldcam follow` and `fieldcam serve`: a read-only view of a running walk."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ from fieldcam.store.folder import data_path
 LOOPBACK = "127.0.0.1"
 PORT = 8000
 OTHER_SCREEN = "TEXTUAL_DRIVER"
-"""Textual's own sign that a server takes what is drawn, in place of a terminal."""
+"""Textual's variable that indicates output to a server instead of a terminal."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `follow` and `serve` commands."""
     add_command(commands, "follow", "show a running walk in this terminal", _follow)
     serve = add_command(commands, "serve", "show a running walk in a phone's browser", _serve)
     serve.add_argument(
@@ -62,7 +63,7 @@ def _serve(arguments: argparse.Namespace) -> None:
 
 
 def _say_what_is_missing(data: Path) -> None:
-    """The page waits for the walk; whoever mistyped the folder would wait with it."""
+    """Warn if the data folder cannot be opened, since a mistyped path would wait forever."""
     from fieldcam.store.read_only import open_read_only
 
     try:

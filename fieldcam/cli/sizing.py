@@ -1,4 +1,4 @@
-"""`fieldcam size`: one stereo pair in, diameters out."""
+"""`fieldcam size` for one stereo pair, and `tags`, `segment` and `disparity` for its stages."""
 
 from __future__ import annotations
 
@@ -29,6 +29,7 @@ from fieldcam.words import or_dash
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `size` command."""
     size = add_command(commands, "size", "size the fruitlets of one stereo pair", _size)
     size.add_argument("left", type=Path, help="image of the left eye")
     size.add_argument("right", type=Path, help="image of the right eye")
@@ -91,7 +92,7 @@ def _size(arguments: argparse.Namespace) -> None:
 
 
 def reading_lines(reading: ClusterReading) -> list[str]:
-    """A reading as a person wants to see it."""
+    """Format a result as text."""
     tag = reading.tag
     where = "no tag" if tag is None else f"tag {tag.id}"
     if tag is not None and tag.range_mm is not None:

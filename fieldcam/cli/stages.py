@@ -29,10 +29,11 @@ if TYPE_CHECKING:
     from fieldcam.vision.stereo.matching import StereoMatcher
 
 PIXEL_DIGITS = 2
-"""To a hundredth of a pixel, which is more than anyone can measure."""
+"""A hundredth of a pixel, which is finer than any measurement."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `tags`, `segment` and `disparity` commands."""
     tags = add_command(commands, "tags", "read the AprilTags of an image", _tags)
     tags.add_argument("image", type=Path, help="8-bit PNG, JPEG, PGM or PPM")
     tags.add_argument("--calibration", type=Path, metavar="FILE", help="to know their range")

@@ -1,4 +1,4 @@
-"""`fieldcam sync`: pictures and what was decided on them, to the office or a stick, and back."""
+"""`fieldcam sync`: pushing captures and annotations to a remote, and pulling from one."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `sync` command."""
     about = "bring the pictures home, or take those of others"
     parser = add_command(commands, "sync", about, _sync)
     add_json(parser)
@@ -54,7 +55,7 @@ def _sync(arguments: argparse.Namespace) -> None:
     elif not arguments.status:
         _with_each_known(exchange, data)
     if arguments.target is None and not arguments.status and kind_of(data) is None:
-        return  # a timer may run before the first walk
+        return  # A timer may run before the first walk.
     standing = _standing(data)
     if arguments.json:
         emit_json(_document(standing))
@@ -77,7 +78,7 @@ def _forget(data: Path, target: str | None) -> None:
 
 
 def _with_each_known(exchange: Callable[[Path, str], None], data: Path) -> None:
-    """As a timer does: no place holds up another, and one that is away is no failure."""
+    """Sync with all known remotes, continuing after errors. Unreachable ones are not errors."""
     from fieldcam.sync.memory import known_targets
 
     targets = known_targets(data)
@@ -151,7 +152,7 @@ def _standing(data: Path) -> HomeStanding:
 
 
 def standing_lines(standing: HomeStanding) -> Iterator[str]:
-    """What waits, then each target."""
+    """Format the overall sync status, followed by each remote's."""
     yield (
         f"{number_of(standing.pictures, 'picture')}: {standing.confirmed:,} confirmed by an"
         f" office, {standing.waiting:,} on no other disk."
@@ -184,7 +185,7 @@ def _reached(target: TargetStanding) -> str:
 
 
 def taken_lines(found: Taken) -> Iterator[str]:
-    """What came of a look into a tree, for the person who waits."""
+    """Format the outcome of a pull."""
     yield f"Took in {number_of(found.new, 'row')} and {number_of(found.files, 'image')}."
     if not found.devices:
         yield "No rows of any laptop lie there: is it the very folder that they sync to?"
@@ -205,7 +206,7 @@ def taken_lines(found: Taken) -> Iterator[str]:
 
 
 def _together(refused: Mapping[LogName, str]) -> dict[tuple[str, str], list[LogName]]:
-    """A season of a device that is not known is one line."""
+    """Group rejected logs by device and reason, so that each group takes one line."""
     found: dict[tuple[str, str], list[LogName]] = {}
     for log, why in sorted(refused.items()):
         found.setdefault((log.device, why), []).append(log)

@@ -1,4 +1,4 @@
-"""`fieldcam tags-print`: numbered tags at true size, for any printer."""
+"""`fieldcam tags-print`: a PDF of numbered tags at true size."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ HOW_TO_PRINT = "Print at 100 %, not fitted to the page, and measure the ruler be
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `tags-print` command."""
     parser = add_command(commands, "tags-print", "a PDF of numbered tags at true size", _print)
     parser.add_argument("out", type=Path, metavar="OUT.pdf", help="the file to write")
     parser.add_argument(
@@ -53,7 +54,7 @@ def _print(arguments: argparse.Namespace) -> None:
 
 
 def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
-    """The walk will take the cards for what they are."""
+    """Write the tags and store their size as the block's setting."""
     from fieldcam.session.set_up.named_block import card_size_mm, check_season, set_up_cards
     from fieldcam.store.folder import data_path
     from fieldcam.store.rows.orchard import Block

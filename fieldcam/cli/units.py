@@ -1,4 +1,4 @@
-"""`fieldcam systemd`: what lets a laptop run fieldcam by itself, put in place and taken away."""
+"""`fieldcam systemd`: installing and removing the units that run fieldcam automatically."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from fieldcam.unattended.unit_news import keep_news, unit_sentence
 
 SYSTEM = Path("/")
 HIDDEN = (Path("/home"), Path("/root"))
-"""The units run as a user of their own, who sees no home folders."""
+"""The units run as a separate user, who cannot access home folders."""
 NEXT = """\
 Nothing runs by itself yet. What is wanted, each with `sudo systemctl enable --now`:
   fieldcam-kiosk         the app on the whole screen (apt install cage foot seatd xwayland kbd)
@@ -42,6 +42,7 @@ STAYS = "The user fieldcam stays, with all pictures, in /var/lib/fieldcam."
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `systemd` commands."""
     actions = add_group(commands, "systemd", "let this laptop run fieldcam by itself")
     install = add_command(actions, "install", "put units and udev rules in place", _install)
     remove = add_command(actions, "remove", "take away what install put there", _remove)
@@ -98,12 +99,12 @@ def _report(placings: Iterable[tuple[Path, Placing]]) -> None:
 
 
 def _program() -> Path:
-    """The command of this installation."""
+    """Return the path of this installation's `fieldcam` command."""
     return Path(PYTHON[0]).with_name("fieldcam")
 
 
 def _check_rights(root: Path, action: str, program: Path) -> None:
-    """Before anything is written."""
+    """Raise StorageError unless the system folders are writable."""
     for folder in (root / UNITS, root / RULES):
         there = next(each for each in (folder, *folder.parents) if each.exists())
         if not os.access(there, os.W_OK):
@@ -113,13 +114,13 @@ def _check_rights(root: Path, action: str, program: Path) -> None:
 
 
 def _as_root(root: Path, action: str, program: Path) -> str:
-    """What does it, for whoever may."""
+    """Return the sudo command for an action."""
     other = () if root == SYSTEM else ("--root", str(root))
     return shlex.join(["sudo", str(program), "systemd", action, *other])
 
 
 def _is_booted() -> bool:
-    """As sd_booted(3) finds out."""
+    """Return whether systemd is running, as sd_booted(3) does."""
     return Path("/run/systemd/system").is_dir()
 
 
@@ -131,7 +132,7 @@ def _reload() -> None:
 
 
 def _run(tool: str, *arguments: str) -> None:
-    """What fails is told, and stops nothing."""
+    """Run a tool if it is installed, reporting a failure without raising."""
     if shutil.which(tool) is None:
         return
     done = subprocess.run([tool, *arguments], capture_output=True, text=True, check=False)

@@ -1,1 +1,1 @@
-"""A laptop that runs by itself: what systemd is told, what it starts, and what became of that."""
+"""Internal helpers for paths, text, subprocesses and systemd."""

@@ -1,4 +1,8 @@
-"""Tells systemd how the app is, one datagram each time, as sd_notify(3) says."""
+"""Integration with systemd: status notifications, unit files and unit failure messages.
+
+Each installed systemd or udev file starts with a checksum of its content, so that files that
+someone else wrote or changed are recognized and left alone.
+"""
 
 import socket
 from collections.abc import Mapping
@@ -7,11 +11,11 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 FEEDS = 3
-"""In the time after which systemd would end an app that says nothing."""
+"""The number of pings per watchdog period."""
 
 
 class Word(StrEnum):
-    """What systemd understands."""
+    """A state message as defined by sd_notify(3)."""
 
     READY = "READY=1"
     ALIVE = "WATCHDOG=1"
@@ -20,15 +24,15 @@ class Word(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ServiceManager:
-    """What started this process; one that listens to nothing where that was a person."""
+    """The service manager that started this process. Without one, notifying does nothing."""
 
     address: str = ""
-    """Of its socket: a path, or a name after `@`."""
+    """The socket's path, or its abstract name after `@`."""
     feed_every_s: float | None = None
-    """How often it wants to hear that the app is alive; None: it does not watch."""
+    """The interval between watchdog pings, or None if there is no watchdog."""
 
     def tell(self, word: Word) -> None:
-        """Nothing that the app does depends on whether it is heard."""
+        """Send a notification, ignoring any error."""
         if not self.address:
             return
         address = self.address.replace("@", "\0", 1) if self.address[0] == "@" else self.address
@@ -38,7 +42,7 @@ class ServiceManager:
 
 
 def service_manager(environment: Mapping[str, str]) -> ServiceManager:
-    """The screens run below the process that systemd started, whose number is not looked at."""
+    """Build the manager from the environment, ignoring WATCHDOG_PID since the UI is a child."""
     period_us = environment.get("WATCHDOG_USEC", "")
     watches = period_us.isascii() and period_us.isdigit() and int(period_us) > 0
     every_s = int(period_us) / 1e6 / FEEDS if watches else None

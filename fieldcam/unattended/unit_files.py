@@ -20,16 +20,16 @@ SHIPPED = Path(fieldcam.__file__).parent / "systemd"
 UNITS = Path("etc/systemd/system")
 RULES = Path("etc/udev/rules.d")
 _BY_FOLDER = (Path("etc/sysusers.d"), Path("etc/tmpfiles.d"))
-"""Where all files end in `.conf`."""
+"""The destinations chosen by folder name, because all their files end in `.conf`."""
 PROGRAM = Path("usr/local/bin/fieldcam")
-"""By this name whoever uses the machine finds it."""
+"""The link that puts the program on every user's PATH."""
 _STARTED = re.compile(r"(?:(?<=^ExecStart=)|(?<=^    ))fieldcam(?=\s)", re.MULTILINE)
-"""At the beginning of a command, or of a line that goes on with one."""
+"""Matches the program name at the start of a command or continuation line."""
 _SEAL = "# Put here by `fieldcam systemd install`; sha256 of the rest: "
 
 
 class Placing(StrEnum):
-    """What became of a file."""
+    """The outcome for one file."""
 
     WRITTEN = "written"
     AS_IT_WAS = "as it was"
@@ -39,19 +39,19 @@ class Placing(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class UnitFile:
-    """One that belongs below a root folder."""
+    """A file to install, with its path relative to the root folder."""
 
     place: Path
     text: str
 
     @property
     def sealed(self) -> str:
-        """With its digest before it, by which changes of others are known."""
+        """The text with its checksum header."""
         return f"{_SEAL}{_digest(self.text)}\n{self.text}"
 
 
 def unit_files(program: Path = Path("fieldcam")) -> tuple[UnitFile, ...]:
-    """All that are shipped, to start this program."""
+    """Return all bundled files, set up to run this program."""
     started = shlex.quote(str(program)).replace("%", "%%")
     found = sorted(path for path in SHIPPED.rglob("*") if path.is_file())
     return tuple(
@@ -61,7 +61,7 @@ def unit_files(program: Path = Path("fieldcam")) -> tuple[UnitFile, ...]:
 
 
 def put_in_place(root: Path, program: Path) -> Iterator[tuple[Path, Placing]]:
-    """Write all below this root folder; raises StorageError where one cannot be written."""
+    """Install all files under a root folder, raising StorageError if one cannot be written."""
     for file in unit_files(program):
         target = root / file.place
         found = _text(target) if target.exists() else None
@@ -75,20 +75,20 @@ def put_in_place(root: Path, program: Path) -> Iterator[tuple[Path, Placing]]:
 
 
 def link_program(root: Path, program: Path) -> tuple[Path, Placing]:
-    """Let everybody find this program; another one of its name stays."""
+    """Link the program into /usr/local/bin, unless another one has that name."""
     link = root / PROGRAM
     if link.resolve() == program.resolve():
         return link, Placing.AS_IT_WAS
     if link.exists():
         return link, Placing.KEPT
-    link.unlink(missing_ok=True)  # it led to one that is gone
+    link.unlink(missing_ok=True)  # Remove a broken link.
     make_folder(link.parent)
     link.symlink_to(program)
     return link, Placing.WRITTEN
 
 
 def unlink_program(root: Path, program: Path) -> Iterator[tuple[Path, Placing]]:
-    """Where it is a link to this program."""
+    """Remove the link if it points to this program."""
     link = root / PROGRAM
     if link.is_symlink() and link.readlink() == program:
         link.unlink()
@@ -96,17 +96,17 @@ def unlink_program(root: Path, program: Path) -> Iterator[tuple[Path, Placing]]:
 
 
 def take_away(root: Path) -> Iterator[tuple[Path, Placing]]:
-    """Remove what was put in place, by other versions too."""
+    """Remove the installed files, including those of other versions."""
     shipped = {root / file.place for file in unit_files()}
     folders = [root / folder for folder in (UNITS, RULES, *_BY_FOLDER)]
     for path in sorted(path for folder in folders for path in folder.rglob("*")):
-        # Links are systemd's, which made them when a unit was enabled.
+        # Links belong to systemd, which creates them when a unit is enabled.
         if path.is_symlink() or not path.is_file():
             continue
         if _is_ours(_text(path)):
             path.unlink()
             if path.parent not in folders:
-                with suppress(OSError):  # others lie there too
+                with suppress(OSError):  # The folder may hold other files.
                     path.parent.rmdir()
             yield path, Placing.REMOVED
         elif path in shipped:
@@ -126,7 +126,7 @@ def _text(path: Path) -> str:
 
 
 def _is_ours(text: str) -> bool:
-    """Whether it is just as it was put there."""
+    """Return whether a file is unchanged since it was installed."""
     seal, _, rest = text.partition("\n")
     return seal == f"{_SEAL}{_digest(rest)}"
 

@@ -24,11 +24,11 @@ _WHY = {
     "timeout": "It took too long.",
     "watchdog": "It did not answer any more.",
 }
-"""By systemd's word for the result of a service."""
+"""The explanations by systemd's service result."""
 
 
 def unit_sentence(unit: str, monitor: Mapping[str, str], at: datetime) -> str:
-    """`monitor` are the variables that systemd gives to a unit that hears of another."""
+    """Describe a unit's outcome. `monitor` holds the MONITOR_* variables that systemd sets."""
     if unit == STICK:
         return _MAY_GO
     why = _why(monitor.get("MONITOR_SERVICE_RESULT", ""), monitor.get("MONITOR_EXIT_STATUS", ""))
@@ -44,14 +44,14 @@ def _why(result: str, status: str) -> str:
 
 
 def keep_news(unit: str, sentence: str) -> None:
-    """In place of what was kept of this unit before."""
+    """Save a unit's message for the next screen to show, replacing any earlier one."""
     folder = _folder()
     if folder is not None:
         write_durably(folder / f"{unit.replace('/', '-')}.txt", f"{sentence}\n".encode())
 
 
 def take_news() -> tuple[str, ...]:
-    """All that was kept, the oldest first; it is not kept any longer."""
+    """Return and delete all saved messages, oldest first."""
     folder, told = _folder(), []
     with suppress(OSError):
         for path in sorted(folder.glob("*.txt") if folder else (), key=lambda p: p.stat().st_mtime):

@@ -17,17 +17,16 @@ DEADLINE_S = 5.0
 
 
 def take_pairs(folder: Path, board: Board, enough: int, data: Path) -> None:
-    """Fill a new or empty folder with pairs until they tell enough about the camera.
+    """Capture board pairs into a new or empty folder, guiding the user until there are enough.
 
-    A pair is written before the next is taken, so that whatever ends this leaves the
-    pairs so far; raises DeviceError as the camera does, which the camera.toml of the data
-    folder sets up.
+    Each pair is written before the next is taken, so an interruption loses nothing. The camera is
+    configured by the data folder's camera.toml, and its DeviceError is passed on.
     """
     from fieldcam.camera.finding import open_camera
 
     _check_empty(folder)
     with open_camera(data) as camera:
-        # Only now: without a camera no empty folder is left behind.
+        # Created only now, so that a missing camera leaves no empty folder.
         _make(folder)
         narrate(f"Pictures go to {folder}. Ctrl+C ends; `fieldcam calibrate {folder}` uses them.")
         _take(camera, folder, board, enough)

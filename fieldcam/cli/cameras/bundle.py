@@ -63,7 +63,7 @@ their order and their beginnings are what is needed.
 
 
 def bundle(findings: Findings) -> bytes:
-    """The zip."""
+    """Build the zip archive of the findings."""
     target = io.BytesIO()
     with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in _files(findings):

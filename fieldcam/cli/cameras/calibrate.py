@@ -1,4 +1,4 @@
-"""`fieldcam calibrate`: pictures of a board in, the camera's calibration out."""
+"""`fieldcam calibrate`: calibrating the camera from images of a board."""
 
 from __future__ import annotations
 
@@ -38,6 +38,7 @@ PICTURE_NAME, REPORT_NAME = "coverage.png", "report.json"
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `calibrate` command."""
     parser = add_command(
         commands, "calibrate", "calibrate the camera by pictures of a board", _calibrate
     )
@@ -85,7 +86,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def squares(text: str) -> tuple[int, int]:
-    """An argparse type for columns and rows."""
+    """Parse the numbers of columns and rows, such as 9x6."""
     match = SQUARES.fullmatch(text)
     if match is None:
         raise argparse.ArgumentTypeError(f"{text!r} is no number of squares, such as 9x6")
@@ -145,7 +146,7 @@ def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
 
 
 def _check_new(out: Path) -> None:
-    """What cannot be written to is found out before the work, not after."""
+    """Raise InputError before any work is done if the output folder exists."""
     if out.exists():
         raise BadInput(
             f"{out} is there already, and no calibration is written over.",
@@ -154,7 +155,7 @@ def _check_new(out: Path) -> None:
 
 
 def _next_in_use(arguments: argparse.Namespace) -> Path:
-    """Where the app looks for the newest calibration."""
+    """Return the folder for a new calibration that the app will use."""
     from fieldcam.store.calibrations import next_calibration
     from fieldcam.store.folder import data_path, open_data_folder
     from fieldcam.values import DataKind

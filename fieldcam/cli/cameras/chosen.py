@@ -1,4 +1,4 @@
-"""Which of the attached cameras a command is about."""
+"""Selecting an attached camera, and describing it as text or JSON."""
 
 from __future__ import annotations
 
@@ -14,14 +14,16 @@ CHECK_CABLE = "Check its cable at both ends; `fieldcam camera list` shows what i
 
 
 def add_serial(options: argparse._ActionsContainer) -> None:
+    """Add `--serial`."""
     options.add_argument("--serial", metavar="S", help="the camera's serial number or GUID")
 
 
 def choose_cameras(serial: str | None) -> tuple[AttachedCamera, ...]:
-    """Those of this serial number or GUID, or all.
+    """Return the cameras with this serial number or GUID, or all for None.
 
-    Raises CameraUnplugged where there is none of this number, or CameraForbidden where
-    it may be one that does not let itself be asked.
+    Raises:
+        CameraUnpluggedError: If no camera matches.
+        CameraPermissionError: If none matches but one could not be queried.
     """
     from fieldcam.camera.usb3vision.devices import attached_cameras
 
@@ -38,7 +40,7 @@ def choose_cameras(serial: str | None) -> tuple[AttachedCamera, ...]:
 
 
 def choose_camera(serial: str | None) -> AttachedCamera:
-    """The only one; raises BadInput where there are several."""
+    """Return the only matching camera, raising InputError if there are several."""
     cameras = choose_cameras(serial)
     if not cameras:
         raise CameraUnplugged("No USB3 Vision camera is attached.", CHECK_CABLE)

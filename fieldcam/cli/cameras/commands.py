@@ -1,4 +1,4 @@
-"""`fieldcam camera`: what is attached, what it can be set to, and one picture from it."""
+"""The `fieldcam camera` group, with its `list` and `rule` commands."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ NONE = "No USB3 Vision camera is attached."
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `camera` commands."""
     actions = add_group(commands, "camera", "cameras and what they can be set to")
     add_json(add_command(actions, "list", "list the USB3 Vision cameras that are attached", _list))
     add_command(actions, "rule", "print the udev rule that lets you use the camera", _rule)

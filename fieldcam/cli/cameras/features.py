@@ -1,4 +1,4 @@
-"""`fieldcam camera features`: what a camera can be set to, and how it is set now."""
+"""`fieldcam camera features`: a camera's settings, with their ranges and current values."""
 
 from __future__ import annotations
 
@@ -17,16 +17,17 @@ if TYPE_CHECKING:
     from fieldcam.camera.genapi import Entry, FeatureFile
 
 ASK_THE_CAMERA = "(ask the camera)"
-"""Printed where only registers know."""
+"""Shown for values that can only be read from a camera's registers."""
 INDENT = "  "
 MIN_ROOM = 20
-"""Characters for values, however narrow the terminal is."""
+"""The minimum width of the values column."""
 INTEGER_RANGE = [-(2**63), 2**63 - 1]
 MAX_SINGLE = 3.4e38
-"""Ranges that reach so far say nothing but the type."""
+"""A range this wide is just that of the type."""
 
 
 def register(actions: Subparsers[Parser]) -> None:
+    """Register the `camera features` command."""
     features = add_command(actions, "features", "list a camera's features", _features)
     source = features.add_mutually_exclusive_group()
     source.add_argument(
@@ -74,7 +75,7 @@ def _of_file(path: Path) -> tuple[FeatureFile, list[Entry]]:
 
 
 def _of_camera(serial: str | None) -> tuple[FeatureFile, list[Entry]]:
-    """What is wrong with the file that a camera brings is the camera's fault."""
+    """Read a camera's features, reporting an invalid XML file as an unsupported camera."""
     from fieldcam.camera.genapi import NodeMap, present_entries
     from fieldcam.camera.usb3vision.description import cache_folder
     from fieldcam.camera.usb3vision.devices import open_attached
@@ -90,9 +91,9 @@ def _of_camera(serial: str | None) -> tuple[FeatureFile, list[Entry]]:
 def feature_lines(
     entries: Iterable[Entry], unknown: str = "", width: int | None = None
 ) -> list[str]:
-    """A table for reading; `unknown` stands for a value that nobody told.
+    """Format features as a table, showing `unknown` for unknown values.
 
-    What is behind the last column's begin is folded to `width` characters a line.
+    The last column is wrapped so that lines fit in `width` characters.
     """
     rows = [["feature", "type", "access", "values"]]
     rows += [[printable(cell) for cell in _row(entry, unknown)] for entry in entries]

@@ -1,4 +1,4 @@
-"""`fieldcam camera grab`: pairs from the camera into a folder of captures."""
+"""`fieldcam camera grab`: capturing stereo pairs into a folder."""
 
 from __future__ import annotations
 
@@ -34,10 +34,11 @@ DOUBTS = {
     ReasonCode.MISPAIRED: "Left and right show different things: check `layout` in camera.toml,"
     " and whether something is right before one eye.",
 }
-"""What the pictures may say against the eyes' order."""
+"""The warnings about the order of the left and right images."""
 
 
 def register(actions: Subparsers[Parser]) -> None:
+    """Register the `camera grab` command."""
     parser = add_command(actions, "grab", "take pairs into a folder of captures", _grab)
     parser.add_argument("out", type=Path, metavar="OUT_DIR", help="the folder, made if missing")
     parser.add_argument(
@@ -55,7 +56,7 @@ def register(actions: Subparsers[Parser]) -> None:
 
 
 def _grab(arguments: argparse.Namespace) -> None:
-    """Whatever goes wrong, the pairs that were taken before it are told."""
+    """Capture pairs, and report those that succeeded even if an error follows."""
     _check_folder(arguments.out)
     taken: list[Grabbed] = []
     trouble: DeviceError | StorageError | None = None
@@ -79,7 +80,7 @@ def _grab(arguments: argparse.Namespace) -> None:
 
 
 def _check_folder(folder: Path) -> None:
-    """Found out before the flash fires, not after; it is made with the first pair."""
+    """Check that the folder can be written before the flash fires, without creating it."""
     try:
         there = next(each for each in (folder, *folder.absolute().parents) if each.exists())
     except OSError as error:

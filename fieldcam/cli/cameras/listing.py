@@ -18,12 +18,12 @@ SPEEDS = (
     "USB 3, 5 Gbit/s",
     "USB 3, 10 Gbit/s",
 )
-"""By LinkSpeed."""
+"""The labels by `LinkSpeed` value."""
 SLOW = "a pair takes about 0.1 s to arrive; use a USB 3 port and cable"
 
 
 def camera_entry(camera: AttachedCamera) -> dict[str, Any]:
-    """One camera as JSON."""
+    """Describe a camera as a JSON object."""
     from fieldcam.camera.usb3vision.holders import holder_of
 
     names, trouble = camera.names, camera.trouble
@@ -46,7 +46,7 @@ def camera_entry(camera: AttachedCamera) -> dict[str, Any]:
 
 
 def camera_lines(camera: AttachedCamera) -> Iterator[str]:
-    """The same for reading."""
+    """Describe a camera as text."""
     entry = camera_entry(camera)
     title = " ".join(filter(None, (entry["vendor"], entry["model"], entry["serial"])))
     yield printable(title) or f"A camera that does not tell its name, {entry['usb_id']}"

@@ -1,4 +1,4 @@
-"""`fieldcam camera probe`: all that USB devices tell about themselves, for a bundle to send."""
+"""`fieldcam camera probe`: a diagnostic report on USB cameras, as text, JSON or a zip."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from fieldcam.cli.console import emit_either, narrate
 
 
 def register(actions: Subparsers[Parser]) -> None:
+    """Register the `camera probe` command."""
     summary = "tell all that USB cameras say about themselves, unknown ones too"
     parser = add_command(actions, "probe", summary, _probe)
     add_serial(parser)

@@ -1,4 +1,4 @@
-"""What `fieldcam camera probe` found, as lines and as JSON."""
+"""The findings of `fieldcam camera probe` as text, JSON or a zip for driver developers."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Findings:
-    """One probe of a machine."""
+    """The findings of one probe."""
 
     survey: Survey
     reports: tuple[CameraReport, ...]
 
 
 def versions() -> dict[str, str]:
-    """Of whatever takes part in a transfer."""
+    """Return the versions of the software involved in USB transfers."""
     from fieldcam.camera.usb3vision.survey import libusb_version
 
     return {
@@ -40,7 +40,7 @@ def versions() -> dict[str, str]:
 
 
 def document(findings: Findings) -> dict[str, Any]:
-    """All of it as JSON; bytes are in hexadecimal."""
+    """Convert the findings to JSON, with bytes in hexadecimal."""
     return {
         "versions": versions(),
         "devices": [_device(device) for device in findings.survey.candidates],
@@ -50,7 +50,7 @@ def document(findings: Findings) -> dict[str, Any]:
 
 
 def lines(findings: Findings) -> Iterator[str]:
-    """All of it for reading."""
+    """Format the findings as text."""
     for device in findings.survey.candidates:
         yield from device_lines(device)
         yield ""
@@ -62,7 +62,7 @@ def lines(findings: Findings) -> Iterator[str]:
 
 
 def device_lines(device: UsbDevice) -> Iterator[str]:
-    """A USB device and its descriptors."""
+    """Format a USB device and its descriptors."""
     from fieldcam.camera.usb3vision.descriptor_text import describe_descriptors
 
     names = printable(" ".join(filter(None, device.names))) or "no names"
@@ -74,7 +74,7 @@ def device_lines(device: UsbDevice) -> Iterator[str]:
 
 
 def report_lines(report: CameraReport) -> Iterator[str]:
-    """What a USB3 Vision camera tells about itself, as far as it does."""
+    """Format the problems, registers, manifest and features of a USB3 Vision camera."""
     known = str(report.camera.trouble)
     yield from (f"  problem {printable(each)}" for each in report.problems if each != known)
     if report.registers:
@@ -86,7 +86,7 @@ def report_lines(report: CameraReport) -> Iterator[str]:
 
 
 def register_lines(report: CameraReport) -> list[str]:
-    """A table of the bootstrap registers."""
+    """Format a table of the bootstrap registers."""
     rows = [
         [each.block, f"{each.address:x}", each.name, printable(each.text)]
         for each in report.registers

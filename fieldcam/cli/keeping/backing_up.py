@@ -21,6 +21,7 @@ SUMMARY = "copy all pictures and rows to a folder, and read every file back"
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `backup` command."""
     parser = add_command(commands, "backup", SUMMARY, _back_up)
     parser.add_argument("folder", metavar="FOLDER", help="on another disk, or on a stick")
 
@@ -55,7 +56,7 @@ def _back_up(arguments: argparse.Namespace) -> None:
 
 
 def _lines(gone: Sequence[NotCopied]) -> Iterator[str]:
-    """A line for all images of one tag and day."""
+    """Format the missing images with one line per tag and day."""
     yield f"{number_of(len(gone), 'image')} kept at the office, and not in this copy:"
     for (what, places), count in Counter((each.belongs_to, each.held_at) for each in gone).items():
         yield f"  {what}: {number_of(count, 'image')}, at {' and in '.join(places)}"

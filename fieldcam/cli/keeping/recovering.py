@@ -19,10 +19,11 @@ if TYPE_CHECKING:
     from fieldcam.store.recovery.mending import Recovered
 
 MAX_SHOWN = 10
-"""Lines about what is the matter, before it is asked."""
+"""The number of problem lines shown before asking for confirmation."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `recover` command."""
     summary = "mend the data folder: database, rows of pictures, damaged readings"
     parser = add_command(commands, "recover", summary, _recover)
     parser.add_argument(
@@ -45,7 +46,7 @@ def _recover(arguments: argparse.Namespace) -> None:
 
 
 def _may_recover(path: Path) -> bool:
-    """Ask whoever sits here, with what is the matter; a folder may be half restored."""
+    """Show the problems and ask for confirmation, since a restore may still be running."""
     if not can_be_asked():
         raise BadInput("Nothing was written: only a typed yes, or --yes in a script, recovers.")
     lines = list(verified_lines(path))
@@ -58,7 +59,7 @@ def _may_recover(path: Path) -> bool:
 
 
 def _read(path: Path) -> tuple[CaughtUp, ...]:
-    """Every picture that waits, with the networks that are installed."""
+    """Analyze all pending captures with the installed networks."""
     from fieldcam.app.analysis import start_analysis
     from fieldcam.session.catching_up import catch_up, simulated_camera
     from fieldcam.store.queries.resuming import waiting_for_analysis

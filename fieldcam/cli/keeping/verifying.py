@@ -1,4 +1,4 @@
-"""`fieldcam verify`: whether all that is stored is what was written."""
+"""`fieldcam verify`, `recover` and `backup`: checking, repairing and copying a data folder."""
 
 from __future__ import annotations
 
@@ -24,11 +24,12 @@ TO_DO = (
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `verify` command."""
     add_json(add_command(commands, "verify", SUMMARY, _verify))
 
 
 def _verify(arguments: argparse.Namespace) -> None:
-    """The exit status tells a timer too."""
+    """Verify the data folder, exiting with an error status if it is damaged."""
     from fieldcam.store.folder import data_path
     from fieldcam.sync.suspects import note_suspects
 
@@ -41,7 +42,7 @@ def _verify(arguments: argparse.Namespace) -> None:
 
 
 def verified_lines(path: Path) -> Iterator[str]:
-    """What `verify` prints of this folder, whatever is there."""
+    """Yield the output of `fieldcam verify` for a folder, or the error that prevents it."""
     try:
         yield from _lines(_verified(path))
     except StorageError as error:

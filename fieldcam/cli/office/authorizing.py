@@ -10,6 +10,7 @@ from fieldcam.cli.console import emit, narrate
 
 
 def register(actions: Subparsers[Parser]) -> None:
+    """Register the `office authorize` command."""
     parser = add_command(
         actions, "authorize", "print the line of authorized_keys that admits a laptop", _authorize
     )

@@ -1,4 +1,4 @@
-"""`fieldcam office`: each of its modules registers one command."""
+"""`fieldcam office`: commands for the machine that collects the laptops' data."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ GROUPS = (ingesting, authorizing, mirroring)
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `office` commands."""
     actions = add_group(commands, "office", "gather what several laptops bring home")
     for group in GROUPS:
         group.register(actions)

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 
 def register(actions: Subparsers[Parser]) -> None:
+    """Register the `office ingest`, `name` and `status` commands."""
     parser = add_command(actions, "ingest", "take in what the laptops brought", _ingest)
     parser.add_argument("inbox", metavar="INBOX", help="the folder that they sync to")
     add_database(parser)
@@ -31,7 +32,7 @@ def register(actions: Subparsers[Parser]) -> None:
 
 
 def add_database(parser: Parser) -> None:
-    """As `office_database` reads it."""
+    """Add `--db`, which `resolve_office_database` reads."""
     parser.add_argument(
         "--db",
         type=Path,
@@ -41,7 +42,7 @@ def add_database(parser: Parser) -> None:
 
 
 def office_database(arguments: argparse.Namespace) -> Path:
-    """The database that `--db` names; it may be new."""
+    """Return the database path from `--db` or the data folder. It need not exist yet."""
     from fieldcam.store.folder import data_path, database_in
 
     if arguments.db is None or arguments.db.is_dir():

@@ -12,6 +12,7 @@ from fieldcam.words import number_of
 
 
 def register(actions: Subparsers[Parser]) -> None:
+    """Register the `office mirror` and `office datasette` commands."""
     parser = add_command(
         actions, "mirror", "copy all rows to PostgreSQL, and later new ones", _mirror
     )
@@ -41,7 +42,8 @@ def _mirror(arguments: argparse.Namespace) -> None:
         raise ExtraMissing(
             "The mirror needs the extra `mirror`.", "Install `fieldcam[mirror]`."
         ) from error
-    place = place_of(arguments.address)  # before anything else may fail: it may hold a password
+    # Check this first, so that no other error can print a password.
+    place = place_of(arguments.address)
     path = office_database(arguments)
     kind = known_data_folder(path.parent).kind
     with reading_rows(path) as source:

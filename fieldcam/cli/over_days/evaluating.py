@@ -1,4 +1,4 @@
-"""`fieldcam evaluate`: the camera's sizes and forecasts against calipers."""
+"""`fieldcam evaluate`: a comparison of the camera's sizes and forecasts with calipers."""
 
 from __future__ import annotations
 
@@ -27,6 +27,7 @@ WHY_CSV = "it is a table for spreadsheets"
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `evaluate` command."""
     parser = add_command(commands, "evaluate", "sizes and forecasts against calipers", _evaluate)
     add_block(parser, "the block", required=True)
     parser.add_argument(

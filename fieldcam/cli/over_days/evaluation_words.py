@@ -1,4 +1,4 @@
-"""An evaluation as text: sizes, forecasts, fates and speed."""
+"""The text output of `fieldcam evaluate`: sizes, forecasts, missing fruitlets and speed."""
 
 from collections.abc import Iterator
 
@@ -12,6 +12,7 @@ BY_CALIPERS = f"the {CALIPERS_S:.0f} s that the paper gives for calipers"
 
 
 def evaluation_lines(found: Evaluation) -> Iterator[str]:
+    """Format an evaluation as text."""
     yield f"Block {found.block}: camera against calipers."
     if found.simulated:
         yield "The captures are simulated: these figures say nothing of real fruit."
@@ -87,7 +88,7 @@ def _forecast(persist_pct: float | None) -> tuple[str, str]:
 
 
 def fates_line(fates: FateScore) -> str:
-    """How often it was right."""
+    """Format how often missing fruitlets were classified correctly."""
     share = "" if fates.right_pct is None else f" ({fates.right_pct:.1f} %)"
     cases = number_of(fates.cases, "case")
     return f"What was said of missing fruitlets was right in {fates.right} of {cases}{share}."

@@ -1,4 +1,4 @@
-"""`fieldcam export`: what is stored, for other programs."""
+"""`fieldcam export`: stored data in formats for other programs."""
 
 from __future__ import annotations
 
@@ -41,6 +41,7 @@ NOTHING = "no accepted picture: there is nothing to export"
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `export` commands."""
     shapes = add_group(commands, "export", "what is stored, for other programs", "shape")
     table = add_command(shapes, "csv", "all readings: a row for each fruitlet and picture", _csv)
     table.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
@@ -104,7 +105,7 @@ def _csv(arguments: argparse.Namespace) -> None:
 
 
 def _colours(store: ReadOnlyStore) -> Colours:
-    """Out of the pictures; why one has none is told."""
+    """Return a color lookup that reports and skips unreadable captures."""
     from fieldcam.session.over_days.fruit_colours import fruit_colours
 
     def look(capture: EntryId, form: ReadingForm) -> dict[int, ColourRatio]:
@@ -163,7 +164,7 @@ def _geojson(arguments: argparse.Namespace) -> None:
 
 
 def _followed(database: Database, block: BlockSummary) -> BlockRecord:
-    """The block's fruitlets, followed as `fieldcam growth` does."""
+    """Track a block's fruitlets as `fieldcam growth` does."""
     from fieldcam.growth.places import Association
     from fieldcam.session.over_days.block_growth import block_record, known_clusters
     from fieldcam.session.over_days.growing import block_rows
@@ -196,7 +197,7 @@ def _ply(arguments: argparse.Namespace) -> None:
 
 
 def _write_folder(arguments: argparse.Namespace, files_of: Files) -> None:
-    """All files that are made of the accepted pictures, or none."""
+    """Write a folder of files from the accepted captures atomically."""
     from fieldcam.disk.durable import new_folder
     from fieldcam.disk.targets import check_new_folder
     from fieldcam.session.over_days.exported import accepted_of
@@ -225,7 +226,7 @@ def _write_folder(arguments: argparse.Namespace, files_of: Files) -> None:
 def _pictures(
     store: ReadOnlyStore, records: Sequence[CaptureRecord], left_out: list[str]
 ) -> Iterator[tuple[CheckedPicture, ImageU8]]:
-    """With their rectified left images; why one is left out is added to `left_out`."""
+    """Yield captures with their rectified left images, adding any errors to `skipped`."""
     from fieldcam.session.over_days.exported import checked_picture
     from fieldcam.session.over_days.left_images import rectified_left
     from fieldcam.values import cluster_name

@@ -1,4 +1,4 @@
-"""`fieldcam growth`: growth rates, and what share of the fruitlets will stay."""
+"""`fieldcam growth`: growth rates and predicted fruit set."""
 
 from __future__ import annotations
 
@@ -31,6 +31,7 @@ WHY_HTML = "the report is a page"
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `growth` command."""
     parser = add_command(commands, "growth", "growth rates and predicted fruit set", _growth)
     add_block(parser, "a stored block (default: the newest with two visits), or a table's group")
     parser.add_argument(
@@ -154,7 +155,7 @@ def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
 
 
 def _refuse_table_options(arguments: argparse.Namespace) -> None:
-    """What a stored block knows itself is said once, in Set-up."""
+    """Reject the options that a stored block takes from its Set-up instead."""
     given = {
         "--dates": arguments.dates,
         "--blank": arguments.blank,
@@ -174,7 +175,7 @@ def _refuse_table_options(arguments: argparse.Namespace) -> None:
 
 
 def _refuse_picture_options(arguments: argparse.Namespace) -> None:
-    """A table names its fruit, and has one size of each on a day."""
+    """Reject the matching options, since a table has named fruit with one size per day."""
     given = {"--associate": arguments.associate, "--same-day": arguments.same_day}
     for option, value in given.items():
         if value is not None:

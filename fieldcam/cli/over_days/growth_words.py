@@ -1,4 +1,4 @@
-"""A block's forecast as text: what it means first, then the numbers behind it."""
+"""The text output of `fieldcam growth`: the recommendation first, then its figures."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -17,7 +17,7 @@ from fieldcam.words import number_of
 
 
 def growth_lines(growth: Outlook, notes: Sequence[str]) -> Iterator[str]:
-    """`notes` are what was assumed, a sentence each."""
+    """Format a growth report. `notes` lists the assumptions."""
     found = growth.found
     yield f"Block {found.block.name}, {found.start} to {found.end}"
     yield format_recommendation(growth.recommendation)
@@ -42,7 +42,7 @@ def growth_lines(growth: Outlook, notes: Sequence[str]) -> Iterator[str]:
 
 
 def untagged_growth_lines(growth: SizeOutlook, notes: Sequence[str]) -> Iterator[str]:
-    """The same of a block that nobody tagged."""
+    """Format the report of an untagged block."""
     found = growth.found
     yield f"Block {growth.block}, {found.before.day} to {found.after.day}, without tags"
     yield format_recommendation(growth.recommendation)

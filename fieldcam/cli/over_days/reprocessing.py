@@ -1,4 +1,4 @@
-"""`fieldcam reprocess`: stored pictures through other networks or settings."""
+"""`fieldcam reprocess`: reanalysis of stored captures with other networks or settings."""
 
 from __future__ import annotations
 
@@ -52,6 +52,7 @@ AS_BEFORE = "The readings that walks and imports gave are those that count alrea
 
 
 def register(commands: Subparsers[Parser]) -> None:
+    """Register the `reprocess` command."""
     parser = add_command(
         commands, "reprocess", "read stored pictures by other networks or settings", _reprocess
     )
@@ -83,19 +84,19 @@ def register(commands: Subparsers[Parser]) -> None:
 
 @dataclass(frozen=True, slots=True)
 class _Done:
-    """What a run has come to."""
+    """The outcome of a run."""
 
     pictures: int
     read: int
-    """Of these, now; others have their reading from an earlier run."""
+    """The number analyzed in this run. The others have a result from an earlier one."""
     problems: tuple[Reread, ...]
     apart: int
-    """Pictures of which another reading counted until now."""
+    """The number of captures whose active result was a different one."""
     before: ReadingTotals
-    """Of the pictures that have both readings, as for `after`."""
+    """The totals over the captures that have both results, as for `after`."""
     after: ReadingTotals
     chosen: Chosen | None
-    """None where the readings stand beside."""
+    """None if the new results were not activated."""
 
 
 def _reprocess(arguments: argparse.Namespace) -> None:

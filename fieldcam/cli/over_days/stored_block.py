@@ -1,4 +1,4 @@
-"""The block that a command names."""
+"""Helpers shared by commands: opening the data folder, blocks, networks and the tag size."""
 
 from __future__ import annotations
 
@@ -13,10 +13,12 @@ if TYPE_CHECKING:
 
 
 def stored_block(database: Database, wanted: str | None, visits: int = 0) -> BlockSummary:
-    """The one that `block_named` finds, or the newest that was walked so many times.
+    """Return the named block, or else the newest one with at least `visits` visits.
 
-    Where none was, the newest; which one was chosen is told on standard error. Raises BadInput
-    where there is none, or several have the name.
+    If no block has that many, the newest is used. An automatic choice is reported on stderr.
+
+    Raises:
+        InputError: If no block or several blocks match.
     """
     from fieldcam.store.queries.blocks import blocks, choose_block
 
