@@ -1,7 +1,7 @@
-"""Keeps one analysis process alive and gives it saved pairs, one after the other.
+"""A supervisor that keeps one worker process alive and feeds it a queue of pairs.
 
-A thread does the talking; whoever submits a pair gets a future at once. The
-process is that thread's own child, so the kernel ends it with the thread.
+A background thread talks to the process, and callers get a future immediately. That thread starts
+the process, so the kernel kills the process when the thread ends.
 """
 
 import threading
@@ -22,17 +22,17 @@ from fieldcam.values import Expectation, SavedCapture
 from fieldcam.values.status import AnalysisState, AnalysisStatus, Limits, Setup
 
 CHILD = (*PYTHON, "-m", "fieldcam.analysis.child")
-"""The process that runs vision; another command may stand in that speaks as it does."""
+"""The worker's command line. Any command that speaks the same protocol can replace it."""
 DEFAULTS = Limits()
 DEFECT = AnalysisOff("The analysis is off, by a defect of fieldcam.", KEPT)
 
 
 def _deaf(status: AnalysisStatus) -> None:
-    """Nobody listens."""
+    """Ignore the event."""
 
 
 class Supervisor:
-    """Runs from the moment it is made until `close`."""
+    """The owner of the worker process, which runs from construction until `close`."""
 
     def __init__(
         self,
@@ -42,9 +42,10 @@ class Supervisor:
         limits: Limits = DEFAULTS,
         child: Sequence[str] = CHILD,
     ) -> None:
-        """`listener` hears of changes in the supervisor's thread and must not wait for others.
+        """Start the supervisor thread.
 
-        `log` takes what the process prints.
+        `listener` is called on that thread when the status changes, and must not block. `log`
+        receives the process's output.
         """
         self._setup, self._log, self._limits, self._child = setup, log, limits, child
         self._wakeup = Wakeup()
@@ -61,30 +62,32 @@ class Supervisor:
         urgent: bool = False,
         again: bool = False,
     ) -> Future[EncodedReading]:
-        """The promise of a reading, at once.
+        """Queue a pair and return a future for its result.
 
-        An urgent pair goes before those that wait. A pair that ended the process
-        too often is refused, unless the operator asks for it `again`.
+        An urgent pair goes to the front of the queue. A pair that crashed the process too often is
+        rejected unless `again` is set.
         """
         pair = PairJob(Analyse(saved, expectation))
         self._queue.submit(pair, urgent, again)
         return pair.future
 
     def look(self, image: Path, shrunk: int, calibration: Path | None = None) -> Future[Tags]:
-        """The promise of a preview's tags in its own pixels; a newer preview cancels it."""
+        """Return a future for a preview's tags in its own pixels. A newer preview cancels it."""
         preview = PreviewJob(FindTags(image, shrunk, calibration))
         self._queue.look(preview)
         return preview.future
 
     @property
     def status(self) -> AnalysisStatus:
+        """The worker's current status."""
         return self._queue.status
 
     @property
     def answers(self) -> bool:
-        """Whether its process was heard of within the longest time that it may take.
+        """Whether the process has responded within its longest timeout.
 
-        Also true where the analysis was given up: the status says so, and pictures are taken.
+        This is also true after the worker has stopped, because the status shows that and captures
+        continue.
         """
         process = self._process
         if process is None or self.status.state is AnalysisState.STOPPED:
@@ -93,14 +96,14 @@ class Supervisor:
         return monotonic() - process.heard_s <= longest_s
 
     def restart(self) -> None:
-        """Start again after STOPPED, with a clean slate; at other times nothing happens."""
+        """Restart a stopped worker with its crash counts reset. Otherwise do nothing."""
         with self._lifecycle:
             if self.status.state is AnalysisState.STOPPED and not self._wakeup.closing.is_set():
                 self._queue.open()
                 self._start()
 
     def close(self) -> None:
-        """End for good; pairs that wait fail."""
+        """Shut down permanently, failing all pending pairs."""
         with self._lifecycle:
             if self._wakeup.closing.is_set():
                 return
@@ -120,11 +123,11 @@ class Supervisor:
         self.close()
 
     def _start(self) -> None:
-        # A daemon, so that an app which forgets to close can still end.
+        # Use a daemon thread so that an app that forgets to call `close` can still exit.
         self._thread = threading.Thread(target=self._run, name="analysis", daemon=True)
         self._thread.start()
 
-    # From here on all runs in that thread, whose child the process is.
+    # The remaining methods run on the supervisor thread, which is the process's parent.
 
     def _run(self) -> None:
         window = RestartWindow(self._limits.restarts, self._limits.span_s)
@@ -137,7 +140,7 @@ class Supervisor:
             self._queue.shut(reason)
 
     def _live(self) -> AnalysisOff | None:
-        """Serve with one process as long as it lives; None when another one should follow."""
+        """Run one process until it ends. Return the reason to stop, or None to restart."""
         try:
             with AnalysisProcess(self._child, self._log, self._wakeup) as process:
                 self._process = process
@@ -157,7 +160,7 @@ class Supervisor:
             process.check()
             if (preview := self._queue.take_preview()) is not None:
                 self._look(process, preview, deadline_s)
-                continue  # what came meanwhile wakes it once more
+                continue  # Work that arrived in the meantime triggers another wakeup.
             pair = self._queue.take()
             if pair is None:
                 self._rest(process)
@@ -171,7 +174,7 @@ class Supervisor:
             process.ask(Ping(), self._limits.pair_s)
 
     def _look(self, process: AnalysisProcess, preview: PreviewJob, deadline_s: float) -> None:
-        """Before the pairs that wait, since it takes no time and the operator aims by it."""
+        """Handle a preview ahead of queued pairs, because it is fast and needed for aiming."""
         try:
             reply = process.ask(preview.request, deadline_s)
             if not isinstance(reply, tuple | FieldcamError):
@@ -188,7 +191,7 @@ class Supervisor:
             if not isinstance(reply, EncodedReading | FieldcamError):
                 raise AnalysisFailed(NO_ANSWER, KEPT)
         except AnalysisOff:
-            raise  # everything that waits will be told
+            raise  # All pending jobs are failed on shutdown.
         except AnalysisFailed as lost:
             self._queue.blame(lost)
             raise
@@ -196,7 +199,7 @@ class Supervisor:
 
 
 class RestartWindow:
-    """At most `limit` restarts within any `span_s` seconds."""
+    """A rate limit of `limit` restarts within any `span_s` seconds."""
 
     def __init__(self, limit: int, span_s: float, clock_s: Callable[[], float] = monotonic) -> None:
         self._span_s = span_s
@@ -205,7 +208,7 @@ class RestartWindow:
         self._times_s: deque[float] = deque()
 
     def allow(self) -> bool:
-        """Whether one more restart is allowed now; if so, it is counted."""
+        """Count a restart and return True if the limit allows it."""
         now_s = self._clock_s()
         while self._times_s and now_s - self._times_s[0] >= self._span_s:
             self._times_s.popleft()
