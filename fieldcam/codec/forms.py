@@ -48,7 +48,7 @@ def _plain(value: object) -> object:
     """Convert a NumPy scalar to a Python number."""
     if isinstance(value, np.generic):
         return value.item()
-    raise TypeError(f"{type(value).__name__} has no form in JSON")
+    raise TypeError(f"{type(value).__name__} is not JSON serializable")
 
 
 class TagForm(Form, frozen=True):

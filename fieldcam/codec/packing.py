@@ -41,7 +41,7 @@ def decode_mask(runs: list[int], width: int, height: int) -> BoolMask:
     size = _checked_pixels(width, height)
     lengths = np.array(runs, dtype=np.int64)
     if lengths.ndim != 1 or (lengths < 0).any() or (lengths > size).any() or lengths.sum() != size:
-        raise ValueError("the runs of a mask do not fill its window")
+        raise ValueError("the run lengths do not match the mask size")
     foreground = np.arange(lengths.size) % 2 == 1
     return np.repeat(foreground, lengths).reshape(height, width)
 
@@ -77,7 +77,7 @@ def decode_disparity(
 ) -> FloatMap:
     """Unpack a (height, width) float32 disparity map, with NaN where it is unknown."""
     if not steps_per_px > 0:
-        raise ValueError("a disparity map has no step")
+        raise ValueError("the disparity step must be positive")
     size = _checked_pixels(width, height)
     halves = np.frombuffer(_unpack(text, 2 * size), np.uint8).reshape(2, height, width)
     steps = _sums(halves[0].astype(np.uint16) << 8 | halves[1])
@@ -94,14 +94,14 @@ def encode_cloud(cloud_mm: Points) -> str:
 def decode_cloud(text: str, points: int) -> Points:
     """Unpack a (points, 3) float32 point cloud in mm."""
     if not 0 <= points <= MAX_PIXELS:
-        raise ValueError("a cloud has an impossible number of points")
+        raise ValueError("invalid number of points in a cloud")
     steps = np.frombuffer(_unpack(text, points * 12), "<i4").reshape(3, points)
     return np.ascontiguousarray(steps.T / CLOUD_STEPS_PER_MM).astype(np.float32)
 
 
 def _checked_pixels(width: int, height: int) -> int:
     if width < 0 or height < 0 or width * height > MAX_PIXELS:
-        raise ValueError("a window has an impossible size")
+        raise ValueError("invalid window size")
     return width * height
 
 

@@ -21,7 +21,7 @@ from fieldcam.codec.forms import Form, ReadingForm, dump_form
 from fieldcam.errors import ReadingInvalid
 from fieldcam.values import READING_SCHEMA_VERSION, ClusterReading
 
-DAMAGED = "The stored reading is damaged."
+DAMAGED = "The stored result is corrupted."
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -71,12 +71,12 @@ def _check_version(text: str) -> None:
     try:
         schema = msgspec.json.decode(text, type=_Version).schema
     except msgspec.ValidationError as error:
-        raise ReadingInvalid("This is no stored reading.") from error
+        raise ReadingInvalid("The data is not a stored result.") from error
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
-        raise ReadingInvalid("The stored reading is damaged: it is no JSON.") from error
+        raise ReadingInvalid("The stored result is corrupted: it is not valid JSON.") from error
     if schema > READING_SCHEMA_VERSION:
         raise ReadingInvalid(
-            f"The reading was stored by a newer fieldcam (form {schema};"
-            f" this one knows forms up to {READING_SCHEMA_VERSION}).",
+            f"The result was stored by a newer fieldcam (format version {schema}; this one"
+            f" supports up to {READING_SCHEMA_VERSION}).",
             "Update fieldcam on this machine.",
         )

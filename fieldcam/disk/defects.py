@@ -12,8 +12,7 @@ from fieldcam.user_folders import UserFolder, temporary_folder, user_folder
 def recorded(error: Exception) -> str:
     """Log the traceback and return a message that names the exception and the log file."""
     return (
-        f"a defect of fieldcam itself ({type(error).__name__}); "
-        f"please send {_append(error)} to its developers."
+        f"internal error ({type(error).__name__}). Please send {_append(error)} to the developers."
     )
 
 

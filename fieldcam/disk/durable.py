@@ -22,9 +22,9 @@ _IN_THE_WAY = {
     errno.EISDIR: "a folder",
     errno.ENOTEMPTY: "a folder",
 }
-_GONE = "Was its disk pulled out? Plug it in again; else it may be damaged."
+_GONE = "If the disk was unplugged, reconnect it. Otherwise it may be damaged."
 _HINTS = {
-    errno.EROFS: "Its disk takes no writing: a stick may have a switch for that, or be damaged.",
+    errno.EROFS: "The disk is read-only. It may have a write-protect switch or be damaged.",
     errno.ENOENT: _GONE,
     errno.EIO: _GONE,
     errno.ENODEV: _GONE,
@@ -131,15 +131,17 @@ def make_folder(*folders: Path) -> None:
 def storage_error(path: Path, error: OSError) -> StorageError:
     """Return the StorageError that describes an OSError from writing `path`."""
     if error.errno in _NO_ROOM:
-        return StorageFull(f"No room is left to write {path}.", "Free some space and try again.")
+        return StorageFull(
+            f"There is not enough disk space to write {path}.", "Free some space and try again."
+        )
     if error.errno in _IN_THE_WAY:
         return StorageError(
-            f"{path} cannot be written: {_IN_THE_WAY[error.errno]} lies in the way.",
-            "Move it away, or name another place.",
+            f"Cannot write {path}: {_IN_THE_WAY[error.errno]} is in the way.",
+            "Move it, or choose another path.",
         )
     reason = error.strerror or str(error)
-    hint = _HINTS.get(error.errno or 0, "Check who owns the folder.")
-    return StorageError(f"{path} cannot be written: {reason}.", hint)
+    hint = _HINTS.get(error.errno or 0, "Check the folder's permissions.")
+    return StorageError(f"Cannot write {path}: {reason}.", hint)
 
 
 def fsync_folder(folder: Path) -> None:

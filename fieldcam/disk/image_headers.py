@@ -27,8 +27,8 @@ JPEG_MARKER = re.compile(rb"\xff[^\x00\xd0-\xd7\xff]")
 END_OF_IMAGE, START_OF_SCAN = 0xD9, 0xDA
 
 TRUNCATED = "is truncated"
-DAMAGED = "is damaged"
-TOO_MANY_PARTS = "has more parts than a picture needs"
+DAMAGED = "is corrupted"
+TOO_MANY_PARTS = "has too many chunks or segments"
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +122,7 @@ def _pnm_header(data: bytes) -> ImageHeader:
         raise BrokenImage(DAMAGED)
     width, height, largest = (int(number) for number in match.groups()[1:])
     if largest < 255:
-        raise BrokenImage(f"uses only grey levels up to {largest}, not 255")
+        raise BrokenImage(f"has a maximum gray level of {largest} instead of 255")
     channels = PNM_CHANNELS[match[1]]
     header = ImageHeader(width, height, 8 if largest == 255 else 16, channels, match.end())
     if len(data) - match.end() < width * height * channels:

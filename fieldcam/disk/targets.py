@@ -26,14 +26,14 @@ def check_target(path: Path, suffix: str, why: str) -> None:
     if path.is_dir():
         raise BadInput(f"{path} is a folder.")
     if not path.parent.is_dir():
-        raise BadInput(f"There is no folder {path.parent} to write {path.name} into.")
+        raise BadInput(f"Cannot write {path.name}: the folder {path.parent} does not exist.")
 
 
 def check_new_target(path: Path, suffix: str, why: str) -> None:
     """Raise InputError unless `path` is a valid, writable output file that does not exist."""
     check_target(path, suffix, why)
     if path.exists():
-        raise BadInput(f"{path} is there already.", "Name a file that does not exist.")
+        raise BadInput(f"{path} already exists.", "Choose a new file name.")
     _check_access(path)
 
 
@@ -43,22 +43,22 @@ def check_new_targets(paths: Iterable[Path], suffix: str, why: str) -> None:
     for path in paths:
         check_new_target(path, suffix, why)
         if (real := os.path.realpath(path)) in seen:
-            raise BadInput(f"{path} is named for two tables.", "Give each a file of its own.")
+            raise BadInput(f"{path} is given for two tables.", "Use a separate file for each.")
         seen.add(real)
 
 
 def check_new_folder(path: Path) -> None:
     """Raise InputError unless `path` is an empty folder or one that can be created."""
     if os.path.lexists(path) and not _is_empty_folder(path):
-        raise BadInput(f"{path} is there already.", "Name a folder that does not exist.")
+        raise BadInput(f"{path} already exists.", "Choose a new folder name.")
     if not path.absolute().parent.is_dir():
-        raise BadInput(f"There is no folder {path.parent} to make {path.name} in.")
+        raise BadInput(f"Cannot create {path.name}: the folder {path.parent} does not exist.")
     _check_access(path)
 
 
 def _check_access(path: Path) -> None:
     if not os.access(path.absolute().parent, os.W_OK | os.X_OK):
-        raise BadInput(f"{path} cannot be written: {os.strerror(errno.EACCES)}.")
+        raise BadInput(f"Cannot write {path}: {os.strerror(errno.EACCES)}.")
 
 
 def _is_empty_folder(path: Path) -> bool:
@@ -78,7 +78,7 @@ def write_target(path: Path, content: bytes) -> None:
     try:
         target = Path(os.path.realpath(path))
         if not target.parent.is_dir():
-            raise BadInput(f"{path} cannot be written: there is no folder {target.parent}.")
+            raise BadInput(f"Cannot write {path}: the folder {target.parent} does not exist.")
         if target.exists() and not target.is_file():
             target.write_bytes(content)  # Do not replace a pipe or device.
         else:
@@ -90,5 +90,5 @@ def write_target(path: Path, content: bytes) -> None:
 def _unwritable(path: Path, error: OSError | StorageError) -> BadInput | StorageError:
     cause = error if isinstance(error, OSError) else error.__cause__
     if isinstance(cause, OSError) and cause.errno in _MISNAMED:
-        return BadInput(f"{path} cannot be written: {cause.strerror}.")
+        return BadInput(f"Cannot write {path}: {cause.strerror}.")
     return storage_error(path, error) if isinstance(error, OSError) else error

@@ -17,7 +17,7 @@ from fieldcam.exchange.eye_names import EYES, NAMINGS, Naming
 from fieldcam.words import number_of
 
 EXPECTED = (
-    "Pairs are expected as <n>_left.png and <n>_right.png, or of the same names in the folders"
+    "Expected <n>_left.png and <n>_right.png, or the same file names in folders named"
     " left and right."
 )
 INNER = "data"
@@ -45,17 +45,19 @@ class PairFolder:
 def read_pair_folder(folder: Path, namings: Sequence[Naming] = NAMINGS) -> PairFolder:
     """Find all untagged pairs in a folder. Unexpected files are reported, not rejected."""
     if not folder.is_dir():
-        raise BadInput(f"There is no folder {folder}.", "Give the folder that holds the pairs.")
+        raise BadInput(
+            f"The folder {folder} does not exist.", "Specify the folder that contains the pairs."
+        )
     try:
         named = [list(_named(folder, naming)) for naming in namings]
     except OSError as error:
-        raise BadInput(f"{folder} cannot be read: {error.strerror}.") from error
+        raise BadInput(f"Cannot read {folder}: {error.strerror}.") from error
     images = max(named, key=_pairs_of)
     found, problems = paired(images)
     pairs = sorted(starmap(PairPaths, found), key=_order)
     if not pairs:
         why = _why_no_pairs(Counter(eye for _, eye, _ in images))
-        raise BadInput(f"{folder} holds {why}.", EXPECTED)
+        raise BadInput(f"{folder} contains {why}.", EXPECTED)
     return PairFolder(tuple(pairs), tuple(sorted(problems)))
 
 
@@ -68,10 +70,10 @@ def _why_no_pairs(images: Counter[str]) -> str:
     if not images:
         return "no pairs"
     if len(images) == len(EYES):
-        return "images of both eyes, but no two of the same name"
+        return "left and right images, but none with matching names"
     (eye,) = images
     other = next(each for each in EYES if each != eye)
-    return f"{number_of(images[eye], 'image')} of the {eye} eye and none of the {other} one"
+    return f"{number_of(images[eye], 'image')} from the {eye} camera and none from the {other}"
 
 
 def _pairs_of(images: list[Image]) -> tuple[int, int]:

@@ -63,11 +63,11 @@ class CaptureFile:
     def obstacle(self) -> str:
         """The reason why the pair cannot be imported whatever it shows, or an empty string."""
         if self.tag_id > HIGHEST_TAG_ID:
-            return f"There is no tag {self.tag_id}: they end at {HIGHEST_TAG_ID}."
+            return f"Tag {self.tag_id} does not exist: the highest ID is {HIGHEST_TAG_ID}."
         if self.calibration:
             return ""
         missing = f"There is no calibration for {self.day}"
-        return f"{missing}: put {CALIBRATION_NAMES[0]} into the folder that is imported."
+        return f"{missing}. Put {CALIBRATION_NAMES[0]} in the folder being imported."
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -97,22 +97,24 @@ Found = Iterator[CaptureFile | FolderProblem]
 def read_capture_folder(folder: Path) -> CaptureFolder:
     """Find all captures in a folder. Unexpected files are reported, not rejected."""
     if not folder.is_dir():
-        raise BadInput(f"There is no folder {folder}.", "Give the folder that holds the captures.")
+        raise BadInput(
+            f"The folder {folder} does not exist.", "Specify the folder that contains the captures."
+        )
     try:
         checksums = read_checksums(folder)
         found = list(_read_members(folder))
         found += [
-            FolderProblem(path, f"{path.name} is not here, and {name} lists it.")
+            FolderProblem(path, f"{path.name} is listed in {name} but is missing.")
             for path, name in checksums.missing()
         ]
     except OSError as error:
-        raise BadInput(f"{folder} cannot be read: {error.strerror}.") from error
+        raise BadInput(f"Cannot read {folder}: {error.strerror}.") from error
     captures = sorted(item for item in found if isinstance(item, CaptureFile))
     problems = sorted(item for item in found if isinstance(item, FolderProblem))
     if not captures:
         raise BadInput(
-            f"{folder} holds no captures.",
-            "They are expected as <YYYY-MM-DD>/<tag>_<n>_left.png and _right.png.",
+            f"{folder} contains no captures.",
+            "Expected <YYYY-MM-DD>/<tag>_<n>_left.png and _right.png.",
         )
     return CaptureFolder(tuple(captures), tuple(problems), checksums)
 
@@ -144,7 +146,7 @@ def paired(
     for sides in eyes.values():
         if len(sides) == 1:
             (path,) = sides.values()
-            text = f"{path.name} has no partner from the other eye."
+            text = f"{path.name} has no matching image from the other camera."
             problems.append(FolderProblem(path, text, unpaired=True))
     both = ((shared, sides) for shared, sides in eyes.items() if len(sides) == 2)
     return [(shared, sides["left"], sides["right"]) for shared, sides in both], problems
@@ -155,19 +157,21 @@ def _read_members(folder: Path) -> Found:
     for path in visible(folder):
         if not path.is_dir():
             if not (_is_beside(path) or DATED_CALIBRATION.fullmatch(path.stem)):
-                yield FolderProblem(path, f"{path.name} belongs to no capture.")
+                yield FolderProblem(path, f"{path.name} does not belong to any capture.")
         elif DAY_FOLDER.fullmatch(path.name):
             if day := _time(path.name, "%Y-%m-%d"):
                 yield from _read_day(path, day.date(), _plain_calibration(path, folder))
             else:
-                yield FolderProblem(path, f"{path.name} is no day of the calendar.")
+                yield FolderProblem(path, f"{path.name} is not a valid date.")
         elif match := RECORDING_FOLDER.fullmatch(path.name):
             if started := _time(match[2], "%Y-%m-%d-%H-%M-%S"):
                 recordings.append((started, int(match[1]), path))
             else:
-                yield FolderProblem(path, f"{path.name} does not name a time.")
+                yield FolderProblem(path, f"{path.name} does not contain a valid time.")
         elif path.name != CALIBRATION_FOLDER:
-            yield FolderProblem(path, f"{path.name} is neither a day nor a recording.")
+            yield FolderProblem(
+                path, f"{path.name} is neither a day folder nor a recording folder."
+            )
     yield from _read_recordings(folder, recordings)
 
 
@@ -194,7 +198,9 @@ def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
         if match and is_image(path):
             images.append(((int(match[1]), int(match[2])), match[3].lower(), path))
         elif not _is_beside(path):
-            yield FolderProblem(path, f"{path.name} is no <tag>_<n>_left or _right image.")
+            yield FolderProblem(
+                path, f"{path.name} is not named <tag>_<n>_left or <tag>_<n>_right."
+            )
     pairs, problems = paired(images)
     yield from problems
     for (tag_id, view), left, right in pairs:
@@ -235,7 +241,7 @@ def _read_recording(folder: Path, day: date, tag_id: int, calibration: Path | No
     colour = folder / "COLOR"
     found = [path for path in visible(colour) if is_image(path)] if colour.is_dir() else []
     if not found:
-        yield FolderProblem(folder, f"{folder.name} holds no images in COLOR.")
+        yield FolderProblem(folder, f"{folder.name} has no images in COLOR.")
     images = []
     for path in found:
         if "LEFT" in path.name:

@@ -45,7 +45,7 @@ class Checksums:
         digest = new(ALGORITHMS[len(listed.sum)], content, usedforsecurity=False).hexdigest()
         if digest != listed.sum:
             raise ImageUnreadable(
-                f"{path.name} is not the file that {listed.list_name} lists: it is damaged.",
+                f"{path.name} is corrupted: it does not match its checksum in {listed.list_name}.",
                 "Copy it again.",
             )
 

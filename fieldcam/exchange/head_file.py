@@ -33,7 +33,7 @@ def read_head(folder: Path) -> tuple[str, str] | None:
         head = msgspec.json.decode(read_foreign(path, HEAD), type=_Head)
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
         raise BadInput(
-            f"{path} does not say which head took the pictures.",
-            "Remove it, and the calibration will name no head.",
+            f"{path} does not contain valid camera serial numbers.",
+            "Remove it to calibrate without recording the serial numbers.",
         ) from error
     return head.left_serial, head.right_serial

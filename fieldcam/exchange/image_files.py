@@ -56,7 +56,7 @@ def checked_image(content: bytes, name: str) -> ImageFile:
     except BrokenImage as error:
         raise ImageUnreadable(f"{name} {error}.", "Copy it again.") from error
     if header is None:
-        raise ImageUnreadable(f"{name} is no PNG, JPEG, PGM or PPM image.")
+        raise ImageUnreadable(f"{name} is not a PNG, JPEG, PGM or PPM image.")
     _check_header(name, header)
     return ImageFile(name, content, header)
 
@@ -65,8 +65,8 @@ def check_same_size(left: ImageFile, right: ImageFile) -> None:
     """Raise PairMismatchError if two images differ in size."""
     if left.size_px != right.size_px:
         raise PairMismatch(
-            f"{left.name} has {_text(left.size_px)}, {right.name} {_text(right.size_px)}.",
-            "Give the two images of one exposure.",
+            f"{left.name} is {_text(left.size_px)}, but {right.name} is {_text(right.size_px)}.",
+            "Use the left and right images of the same capture.",
         )
 
 
@@ -78,12 +78,14 @@ def _check_header(name: str, header: ImageHeader) -> None:
     pixels = header.width_px * header.height_px
     if pixels > MAX_PIXELS:
         raise ImageUnreadable(
-            f"{name} has {header.width_px} x {header.height_px} pixels: a picture may have"
-            f" {MAX_PIXELS // 10**6} million.",
-            "Make it smaller, or take it with fewer pixels.",
+            f"{name} is {header.width_px} x {header.height_px} pixels, but the limit is"
+            f" {MAX_PIXELS // 10**6} megapixels.",
+            "Downscale it, or use a lower resolution.",
         )
     if pixels == 0:
-        raise ImageUnreadable(f"{name} is {header.width_px} x {header.height_px} pixels large.")
+        raise ImageUnreadable(
+            f"{name} has an invalid size of {header.width_px} x {header.height_px} pixels."
+        )
 
 
 def _text(size_px: tuple[int, int]) -> str:

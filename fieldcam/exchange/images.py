@@ -46,7 +46,7 @@ def check_against(calibration: Calibration, image: ImageU8) -> None:
 
 def check_png_target(path: Path) -> None:
     """Raise InputError if `write_png` could not write to this path."""
-    check_target(path, ".png", "the picture is written as PNG")
+    check_target(path, ".png", "the image is written as PNG")
 
 
 def write_png(path: Path, image: ImageU8) -> None:
@@ -71,5 +71,5 @@ def _pixels(file: ImageFile) -> ImageU8:
     except cv2.error:
         decoded = None
     if decoded is None or decoded.shape != (file.header.height_px, file.header.width_px, 3):
-        raise ImageUnreadable(f"{file.name} is damaged.", "Copy it again.")
+        raise ImageUnreadable(f"{file.name} is corrupted.", "Copy it again.")
     return np.asarray(decoded, np.uint8)

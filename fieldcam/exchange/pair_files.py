@@ -43,7 +43,7 @@ def read_pair_files(file: CaptureFile) -> PairFiles:
     left, right = read_image_file(file.left), read_image_file(file.right)
     check_same_size(left, right)
     if (left.suffix == ".pgm") != (right.suffix == ".pgm"):
-        raise PairMismatch(f"Only one of {left.name} and {right.name} is in colour.")
+        raise PairMismatch(f"Only one of {left.name} and {right.name} is in color.")
     return PairFiles(left, right, _checked_calibration(file.calibration, left.size_px))
 
 

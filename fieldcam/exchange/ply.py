@@ -71,7 +71,7 @@ def _comments(picture: CheckedPicture) -> Iterator[str]:
     yield f"cluster {record.tag_id} on {record.day}, view {record.view}, capture {record.id}"
     if record.simulated:
         yield "simulated"
-    yield "millimetres from the left eye: x right, y down, z forward"
+    yield "millimeters from the left camera: x right, y down, z forward"
     for each in picture.reading.fruitlets:
         size = "not sized" if each.diameter_mm is None else f"{each.diameter_mm:.2f} mm"
         name = f" ({picture.names[each.id]!a})" if each.id in picture.names else ""

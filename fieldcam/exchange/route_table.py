@@ -29,7 +29,7 @@ def read_route(path: Path) -> PlannedRoute:
     problems.raise_if_any()
     rows, merged = _rows(table)
     if not rows:
-        raise BadInput(f"{path.name} holds no tags.", _WHAT_IS_NEEDED)
+        raise BadInput(f"{path.name} contains no tags.", _WHAT_IS_NEEDED)
     trees = [tree_of(table, row) for row in rows]
     if unnamed := next((each for each in trees if not each.tree), None):
         raise BadInput(f"{unnamed.place}: the tree is missing.")
@@ -49,15 +49,13 @@ def _table(path: Path) -> Table:
     found = [table for sheet in filled if (table := find_table(sheet, _is_heading)) is not None]
     if len(found) > 1:
         sheets = ", ".join(table.sheet.title or "" for table in found)
-        raise BadInput(f"More than one sheet of {path.name} holds a route: {sheets}.")
+        raise BadInput(f"More than one sheet of {path.name} contains a route: {sheets}.")
     if found:
         return found[0]
     if len(filled) == 1 and _needs_no_heading(filled[0]):
         return table_of(filled[0], 0, 0, ["tree", "tag"])
     top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
-    raise BadInput(
-        f"{path.name} has no heading of a route; it begins with {top!r}.", _WHAT_IS_NEEDED
-    )
+    raise BadInput(f"{path.name} has no route header. It begins with {top!r}.", _WHAT_IS_NEEDED)
 
 
 def _is_heading(names: Sequence[str]) -> bool:
@@ -81,9 +79,10 @@ def _check_together(trees: Sequence[StandingTree]) -> None:
     for each in trees:
         if each.tree != before and each.tree in left:
             raise BadInput(
-                f"{each.place}: tree {each.tree} comes again after tree {before}. It may be the"
-                " same tree, or another one where trees are numbered anew in each row.",
-                "Add a column row, with the number of the tree's row.",
+                f"{each.place}: tree {each.tree} appears again after tree {before}. It"
+                " could be the same tree, or a different one if the numbering restarts in"
+                " each row.",
+                "Add a column named row with each tree's row number.",
             )
         left[each.tree] = each.place
         before = each.tree
@@ -95,9 +94,11 @@ def _tags(table: Table, rows: Sequence[TableRow]) -> list[int]:
     for row in rows:
         tag = row.whole(column, "tag")
         if tag > HIGHEST_TAG_ID:
-            raise BadInput(f"{row.place}: there is no tag {tag}: they end at {HIGHEST_TAG_ID}.")
+            raise BadInput(
+                f"{row.place}: tag {tag} does not exist. The highest ID is {HIGHEST_TAG_ID}."
+            )
         if tag in places:
             first = places[tag].rpartition(", ")[2]
-            raise BadInput(f"{row.place}: tag {tag} is in {first} already.")
+            raise BadInput(f"{row.place}: tag {tag} is already in {first}.")
         places[tag] = row.place
     return list(places)

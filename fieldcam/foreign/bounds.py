@@ -39,18 +39,18 @@ class Bound:
 CALIBRATION = Bound("calibration file", MIB, CalibrationInvalid)
 TARBALL = Bound("calibration file", 512 * MIB, CalibrationInvalid)
 """A calibration archive includes its source images."""
-HEAD = Bound("file about a head", MIB)
-CAMERA_SETTINGS = Bound("file of camera settings", MIB, CameraSettingsInvalid)
+HEAD = Bound("stereo camera description", MIB)
+CAMERA_SETTINGS = Bound("camera settings file", MIB, CameraSettingsInvalid)
 FEATURES = Bound("feature file", 16 * MIB, FeatureFileInvalid)
 """GenICam XML, compressed or not. The largest known file is 4 MiB."""
 IMAGE = Bound("image", 128 * MIB, ImageUnreadable)
 TABLE = Bound("table", 64 * MIB)
 """The largest known table has about 10,000 rows."""
-LOG = Bound("file of rows", 256 * MIB)
+LOG = Bound("sync log file", 256 * MIB)
 """25 results of about 100 KB each take 3 MB."""
-RECEIPT = Bound("receipt of an office", 64 * MIB)
+RECEIPT = Bound("receipt from an office", 64 * MIB)
 """About 130 bytes per 25 results of a device."""
-PLACE = Bound("file that names a place", 64)
+PLACE = Bound("remote ID file", 64)
 PUBLIC_KEY = Bound("public key", 16 * 1024)
 
 MAX_PIXELS = 25_000_000

@@ -55,17 +55,17 @@ def read_in_child(read: Callable[[Path], Found], path: Path, bound: Bound) -> Fo
         raise _too_slow(path, bound)
     if done.returncode != 0:
         log.warning("%s: %s", path, done.stderr[-_LAST_WORDS:].decode(errors="replace"))
-        raise bound.refuse(f"{path} is damaged: its reader broke off.")
+        raise bound.refuse(f"{path} is corrupted: the parser crashed.")
     answer = pickle.loads(done.stdout)  # From our own subprocess.
     if isinstance(answer, FieldcamError):
         raise answer
     if isinstance(answer, MemoryError):
-        raise bound.refuse(f"{path} unpacks to more than {bound.one} may.")
+        raise bound.refuse(f"{path} is too large for {bound.one} when unpacked.")
     return cast(Found, answer)
 
 
 def _too_slow(path: Path, bound: Bound) -> Exception:
-    return bound.refuse(f"{path} takes longer to read than {bound.one} may.")
+    return bound.refuse(f"{path} takes too long to read for {bound.one}.")
 
 
 def _main(module: str, function: str, path: str, *numbers: str) -> None:

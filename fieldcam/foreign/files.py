@@ -35,13 +35,13 @@ def open_foreign(path: Path, bound: Bound) -> Iterator[BinaryIO]:
                 raise too_large(str(path), bound)
             yield file
     except FileNotFoundError as error:
-        raise bound.refuse(f"There is no {bound.what} {path}.") from error
+        raise bound.refuse(f"The {bound.what} {path} does not exist.") from error
     except IsADirectoryError as error:
         raise _no_folder(path, bound) from error
     except OSError as error:
-        raise bound.refuse(f"{path} cannot be read: {error.strerror}.") from error
+        raise bound.refuse(f"Cannot read {path}: {error.strerror}.") from error
     except ValueError as error:  # The path contains a NUL.
-        raise bound.refuse(f"{path} cannot be read: {error}.") from error
+        raise bound.refuse(f"Cannot read {path}: {error}.") from error
 
 
 def too_large(name: str, bound: Bound) -> Exception:
@@ -53,7 +53,9 @@ def _check_kind(path: Path, mode: int, bound: Bound) -> None:
     if stat.S_ISDIR(mode):
         raise _no_folder(path, bound)
     if not stat.S_ISREG(mode):
-        raise bound.refuse(f"{path} is a pipe or a device, not a file.", "Save it as a file.")
+        raise bound.refuse(
+            f"{path} is a pipe or a device, not a file.", "Save it as a regular file."
+        )
 
 
 def _no_folder(path: Path, bound: Bound) -> Exception:

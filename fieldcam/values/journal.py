@@ -16,7 +16,7 @@ class Action(StrEnum):
     @property
     def done(self) -> str:
         """The decision as shown to the operator."""
-        words = {Action.ACCEPT: "accepted", Action.RETAKE: "to be taken again"}
+        words = {Action.ACCEPT: "accepted", Action.RETAKE: "marked for retake"}
         return words.get(self, "discarded")
 
 

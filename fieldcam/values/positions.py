@@ -46,7 +46,7 @@ class Position(GeoPoint):
     def told(self) -> str:
         """The position as text, such as "42.253100, -72.360100 (WGS 84) ±2.5 m"."""
         place = f"{self.latitude_deg:.6f}, {self.longitude_deg:.6f}"
-        return f"{place} (WGS 84), give or take {self.accuracy_m:.1f} m"
+        return f"{place} (WGS 84) ±{self.accuracy_m:.1f} m"
 
 
 @dataclass(frozen=True, slots=True)

@@ -118,44 +118,42 @@ def _tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table], list[str]]
     found = [table for _, table in tables if table is not None]
     if not found:
         top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
-        raise BadInput(f"{name} has no heading of a caliper table; it begins with {top!r}.", SHAPES)
+        raise BadInput(f"{name} has no caliper table header. It begins with {top!r}.", SHAPES)
     others = [sheet.title or "" for sheet, table in tables if table is None]
     dated = [table for table in found if has_dates(table)] or found
     undated = [table.sheet.title or "" for table in found if table not in dated]
     return dated, [
-        *_left_out("that hold no caliper table", others),
-        *_left_out("that are named as no date, and have no column of dates,", undated),
+        *_left_out("without a caliper table", others),
+        *_left_out("without a date in their name or a date column", undated),
         *_left_out("without rows", [t.sheet.title or "" for t in found if not t.rows]),
     ]
 
 
 def _left_out(which: str, sheets: Sequence[str]) -> Iterator[str]:
     if sheets:
-        yield f"Sheets {which} were left out: {', '.join(sheets)}."
+        yield f"Skipped sheets {which}: {', '.join(sheets)}."
 
 
 def _notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     if comma := next((each for each in sizes if "," in each.written), None):
-        yield (
-            f"{name} has commas as decimals: {comma.written} was read as {comma.diameter_mm} mm."
-        )
+        yield (f"{name} uses decimal commas: {comma.written} was read as {comma.diameter_mm} mm.")
     if any(each.source is SizeSource.CAMERA for each in sizes):
-        yield f"{name} holds sizes by camera: they are taken with the camera's errors."
+        yield f"{name} contains camera sizes, so the camera's error model is used."
     if any(not each.fruit for each in sizes):
         yield (
-            "Fruits have no names: within each cluster they were paired by size order, the"
-            " largest with the largest. Who overtook whom is lost."
+            "The fruit have no names, so they were matched by size order within each"
+            " cluster. This cannot detect one fruit outgrowing another."
         )
     sized = {each.day for each in sizes if each.diameter_mm is not None}
     if unused := sorted({each.day for each in sizes} - sized):
         yield (
-            f"Without any size, and so no visit: {', '.join(map(str, unused))}. The forecast is"
-            " made from the other days."
+            f"These dates have no sizes and were skipped: {', '.join(map(str, unused))}."
+            " The forecast uses the other dates."
         )
     named = {(each.cluster, each.fruit) for each in sizes}
     measured = {(each.cluster, each.fruit) for each in sizes if each.diameter_mm is not None}
     if never := len(named - measured):
-        yield f"Left out: {number_of(never, 'fruit')} without any size."
+        yield f"Skipped {number_of(never, 'fruitlet')} without any size."
     days = list(dict.fromkeys(each.day for each in sizes if each.cluster == sizes[0].cluster))
     if days != sorted(days):
-        yield f"The dates of {name} are not in order; they were sorted."
+        yield f"The dates in {name} were out of order and have been sorted."

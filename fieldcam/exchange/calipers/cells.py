@@ -82,9 +82,11 @@ def size_of(text: str, place: str) -> SizeCell:
 def stated(size: SizeCell, text: str, place: str) -> SizeCell:
     """Apply the value of a state column to a size cell."""
     if text not in list(Presence):
-        raise BadInput(f"{place}: {text!r} is none of {', '.join(Presence)}.")
+        raise BadInput(f"{place}: {text!r} is not one of {', '.join(Presence)}.")
     if (text == Presence.SIZED) != (size.diameter_mm is not None):
-        raise BadInput(f"{place}: a fruit has a size exactly where it is {Presence.SIZED}.")
+        raise BadInput(
+            f"{place}: a fruit must have a size if and only if its state is {Presence.SIZED}."
+        )
     return replace(size, presence=Presence(text))
 
 
@@ -93,4 +95,4 @@ def certainty_of(text: str, place: str) -> float:
     with suppress(ValueError):
         if 0.0 <= (value := float(text)) <= 1.0:
             return value
-    raise BadInput(f"{place}: {text!r} is no certainty from 0 to 1.")
+    raise BadInput(f"{place}: {text!r} is not a confidence from 0 to 1.")

@@ -17,8 +17,9 @@ _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
 _OF_AUTHORS = re.compile(r"fl[._-]?\d{1,9}", re.ASCII)
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
 SHAPES = (
-    "Known are date,cluster,fruit,diameter_mm; tree,cluster,fruit,diam.2026-05-21 and so on;"
-    " the same with diam.1 and so on and --dates; tag,fl1,fl2 and so on, in a sheet for each date."
+    "Supported layouts: date,cluster,fruit,diameter_mm;"
+    " tree,cluster,fruit,diam.2026-05-21 and so on; the same with diam.1 and so on, plus"
+    " --dates; or tag,fl1,fl2 and so on, with one sheet per date."
 )
 
 
@@ -41,7 +42,9 @@ def visit_columns(table: Table) -> dict[str, str]:
         if (visit := _visit(name)) is not None:
             table.check_once(name)
             if visit in found:
-                raise BadInput(f"{table.name}: columns {found[visit]} and {name} are of one visit.")
+                raise BadInput(
+                    f"{table.name}: columns {found[visit]} and {name} are for the same visit."
+                )
             found[visit] = name
     return found
 
@@ -94,6 +97,6 @@ def _refuse_other_units(table: Table) -> None:
         unit = _OTHER_UNIT.search(name)
         if unit is not None and _holds_sizes(name):
             raise BadInput(
-                f"{table.name}: column {name} seems to be in {UNITS[unit[1]]}; is it?",
-                "fieldcam needs millimetres, in a column diameter_mm.",
+                f"{table.name}: column {name} appears to be in {UNITS[unit[1]]}.",
+                "fieldcam needs millimeters, in a column named diameter_mm.",
             )

@@ -81,12 +81,12 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
         if each.diameter_mm is not None:
             by_day.setdefault(each.day, []).append(each)
     if not by_day and not problems:
-        raise BadInput(f"{name} holds no sizes.")
+        raise BadInput(f"{name} contains no sizes.")
     for day, sized in sorted(by_day.items()):
         problems.add(*_range_errors(name, day, sized))
     problems.add(*_stray_dates(by_day))
     if len({each.source for each in sizes}) > 1:
-        message = f"{name} mixes sizes by camera and by calipers, whose errors differ."
+        message = f"{name} mixes camera and caliper sizes, which have different errors."
         problems.add(BadInput(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
     return [each for each in sizes if _is_possible(each)]
@@ -150,8 +150,8 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
         if each.fruit and key in places and fruit not in reported:
             reported.add(fruit)
             yield BadInput(
-                f"{each.place}: fruit {each.fruit} of cluster {each.cluster} on {each.day} is"
-                f" in {_end_of(places[key], each.place)} already."
+                f"{each.place}: fruit {each.fruit} of cluster {each.cluster} on {each.day}"
+                f" is already in {_end_of(places[key], each.place)}."
             )
         places[key] = each.place
 
@@ -165,7 +165,7 @@ def named_by_size(sizes: Sequence[FruitOnDay], problems: Problems) -> list[Fruit
     named = {each.cluster for each in sizes if each.fruit}
     for each in sizes:
         if not each.fruit and each.cluster in named:
-            message = f"this fruit of cluster {each.cluster} has no name, but others have."
+            message = f"this fruit of cluster {each.cluster} has no name, but the others do."
             problems.add(BadInput(f"{each.place}: {message}"))
         elif not each.fruit:
             groups.setdefault((each.cluster, each.day), []).append(each)
@@ -195,8 +195,8 @@ def in_one_numbering(
         (one, there), (other, here), *_ = places.items()
         problems.add(
             BadInput(
-                f"{here}: cluster {cluster} is on tree {other or 'without a name'}, but on tree"
-                f" {one or 'without a name'} in {_end_of(there, here)}; were tags swapped?"
+                f"{here}: cluster {cluster} is on tree {other or '(unnamed)'}, but on tree"
+                f" {one or '(unnamed)'} in {_end_of(there, here)}. Were tags swapped?"
             )
         )
     return list(sizes), ""
@@ -208,8 +208,8 @@ def _renumbered(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay
     numbers = {tree: place * width for place, tree in enumerate(order, start=1)}
     first = sizes[0]
     note = (
-        f"{name} numbers the clusters anew on each tree: cluster {first.cluster} of tree"
-        f" {first.tree} is called {numbers[first.tree] + first.cluster} here, and so on."
+        f"{name} restarts the cluster numbers on each tree, so cluster {first.cluster} of"
+        f" tree {first.tree} was renamed {numbers[first.tree] + first.cluster}, and so on."
     )
     return [replace(each, cluster=numbers[each.tree] + each.cluster) for each in sizes], note
 

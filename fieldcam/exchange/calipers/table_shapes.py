@@ -84,7 +84,7 @@ def cells_of(
     cluster = _needed(table, CLUSTER)
     problems.add(*table.bad_rows)
     rows, merged = _rows(table, cluster)
-    titles = f"Skipped above the heading: {'; '.join(table.titles)}." if table.titles else ""
+    titles = f"Skipped above the header: {'; '.join(table.titles)}." if table.titles else ""
     columns_of = _layout(table, dates)
     sheet_tree = re.fullmatch(r"tree\W*(\d+)", table.sheet.title or "", re.IGNORECASE)
     cells = []
@@ -121,7 +121,7 @@ def _layout(table: Table, dates: Sequence[date]) -> Callable[[TableRow], Iterato
     if visits and all(map(is_visit_number, visits)):
         return partial(_wide, table, _needed(table, FRUIT), _numbered(table, visits, dates))
     if dates:
-        raise BadInput(f"{table.name} names its own dates.", "Leave out --dates.")
+        raise BadInput(f"{table.name} already contains dates.", "Omit --dates.")
     if visits:
         return partial(_wide, table, _needed(table, FRUIT), _dated(table, visits))
     if fruit_columns := authors_fruit(table):
@@ -200,7 +200,7 @@ def _day(table: Table, row: TableRow) -> WrittenDate:
 
 def _dated(table: Table, visits: Mapping[str, str]) -> dict[str, WrittenDate]:
     if number := next((name for visit, name in visits.items() if is_visit_number(visit)), None):
-        raise BadInput(f"{table.name}: column {number} has a number, others have a date.")
+        raise BadInput(f"{table.name}: column {number} has a visit number, but others have dates.")
     return {
         column: _written(table, visit, table.heading_place(column))
         for visit, column in visits.items()
@@ -219,13 +219,13 @@ def _numbered(
     if not dates:
         raise BadInput(
             f"{table.name} numbers its visits ({', '.join(columns)}), but their dates are missing.",
-            "Name them with --dates 2026-05-21,2026-05-25 and so on.",
+            "Specify them with --dates 2026-05-21,2026-05-25 and so on.",
         )
     if list(dates) != sorted(set(dates)):
         raise BadInput(f"The dates {', '.join(map(str, dates))} are not in order.")
     if len(dates) not in (len(used), len(columns)):
         raise BadInput(
-            f"{table.name} has sizes of {number_of(len(used), 'visit')}, but --dates names"
+            f"{table.name} has sizes for {number_of(len(used), 'visit')}, but --dates lists"
             f" {len(dates)}."
         )
     named = columns if len(dates) == len(columns) else used

@@ -182,7 +182,9 @@ def _order(
         if len({readings[order] for order in possible}) > 1:
             form = "%B %-d" if _lacks_year(text) else "%Y-%m-%d"
             both = " or ".join(f"{readings[order]:{form}} ({order})" for order in possible)
-            message = f"{first[text].place}: {text!r} is {both}, and nothing beside it says which."
+            message = (
+                f"{first[text].place}: {text!r} could be {both}, and no other date resolves it."
+            )
             problems.add(BadInput(message, HOW_TO_WRITE))
             break
     return possible[0]
@@ -207,7 +209,7 @@ def _mixed(first: Mapping[str, WrittenDate], read: Mapping[str, Readings]) -> Ba
     apart = [(order, first[text]) for order, text in by_order.items() if text is not None]
     if len(apart) < 2:
         text = next(text for text, readings in read.items() if len(set(readings.values())) > 1)
-        return BadInput(f"{first[text].place}: {text!r} has more than one meaning.", HOW_TO_WRITE)
+        return BadInput(f"{first[text].place}: {text!r} is ambiguous.", HOW_TO_WRITE)
     (one_order, one), (other_order, other), *_ = apart
     return BadInput(
         f"{other.place}: {other.text!r} has {other_order}, but {one.text!r} has {one_order}"
@@ -231,9 +233,10 @@ def _refuse_swapped(
         swapped = first[taken[0]]
         day = days[swapped.text]
         raise BadInput(
-            f"{swapped.place}: {day} may be {day.replace(month=day.day, day=day.month)}, since"
-            f" {left[0]!r} ({first[left[0]].place}) was not taken for a date: a spreadsheet"
-            " program seems to have swapped day and month.",
+            f"{swapped.place}: {day} may really be"
+            f" {day.replace(month=day.day, day=day.month)}. {left[0]!r}"
+            f" ({first[left[0]].place}) was left as text, so the spreadsheet program seems"
+            " to have swapped day and month.",
             HOW_TO_WRITE,
         )
 
@@ -241,16 +244,13 @@ def _refuse_swapped(
 def _notes(read: Mapping[str, Readings], days: Mapping[str, date], order: Order) -> Iterator[str]:
     decided = [text for text, readings in read.items() if len(set(readings.values())) > 1]
     if decided:
-        yield f"{decided[0]} was read as {days[decided[0]]}: all dates beside it have {order}."
+        yield f"{decided[0]} was read as {days[decided[0]]} because the other dates have {order}."
     if serial := next((text for text in read if _serial(text)), None):
-        yield (
-            f"{serial} was read as {days[serial]}: the number of a day, as spreadsheets count them"
-            " from 1900."
-        )
+        yield (f"{serial} was read as {days[serial]} (a spreadsheet date, in days since 1900).")
     if utc := next((text for text in read if _UTC.fullmatch(_zone(text))), None):
         yield (
-            f"{utc} is a time in UTC and was read as {days[utc]}: west of Greenwich an evening"
-            " counts for the day after."
+            f"{utc} is a UTC time and was read as {days[utc]}. West of Greenwich, an"
+            " evening counts as the next day."
         )
 
 

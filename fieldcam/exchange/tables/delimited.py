@@ -36,7 +36,7 @@ def _rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple[int
             yield reader.line_num, [as_named(cell) for cell in row]
     except csv.Error as error:
         line = reader.line_num
-        raise BadInput(f"{name}, line {line}: it is no line of a table ({error}).") from error
+        raise BadInput(f"{name}, line {line}: invalid CSV ({error}).") from error
 
 
 def _separator(lines: Sequence[str]) -> str:
@@ -52,4 +52,4 @@ def _text(name: str, data: bytes) -> str:
     try:
         return data.decode(encoding).removeprefix("\ufeff")
     except UnicodeDecodeError as error:
-        raise BadInput(f"{name} is no text in {encoding}.", "Save it as CSV (UTF-8).") from error
+        raise BadInput(f"{name} is not {encoding} text.", "Save it as CSV (UTF-8).") from error

@@ -34,9 +34,7 @@ def read_sheets(path: Path) -> list[Sheet]:
     if data.startswith(_ZIP):
         return _zipped(name, data)
     if data.startswith(_OLD_OFFICE):
-        raise BadInput(
-            f"{name} is a workbook of Excel 97 to 2003, or is locked by a password.", _AS_WHAT
-        )
+        raise BadInput(f"{name} is an Excel 97-2003 workbook or is password-protected.", _AS_WHAT)
     return [csv_sheet(name, data)]
 
 
@@ -48,10 +46,10 @@ def _zipped(name: str, data: bytes) -> list[Sheet]:
                 raise too_large(name, f"more than {MAX_UNPACKED_BYTES >> 20} MB")
             check_markup(name, archive)
     except DAMAGED as error:
-        raise BadInput(f"{name} is no workbook that can be read.", _AS_WHAT) from error
+        raise BadInput(f"{name} is not a readable workbook.", _AS_WHAT) from error
     names = {part.filename for part in parts}
     if "content.xml" in names:
         return opendocument_sheets(name, data)
     if "[Content_Types].xml" in names:
         return workbook_sheets(name, data)
-    raise BadInput(f"{name} is an archive, and holds no workbook.", _AS_WHAT)
+    raise BadInput(f"{name} is an archive, not a workbook.", _AS_WHAT)

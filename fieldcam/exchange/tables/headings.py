@@ -104,7 +104,7 @@ class Table:
         """Raise InputError if more than one column has this name."""
         if name in self.twice:
             place = self.sheet.row_place(self.heading)
-            raise BadInput(f"{place}: there are two columns {name}.")
+            raise BadInput(f"{place}: there are two columns named {name}.")
 
 
 def find_table(sheet: Sheet, is_heading: IsHeading) -> Table | None:
@@ -206,11 +206,12 @@ def _too_long(sheet: Sheet, width: int, row: SheetRow) -> BadInput:
     place, filled = sheet.row_place(row.number), len(row.cells)
     if sheet.separator == "," and all(map(_is_number, row.cells[-2:])):
         return BadInput(
-            f"{place}: there are {filled} cells below {width} headings; are commas used both as"
-            " decimals and between the cells?",
-            "Save the table with semicolons between the cells, or with points as decimals.",
+            f"{place}: there are {filled} cells but {width} headers. Are commas used both"
+            " as decimal marks and as separators?",
+            "Save the table with semicolons as separators, or with decimal points.",
         )
     return BadInput(
-        f"{place}: there are {filled} cells below {width} headings; the last is {row.cells[-1]!r}.",
-        "Give each column a heading, or empty what stands beside the table.",
+        f"{place}: there are {filled} cells but {width} headers. The last cell is"
+        f" {row.cells[-1]!r}.",
+        "Give each column a header, or clear the cells next to the table.",
     )

@@ -12,7 +12,7 @@ from fieldcam.errors import BadInput
 from fieldcam.exchange.tables.sheets import too_large
 from fieldcam.foreign.bounds import DEEPEST_ELEMENTS, MAX_HOLLOW_ELEMENTS, MAX_WORKBOOK_ELEMENTS
 
-_COPY_IT = "Copy the filled cells into a new workbook, and save that."
+_COPY_IT = "Copy the filled cells into a new workbook and save it."
 
 
 def check_markup(name: str, archive: ZipFile) -> None:
@@ -53,9 +53,7 @@ class _Count:
                 self._name, f"more than {MAX_WORKBOOK_ELEMENTS:,} rows, cells and values"
             )
         if self._depth > DEEPEST_ELEMENTS:
-            raise BadInput(
-                f"{self._name} is damaged: its cells lie in cells, too deep to be read.", _COPY_IT
-            )
+            raise BadInput(f"{self._name} is corrupted: its XML is nested too deeply.", _COPY_IT)
 
     def _end(self, _tag: str) -> None:
         self._depth -= 1
@@ -63,7 +61,7 @@ class _Count:
         self._nothing_yet = False
         if self._hollow > MAX_HOLLOW_ELEMENTS:
             raise BadInput(
-                f"{self._name} holds more than {MAX_HOLLOW_ELEMENTS:,} empty rows and cells.",
+                f"{self._name} has more than {MAX_HOLLOW_ELEMENTS:,} empty rows and cells.",
                 _COPY_IT,
             )
 

@@ -31,8 +31,8 @@ def filled_down(table: Table, repeated: Repeated) -> tuple[list[TableRow], str]:
     old, new = changed[0]
     columns = [name for name in new.cells if old.cells[name] != new.cells[name]]
     return rows, (
-        f"Empty cells below a {' or a '.join(columns)} repeat it, as in merged cells; the first is"
-        f" in {old.place}."
+        f"Empty cells below a {' or a '.join(columns)} repeat it, as in merged cells. The"
+        f" first is in {old.place}."
     )
 
 

@@ -27,7 +27,7 @@ def opendocument_sheets(name: str, data: bytes) -> list[Sheet]:
         with ZipFile(BytesIO(data)) as archive, archive.open("content.xml") as content:
             return list(_sheets(name, content))
     except DAMAGED as error:
-        raise BadInput(f"{name} is no spreadsheet that can be read.") from error
+        raise BadInput(f"{name} is not a readable spreadsheet.") from error
 
 
 def _sheets(name: str, content: IO[bytes]) -> Iterator[Sheet]:

@@ -64,7 +64,7 @@ def filled_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[S
 
 def too_large(name: str, what: str) -> BadInput:
     """Return the error for a table that has `excess`, such as "more than 5 rows"."""
-    return BadInput(f"{name} holds {what}: that is no table of one block.")
+    return BadInput(f"{name} has {what}, which is too large for a table of one block.")
 
 
 def whole_number(text: str) -> int | None:

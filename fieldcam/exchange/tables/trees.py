@@ -47,14 +47,14 @@ def tree_names(trees: Sequence[StandingTree]) -> tuple[list[str], str]:
     if len({each.row for each in lines}) == len(lines) > 2:
         _, second, *_ = (each for each in lines if each.tree == again)
         raise BadInput(
-            f"{second.place}: the column row differs in each line; it may count the lines, or tree"
-            f" {again} is another tree in each row.",
-            "Leave the column out if it counts the lines; else call the trees such as 2-1.",
+            f"{second.place}: the row column differs on every line. It could be a line"
+            f" number, or tree {again} could be a different tree in each row.",
+            "Remove the column if it is a line number. Otherwise use tree names such as 2-1.",
         )
     names = [f"{each.row}-{each.tree}" if each.row and each.tree else each.tree for each in trees]
     example = next(each for each in trees if each.tree == again and each.row)
     note = (
-        "Trees are numbered anew in each row:"
-        f" tree {again} of row {example.row} is called {example.row}-{again}."
+        f"Tree numbers restart in each row, so tree {again} of row {example.row} was"
+        f" renamed {example.row}-{again}."
     )
     return names, note

@@ -44,7 +44,7 @@ def workbook_sheets(name: str, data: bytes) -> list[Sheet]:
             warnings.simplefilter("ignore")
             return _sheets(name, data)
     except (InvalidFileException, *DAMAGED) as error:
-        raise BadInput(f"{name} is no workbook that can be read.") from error
+        raise BadInput(f"{name} is not a readable workbook.") from error
 
 
 def _sheets(name: str, data: bytes) -> list[Sheet]:
@@ -91,7 +91,7 @@ def _texts(
     for index, (value, formula) in enumerate(zip(values, written, strict=True)):
         if value is None and formula is not None:
             raise BadInput(
-                f"{name}, cell {letter_of(index)}{number}: its formula was never computed.",
+                f"{name}, cell {letter_of(index)}{number}: the formula has no computed value.",
                 "Open the workbook in a spreadsheet program and save it.",
             )
         if isinstance(value, datetime):
