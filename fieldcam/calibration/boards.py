@@ -69,12 +69,13 @@ class Board:
         if not all(MIN_SQUARES <= side <= MAX_SQUARES for side in sides):
             raise BadInput(
                 f"A board of {self.columns} x {self.rows} squares cannot be used.",
-                f"Choose {MIN_SQUARES} to {MAX_SQUARES} squares to a side.",
+                f"Use {MIN_SQUARES} to {MAX_SQUARES} squares per side.",
             )
         if self.kind is Kind.CHECKERBOARD and self.columns == self.rows:
             raise BadInput(
-                "A checkerboard with as many columns as rows looks the same from all sides.",
-                "Use one with different numbers, such as 9x6, or a ChArUco board.",
+                "A checkerboard with equal numbers of columns and rows has an ambiguous"
+                " orientation.",
+                "Use unequal numbers, such as 9x6, or a ChArUco board.",
             )
 
     @property

@@ -60,10 +60,10 @@ class UnseenBoard:
     def why(self) -> str:
         """The reason for the failure, such as `only the left camera sees the board`."""
         if self.by_left and self.by_right:
-            return "the eyes see too few of the same corners"
+            return "the two images have too few corners in common"
         if self.by_left or self.by_right:
-            return f"only the {'left' if self.by_left else 'right'} eye sees the board"
-        return "neither eye sees the board"
+            return f"only the {'left' if self.by_left else 'right'} camera sees the board"
+        return "neither camera sees the board"
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,12 +118,15 @@ class Calibrated:
 
     def _warnings(self) -> Iterator[str]:
         if self.rms_px > POOR_PX:
-            yield f"Corners are {self.rms_px:.2f} px off: is the board flat, are pictures sharp?"
+            yield (
+                f"The reprojection error is {self.rms_px:.2f} px. Is the board flat, and are"
+                " the images sharp?"
+            )
         if self.rows_px > POOR_ROWS_PX:
-            yield f"The eyes' rows are {self.rows_px:.2f} px apart: are the pairs of one moment?"
+            yield f"The epipolar error is {self.rows_px:.2f} px. Are the pairs synchronized?"
         missing = self.coverage.missing_words
         if missing:
-            yield f"No view has the board {'; '.join(missing)}."
+            yield f"No view shows the board {'; '.join(missing)}."
 
 
 def see(board: Board, pair: BoardPair) -> BoardView | UnseenBoard:
@@ -143,9 +146,9 @@ def look(board: Board, pairs: Iterable[BoardPair]) -> Looked:
     for pair in pairs:
         if size_px is not None and pair.size_px != size_px:
             raise CalibrationInvalid(
-                f"{pair.name} has {pair.size_px[0]} x {pair.size_px[1]} pixels,"
-                f" the pairs before it {size_px[0]} x {size_px[1]}.",
-                "Give pictures of one camera in one setting.",
+                f"{pair.name} is {pair.size_px[0]} x {pair.size_px[1]} pixels, but the"
+                f" previous pairs are {size_px[0]} x {size_px[1]}.",
+                "Use images from one camera with the same settings.",
             )
         size_px = pair.size_px
         found.append(see(board, pair))
@@ -180,13 +183,13 @@ def _refuse_unseen(board: Board, unseen: tuple[UnseenBoard, ...]) -> None:
 
 def _looked_for(board: Board, unseen: tuple[UnseenBoard, ...]) -> str:
     wanted = (
-        f"Looked for is a {board.kind} of {board.columns} x {board.rows} squares, not corners;"
-        " give another with --board and --squares."
+        f"Expected a {board.kind} board of {board.columns} x {board.rows} squares (not"
+        " corners). Specify another with --board and --squares."
     )
     families = {each.markers for each in unseen if each.markers}
     if not families or families == {MARKER_FAMILY}:
         return wanted
     return (
-        f"Its markers are of {' and '.join(sorted(families))}, where {MARKER_FAMILY} is read:"
-        " print a board with --print-board, or use a checkerboard."
+        f"The board has {' and '.join(sorted(families))} markers, but only {MARKER_FAMILY}"
+        " is supported. Print a board with --print-board, or use a checkerboard."
     )

@@ -25,7 +25,7 @@ The outer cells are narrow because distortion is greatest there. In the working 
 image's first column and the right image's last are outside the other camera's view.
 """
 ROW_WORDS = ("upper ", "", "lower ")
-COLUMN_WORDS = ("left", "middle left", "middle right", "right")
+COLUMN_WORDS = ("left", "center left", "center right", "right")
 MIN_CORNERS = 4
 """The number of corners that a cell needs to count as covered."""
 THIRD_MM = (FARTHEST_MM - NEAREST_MM) / 3
@@ -49,7 +49,7 @@ class Cell(NamedTuple):
         """A description such as `in the upper left corner of the left image`."""
         corner = self.row != 1 and self.column in (0, len(COLUMN_WORDS) - 1)
         name = f"{ROW_WORDS[self.row]}{COLUMN_WORDS[self.column]} {'corner' if corner else 'part'}"
-        return f"in the {name} of the {self.eye} picture"
+        return f"in the {name} of the {self.eye} image"
 
 
 @dataclass(frozen=True, slots=True, eq=False)

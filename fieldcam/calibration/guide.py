@@ -52,12 +52,12 @@ class Guide:
         """Keep a view if it adds information, and return advice for the next one."""
         pose = usual_pose(view.board_mm, view.left_px, self._size_px)
         if pose is None:
-            return Advice(False, f"The board's place cannot be told. {self.wish}")
+            return Advice(False, f"Cannot estimate the board's pose. {self.wish}")
         seen = SeenBoard(view.left_px, view.right_px, pose)
         after = coverage([*self._seen, seen], self._size_px)
         adds = len(after.missing_words) < len(self.coverage.missing_words)
         if self._is_known(seen) or not (adds or self.kept < self._enough):
-            return Advice(False, f"Nothing new. {self.wish}")
+            return Advice(False, f"This view adds nothing new. {self.wish}")
         self._seen.append(seen)
         return Advice(True, f"View {self.kept} kept. {self.wish}")
 
@@ -65,10 +65,10 @@ class Guide:
     def wish(self) -> str:
         """The instruction for how to hold the board next."""
         if self.done:
-            return "That is enough."
+            return "There are enough views."
         parts = self.coverage.next_words
         if not parts:
-            return f"Hold it in other ways: {self._enough - self.kept} more views."
+            return f"Vary the board's pose. Views still needed: {self._enough - self.kept}."
         return f"Hold the board {', '.join(parts)}."
 
     def _is_known(self, seen: SeenBoard) -> bool:

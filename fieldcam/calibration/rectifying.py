@@ -54,20 +54,19 @@ def _check_baseline(camera: RawStereo) -> None:
     x_mm, y_mm, z_mm = camera.translation_mm
     if abs(x_mm) < max(abs(y_mm), abs(z_mm)):
         raise CalibrationInvalid(
-            "The eyes do not stand side by side in these pictures.",
-            "Are left and right of one head, and neither of them turned?",
+            "The cameras are not side by side in these images.",
+            "Check that left and right come from the same rig and that neither is rotated.",
         )
     if x_mm > 0:
         raise CalibrationInvalid(
-            "The eyes are swapped: what is called left was taken by the right eye.",
+            "The cameras are swapped: the left images were taken by the right camera.",
             "Check the cables or the file names.",
         )
     shortest, longest = BASELINE_RANGE_MM
     if not shortest <= camera.baseline_mm <= longest:
         raise CalibrationInvalid(
-            f"The eyes come out {camera.baseline_mm:.1f} mm apart,"
-            f" outside {shortest:g} to {longest:g} mm.",
-            "Measure a square of the board and give its side with --square-mm.",
+            f"The baseline is {camera.baseline_mm:.1f} mm, outside {shortest:g} to {longest:g} mm.",
+            "Measure one square of the board and pass its side with --square-mm.",
         )
 
 

@@ -65,10 +65,10 @@ def projection_focal_px(document: CalibrationDocument, projection: Array, name: 
     if abs(focal - focal_y) > FOCAL_TOLERANCE * focal:
         raise document.refuse(
             f"has two focal lengths in {name}: {focal:g} and {focal_y:g} px.",
-            "A rectified camera has one.",
+            "A rectified camera must have equal focal lengths.",
         )
     if abs(projection[0, 1]) > FOCAL_TOLERANCE * focal or projection[2, 2] == 0:
-        raise document.refuse(f"has an entry {name} that describes no rectified camera.")
+        raise document.refuse(f"has an entry {name} that does not describe a rectified camera.")
     return focal
 
 
@@ -76,10 +76,10 @@ def projection_baseline_mm(document: CalibrationDocument, projection: Array, nam
     """Return the baseline in mm from the right (3, 4) projection, where P[0, 3] = -f b."""
     if projection[0, 3] == 0:
         if projection[1, 3] != 0:
-            raise document.refuse("describes a pair with one eye above the other.")
+            raise document.refuse("describes a vertical stereo pair, which is not supported.")
         raise document.refuse(
             f"has no baseline: the fourth number of its {name} is 0.",
-            "This is the left camera's file; give the right camera's.",
+            "This is the left camera's file. Use the right camera's.",
         )
     return check_baseline(document, float(-projection[0, 3] / projection[0, 0]))
 
@@ -87,7 +87,7 @@ def projection_baseline_mm(document: CalibrationDocument, projection: Array, nam
 def check_translation(document: CalibrationDocument, translation: Array) -> None:
     """Validate the (3,) translation T from the left to the right frame, whose x is -b."""
     if abs(translation[0]) < abs(translation[1]):
-        raise document.refuse("describes a pair with one eye above the other.")
+        raise document.refuse("describes a vertical stereo pair, which is not supported.")
     length = float(np.copysign(np.linalg.norm(translation), -translation[0]))
     check_baseline(document, length, None if document.text("units") else MAX_UNSAID_MM)
 
@@ -103,15 +103,14 @@ def check_baseline(
     baseline_mm = length * document.millimetres_per_unit()
     if baseline_mm < 0:
         raise document.refuse(
-            f"puts the right eye {-baseline_mm:g} mm to the left of the left one.",
-            "Are the two eyes swapped?",
+            f"puts the right camera {-baseline_mm:g} mm to the left of the left camera.",
+            "Are the two cameras swapped?",
         )
     shortest, longest = BASELINE_RANGE_MM[0], longest_mm or BASELINE_RANGE_MM[1]
     if shortest <= baseline_mm <= longest:
         return baseline_mm
     raise document.refuse(
-        f"gives a distance of {baseline_mm:g} mm between the eyes,"
-        f" outside {shortest:g} to {longest:g} mm.",
+        f"has a baseline of {baseline_mm:g} mm, outside {shortest:g} to {longest:g} mm.",
         _which_unit(length),
     )
 
@@ -125,13 +124,13 @@ def _which_unit(length: float) -> str:
         if shortest <= length * MILLIMETRES_PER_UNIT[unit] <= longest
     ]
     squares = (
-        f"If {length:.4g} counts squares of the calibration board, say how long one is, as in"
-        " `units: 25 mm`."
+        f"If {length:.4g} is in squares of the calibration board, add the square size, as"
+        " in `units: 25 mm`."
     )
     if not fitting:
-        return f"It is no such distance in m, cm or mm. {squares}"
+        return f"The value is implausible in m, cm and mm. {squares}"
     lines = " or ".join(f"`units: {unit}`" for unit in fitting)
-    named = f"If its lengths are in {' or '.join(fitting)}, the file needs the line {lines}."
+    named = f"If its lengths are in {' or '.join(fitting)}, add the line {lines}."
     return f"{squares} {named}" if length < FEW_SQUARES else f"{named} {squares}"
 
 
@@ -151,9 +150,9 @@ def assemble_rig(
     focal_px = projection_focal_px(document, left_projection, "the left projection")
     right_focal_px = projection_focal_px(document, right_projection, "the right projection")
     if abs(focal_px - right_focal_px) > FOCAL_TOLERANCE * focal_px:
-        raise document.refuse("gives the two rectified eyes different focal lengths.")
+        raise document.refuse("has different focal lengths for the two rectified cameras.")
     if left_projection[0, 3] != 0 and right_projection[0, 3] == 0:
-        raise document.refuse("has the eyes swapped: the baseline is with the left one.")
+        raise document.refuse("has the cameras swapped: the baseline is in the left projection.")
     return StereoRig(
         left,
         right,

@@ -35,7 +35,9 @@ DOUBTFUL_PX, GOOD_PX = 0.4, 0.25
 """
 UNSURE_FOCAL = 0.01
 """The largest acceptable relative standard deviation of the focal length."""
-FLAT_AND_PAIRED = "Is the board flat and glued to something stiff, and are the pairs of one moment?"
+FLAT_AND_PAIRED = (
+    "Is the board flat and mounted on something rigid, and are the pairs synchronized?"
+)
 # A 45-degree lens cannot constrain three radial terms: the third would absorb the other two.
 LENS_FLAGS = cv2.CALIB_FIX_K3
 BOTH_FLAGS = LENS_FLAGS | cv2.CALIB_USE_INTRINSIC_GUESS
@@ -136,8 +138,8 @@ def _is_fisheye(views: Sequence[BoardView], size_px: tuple[int, int]) -> bool:
 
 def _fisheye() -> CalibrationInvalid:
     return CalibrationInvalid(
-        "The lens bends its picture as a fisheye does, which cannot be calibrated here.",
-        "More pictures do not help: use a lens of a narrower view.",
+        "The lens has fisheye distortion, which fieldcam cannot calibrate.",
+        "More images will not help. Use a lens with a narrower field of view.",
     )
 
 
@@ -170,7 +172,7 @@ def _check_variety(views: Sequence[BoardView], size_px: tuple[int, int]) -> None
     if least > np.cos(np.radians(TURNED_DEG)):
         raise CalibrationInvalid(
             "The board is tilted the same way in all views.",
-            "Tilt it by 20 to 40 degrees, another edge nearer to the camera each time.",
+            "Tilt it by 20 to 40 degrees, with a different edge toward the camera each time.",
         )
 
 
@@ -183,8 +185,9 @@ def _check_count(agreeing: int, of: int) -> None:
             FLAT_AND_PAIRED,
         )
     raise CalibrationInvalid(
-        f"Both eyes see the board in {of} of the pairs; {MIN_VIEWS} are needed, 20 are good.",
-        "Take more pictures in which both eyes see it.",
+        f"Both cameras see the board in {of} of the pairs. At least {MIN_VIEWS} are needed,"
+        " and 20 are recommended.",
+        "Take more photos with the board visible to both cameras.",
     )
 
 
@@ -247,8 +250,8 @@ def _lens(matrix: object, distortion: object, focal_sigma_px: float) -> Lens:
 
 def _unsolved() -> CalibrationInvalid:
     return CalibrationInvalid(
-        "No camera explains these views.",
-        "Are the numbers of squares right, and is the board tilted another way in each view?",
+        "The solver found no camera that fits these views.",
+        "Check the numbers of squares, and tilt the board differently in each view.",
     )
 
 
@@ -256,16 +259,16 @@ def _check_camera(camera: RawStereo, rms_px: float) -> None:
     """Raise CalibrationError if the solution is too inaccurate to use."""
     if rms_px > ROUGH_PX:
         raise CalibrationInvalid(
-            f"The views contradict each other: corners are {rms_px:.1f} px off at best.",
+            f"The views are inconsistent: the best reprojection error is {rms_px:.1f} px.",
             FLAT_AND_PAIRED,
         )
     for name, lens in (("left", camera.left), ("right", camera.right)):
         focal_px = float(lens.camera_matrix[0, 0])
         if lens.focal_sigma_px > UNSURE_FOCAL * focal_px:
             raise CalibrationInvalid(
-                f"The {name} eye's focal length, {focal_px:.0f} px, is known only to"
+                f"The {name} camera's focal length is too uncertain: {focal_px:.0f} ±"
                 f" {lens.focal_sigma_px:.0f} px.",
-                "Take more pictures, with the board tilted by 20 to 40 degrees.",
+                "Take more photos with the board tilted by 20 to 40 degrees.",
             )
 
 
@@ -289,8 +292,8 @@ def _why(camera: RawStereo, view: BoardView, limit_px: float) -> str:
     for lens, places in eyes:
         pose = _pose(lens, view.board_mm, places)
         if _rms_px(lens, view.board_mm, places, pose) > limit_px:
-            return "the corners fit no flat board: blurred, hidden or bent"
-    return "the eyes saw the board at different places: not of one moment"
+            return "the corners do not fit a flat board (blurred, occluded or bent)"
+    return "the board moved between the left and right image"
 
 
 def _pose(lens: Lens, board_mm: Pixels, places_px: Pixels) -> BoardPose:

@@ -40,6 +40,6 @@ def check_size(size_px: tuple[int, int], calibrated_px: tuple[int, int]) -> None
     if size_px != calibrated_px:
         has, wants = (f"{width} x {height}" for width, height in (size_px, calibrated_px))
         raise PairMismatch(
-            f"The image has {has} pixels, its calibration {wants}.",
-            "Give the calibration of the camera that took it.",
+            f"The image is {has} pixels, but the calibration is for {wants}.",
+            "Use the calibration of the camera that took the image.",
         )

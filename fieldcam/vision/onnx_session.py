@@ -46,7 +46,7 @@ class Signature:
         inputs = {each.name for each in session.get_inputs()}
         outputs = {each.name for each in session.get_outputs()}
         if self.inputs != inputs or not self.outputs <= outputs:
-            return f"it must take {_listed(self.inputs)} and give {_listed(self.outputs)}"
+            return f"it must take {_listed(self.inputs)} and return {_listed(self.outputs)}"
         wanted = (*["1"] * self.channels_at, "3", "h", "w")
         for each in session.get_inputs():
             shape = [str(side) for side in each.shape]
@@ -56,8 +56,8 @@ class Signature:
             )
             if each.type != FLOAT32 or not fits:
                 return (
-                    f"it takes {each.name} as {each.type} of {' x '.join(shape)}, "
-                    f"and would be given {FLOAT32} of {' x '.join(wanted)}"
+                    f"its input {each.name} is {each.type} of shape {' x '.join(shape)},"
+                    f" not {FLOAT32} of shape {' x '.join(wanted)}"
                 )
         return ""
 
@@ -86,8 +86,8 @@ class OnnxModel:
             given = session.run(names, dict(inputs))
         except (Fail, InvalidArgument, RuntimeException) as error:
             raise ModelMissing(
-                f"{self.path.name} cannot take a picture of this size.",
-                "Export it for pictures of any size.",
+                f"{self.path.name} cannot process an image of this size.",
+                "Export it with dynamic input sizes.",
             ) from error
         return dict(zip(names, given, strict=True))
 
@@ -95,13 +95,13 @@ class OnnxModel:
     def _session(self) -> onnxruntime.InferenceSession:
         if not self.path.is_file():
             raise ModelMissing(
-                f"The network {self.path.name} is not at {self.path.parent}.",
+                f"The network {self.path.name} is missing from {self.path.parent}.",
                 "Run `fieldcam models verify` to see which files are missing.",
             )
         session = self._open()
         if objection := self._signature.objection(session):
             raise ModelMissing(
-                f"{self.path.name} is a network for something else: {objection}.",
+                f"{self.path.name} is the wrong kind of network: {objection}.",
                 "Add the right file with `fieldcam models add`.",
             )
         return session
@@ -113,12 +113,12 @@ class OnnxModel:
             )
         except InvalidProtobuf as error:
             raise ModelMissing(
-                f"{self.path.name} is no ONNX file, or only a part of one.", "Copy it again."
+                f"{self.path.name} is not an ONNX file or is truncated.", "Copy it again."
             ) from error
         except (Fail, InvalidArgument, InvalidGraph, NoSuchFile, OperatorMissing) as error:
             raise ModelMissing(
-                f"{self.path.name} needs operators, or files beside it, that are not here.",
-                "Export it as one file, with ONNX's own operators.",
+                f"{self.path.name} needs operators or external data files that are not available.",
+                "Export it as a single file with standard ONNX operators.",
             ) from error
 
 

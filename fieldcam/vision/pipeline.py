@@ -209,7 +209,7 @@ def _check_calibration(pair: StereoPair, calibration: Calibration) -> None:
     ):
         raise CalibrationInvalid(
             f"{calibration} does not describe a stereo camera.",
-            "Give finite values, with a positive focal length and baseline.",
+            "Use finite values, with a positive focal length and baseline.",
         )
 
 

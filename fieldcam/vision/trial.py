@@ -50,7 +50,9 @@ def _try_segmentation(model: ModelFile, image: ImageU8) -> None:
     )
     scores = output["scores"]
     if found and not (scores.min() >= 0 and scores.max() <= 1):
-        raise _refused(model, f"its scores reach from {scores.min():g} to {scores.max():g}")
+        raise _refused(
+            model, f"its scores range from {scores.min():g} to {scores.max():g}, outside 0 to 1"
+        )
     channels, *cells = output["mask_logits"].shape[1:]
     if channels < 1 or min(cells) < 2:
         raise _refused(model, f"its masks have {channels} channels of {cells} cells")
@@ -75,14 +77,14 @@ def _check(
         )
         if not fits:
             due = " x ".join("any" if each is ANY else str(each) for each in wanted)
-            given = " x ".join(map(str, values.shape)) or "a single number"
-            raise _refused(model, f"its {name} have the shape {given}, not {due}")
+            given = " x ".join(map(str, values.shape)) or "scalar"
+            raise _refused(model, f"its output {name} has shape {given} instead of {due}")
         if not np.isfinite(values).all():
-            raise _refused(model, f"its {name} are not all numbers")
+            raise _refused(model, f"its output {name} has values that are not finite")
 
 
 def _refused(model: ModelFile, what: str) -> ModelMissing:
     return ModelMissing(
-        f"{model.path.name} was run on a drawn picture, and cannot be used: {what}.",
-        "Export it again; the network that was in use stays.",
+        f"{model.path.name} failed a test on a synthetic image: {what}.",
+        "Export it again. The current network remains in use.",
     )

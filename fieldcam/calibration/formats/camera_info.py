@@ -50,7 +50,7 @@ def window(document: CalibrationDocument, size_px: tuple[int, int]) -> Window:
     """Read the sensor window, raising CalibrationError if it is empty or too large."""
     binning = [max(_whole(document, name), 1) for name in ("binning_x", "binning_y")]
     if max(binning) > MAX_BINNED:
-        raise document.refuse(f"bins {binning[0]} x {binning[1]} pixels into one.")
+        raise document.refuse(f"has an unsupported binning of {binning[0]} x {binning[1]}.")
     x, y, width, height = 0, 0, *size_px
     if _is_given(document, "roi"):
         roi = document.part("roi")
@@ -59,8 +59,8 @@ def window(document: CalibrationDocument, size_px: tuple[int, int]) -> Window:
         height = _whole(roi, "height") or size_px[1] - y
     if x + width > size_px[0] or y + height > size_px[1] or width <= 0 or height <= 0:
         raise document.refuse(
-            f"cuts {width} x {height} pixels from ({x}, {y}) out of a picture of"
-            f" {size_px[0]} x {size_px[1]}."
+            f"has a roi of {width} x {height} pixels at ({x}, {y}), which does not fit an"
+            f" image of {size_px[0]} x {size_px[1]}."
         )
     return Window(x, y, width, height, *binning)
 
@@ -76,10 +76,10 @@ def check_picture(
         return
     (width, height), (fewer, lower) = size_px, seen.size_px
     raise document.refuse(
-        f"bins {seen.binning_x} x {seen.binning_y} pixels into one, or cuts out, so that pictures"
-        f" have {fewer} x {lower}; this one has all {width} x {height} of its width and height.",
-        "If its width, height, K and P are those of such a picture, remove binning_x, binning_y and"
-        " roi from it.",
+        f"specifies {seen.binning_x} x {seen.binning_y} binning or a roi that gives images"
+        f" of {fewer} x {lower}, but this image has the full {width} x {height}.",
+        "If the file's width, height, K and P already describe this image, remove"
+        " binning_x, binning_y and roi.",
     )
 
 
@@ -105,5 +105,5 @@ def _whole(document: CalibrationDocument, name: str) -> int:
         return 0
     found = document.matrix((1,), name)[0]
     if found < 0 or not float(found).is_integer():
-        raise document.refuse(f"has {found:g} under {name}.")
+        raise document.refuse(f"has the invalid value {found:g} under {name}.")
     return int(found)

@@ -64,14 +64,14 @@ class CalibrationDocument:
         """Return a nested mapping as a document."""
         entry = self.entry(name)
         if not isinstance(entry, Mapping):
-            raise self.refuse(f"has an entry {name} that holds no named entries.")
+            raise self.refuse(f"has an entry {name} that is not a mapping.")
         return CalibrationDocument(self.path, entry)
 
     def text(self, name: str) -> str:
         """Return a text entry, or an empty string if it is missing."""
         entry = self.entries.get(name, "")
         if not isinstance(entry, str):
-            raise self.refuse(f"has a list under {name}, where a word is needed.")
+            raise self.refuse(f"has a list under {name} instead of text.")
         return entry.strip()
 
     def numbers(self, *names: str) -> Array:
@@ -83,7 +83,7 @@ class CalibrationDocument:
         items = [item for row in rows for item in (row if isinstance(row, list) else [row])]
         values = np.array([_number(item) for item in items], dtype=np.float64)
         if not np.isfinite(values).all():
-            raise self.refuse(f"has an entry {names[0]} that is not made of finite numbers.")
+            raise self.refuse(f"has an entry {names[0]} that does not consist of finite numbers.")
         return values
 
     def matrix(self, shape: tuple[int, ...], *names: str) -> Array:
@@ -91,7 +91,7 @@ class CalibrationDocument:
         values = self.numbers(*names)
         if values.size != math.prod(shape):
             raise self.refuse(
-                f"has {values.size} numbers under {names[0]} where {math.prod(shape)} are needed."
+                f"has {values.size} numbers under {names[0]} instead of {math.prod(shape)}."
             )
         return values.reshape(shape)
 
@@ -100,7 +100,7 @@ class CalibrationDocument:
         rotation = self.matrix((3, 3), *names)
         deviation = np.abs(rotation @ rotation.T - np.eye(3)).max()
         if deviation > 1e-3 or np.linalg.det(rotation) < 0:
-            raise self.refuse(f"has an entry {names[0]} that is no rotation.")
+            raise self.refuse(f"has an entry {names[0]} that is not a rotation matrix.")
         return rotation
 
     def size_px(self) -> tuple[int, int] | None:
@@ -125,8 +125,8 @@ class CalibrationDocument:
         known = MILLIMETRES_PER_UNIT.get(unit, math.nan) * float(count or 1)
         if not (math.isfinite(known) and known > 0):
             raise self.refuse(
-                f"gives its units as {said[:40]!r}.",
-                "Write m, cm or mm, or how long one unit is, such as 25 mm.",
+                f"has the unknown units {said[:40]!r}.",
+                "Use m, cm, mm or the length of one unit, such as 25 mm.",
             )
         return known
 
@@ -137,10 +137,10 @@ class CalibrationDocument:
 
     def _checked_size(self, width: Array, height: Array) -> tuple[int, int]:
         if width.size != 1 or height.size != 1:
-            raise self.refuse("gives its image size as a list.")
+            raise self.refuse("has a list as its image width or height.")
         size = int(width[0]), int(height[0])
         if not all(0 < side <= MAX_SIDE_PX for side in size):
-            raise self.refuse(f"gives an impossible image size of {size[0]} x {size[1]} pixels.")
+            raise self.refuse(f"has an invalid image size of {size[0]} x {size[1]} pixels.")
         return size
 
 

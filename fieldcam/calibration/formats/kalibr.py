@@ -20,12 +20,12 @@ def is_kalibr(document: CalibrationDocument) -> bool:
 def spelt_out(document: CalibrationDocument) -> CalibrationDocument:
     """Convert a camchain to OpenCV's M1, D1, M2, D2, R and T, or raise CalibrationError."""
     if EYES[1] not in document.entries:
-        raise document.refuse("describes one camera only.", "Calibrate both eyes together.")
+        raise document.refuse("describes only one camera.", "Calibrate both cameras together.")
     if "cam2" in document.entries:
-        raise document.refuse("describes more than two cameras.", "Leave cam0 and cam1 in it.")
+        raise document.refuse("describes more than two cameras.", "Keep only cam0 and cam1.")
     left, right = (document.part(eye) for eye in EYES)
     if left.size_px() != right.size_px():
-        raise document.refuse("gives its two cameras different image sizes.")
+        raise document.refuse("has different image sizes for its two cameras.")
     pose = right.matrix((4, 4), FROM_FIRST)
     entries: dict[str, object] = {
         "units": "m",

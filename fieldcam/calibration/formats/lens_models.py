@@ -33,8 +33,8 @@ EITHER = 4
 DISTORTION_LENGTHS = (0, 4, 5, 8, 12, 14)
 """The coefficient counts of the pinhole models."""
 HINT = (
-    "Rectify its pictures with the program that calibrated it, and give the right eye's"
-    " CameraInfo of the rectified ones."
+    "Rectify the images with the program that made the calibration, and use the rectified"
+    " right camera's CameraInfo."
 )
 
 
@@ -54,10 +54,10 @@ def read_lens(
     if matrix[0, 0] <= 0 or matrix[1, 1] <= 0:
         raise document.refuse(f"has a focal length that is not positive in {name}.")
     if not np.allclose(matrix[2], (0.0, 0.0, 1.0)):
-        raise document.refuse(f"has an entry {name} that is no camera matrix.")
+        raise document.refuse(f"has an entry {name} that is not a camera matrix.")
     if distortion.size not in DISTORTION_LENGTHS:
         raise document.refuse(
-            f"has {distortion.size} distortion coefficients; known are 4, 5, 8, 12 or 14."
+            f"has {distortion.size} distortion coefficients instead of 4, 5, 8, 12 or 14."
         )
     return matrix, distortion
 
@@ -69,24 +69,29 @@ def check_lens(document: CalibrationDocument, distortion: Array) -> None:
         model = _plain(document.text(name))
         if model in FISHEYE:
             raise document.refuse(
-                f"is of a fisheye lens ({name}: {document.text(name)}), which cannot be used raw.",
+                f"describes a fisheye lens ({name}: {document.text(name)}), which fieldcam"
+                " cannot rectify.",
                 HINT,
             )
         if model not in PINHOLE:
             raise document.refuse(
-                f"is of a lens that is not known ({name}: {document.text(name)[:40]}).", HINT
+                f"describes an unknown lens model ({name}: {document.text(name)[:40]}).", HINT
             )
     for name in FLAGGED_UNDER:
         if document.text(name).lower() not in NOT_SET:
-            raise document.refuse(f"is of a fisheye lens ({name}), which cannot be used raw.", HINT)
+            raise document.refuse(
+                f"describes a fisheye lens ({name}), which fieldcam cannot rectify.", HINT
+            )
     for name, entry in document.entries.items():
         if isinstance(entry, str) and _plain(entry) in OTHERS:
-            raise document.refuse(f"is of another lens than a pinhole ({name}: {entry}).", HINT)
+            raise document.refuse(
+                f"describes a lens that is not a pinhole model ({name}: {entry}).", HINT
+            )
     if not said and distortion.size == EITHER and distortion.any():
         raise document.refuse(
-            "has four distortion coefficients and does not say of which model: a pinhole"
-            " lens and a fisheye lens both have four.",
-            "If the lens is no fisheye, add the line `distortion_model: plumb_bob`.",
+            "has four distortion coefficients but no model name, so it could be a pinhole"
+            " or a fisheye lens.",
+            "If the lens is not a fisheye, add the line `distortion_model: plumb_bob`.",
         )
 
 

@@ -23,8 +23,8 @@ def one_camera(path: Path, mappings: list[dict[str, Entry]]) -> dict[str, Entry]
         others.pop()
     if any(other != first for other in others):
         raise CalibrationInvalid(
-            f"{path} describes several cameras, one behind the other.",
-            "Save each eye's into a file of its own, left.yml and right.yml.",
+            f"{path} describes several different cameras.",
+            "Save each camera in its own file, left.yml and right.yml.",
         )
     return mappings[0]
 

@@ -56,7 +56,7 @@ def load_rectified(path: Path, size_px: tuple[int, int] | None = None) -> Calibr
     if path.is_dir():
         raise CalibrationInvalid(
             f"{path} is a folder, not a calibration file.",
-            "Give the right eye's file, or add --rectify where the images are still raw.",
+            "Use the right camera's file, or add --rectify if the images are not rectified.",
         )
     documents = open_documents(path)
     document = _rectified(path, documents)
@@ -97,7 +97,7 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
         (whole,) = documents.values()
     if whole is None:
         raise CalibrationInvalid(
-            f"{path} holds no stereo calibration.",
+            f"{path} contains no stereo calibration.",
             "It needs left.yml and right.yml, or intrinsics.yml and extrinsics.yml.",
         )
     return _opencv_rig(whole, size_px)
@@ -115,7 +115,7 @@ def _rectified(path: Path, documents: Documents) -> CalibrationDocument:
     """Return the right camera's document, or else one that has a projection matrix."""
     if not documents:
         raise CalibrationInvalid(
-            f"{path} holds no calibration.", "It needs right.yaml, or ost.txt of the right eye."
+            f"{path} contains no calibration.", "It needs right.yaml or the right camera's ost.txt."
         )
     return documents.get(RIGHT) or max(documents.values(), key=lambda each: each.has(*PROJECTION))
 
@@ -133,34 +133,35 @@ def _check_one_camera(document: CalibrationDocument, right: Array, left: Array) 
     """Check that two (3, 4) projections share their focal length and principal point."""
     if abs(left[0, 0] - right[0, 0]) > FOCAL_TOLERANCE * abs(right[0, 0]):
         raise document.refuse(
-            f"and the left eye's have two focal lengths: {right[0, 0]:g} and {left[0, 0]:g} px.",
+            f"and the left camera's file have different focal lengths: {right[0, 0]:g} and"
+            f" {left[0, 0]:g} px.",
             _ONE_CAMERA,
         )
     if np.abs(left[:2, 2] - right[:2, 2]).max() > CENTRE_TOLERANCE_PX:
         right_px, left_px = (f"({each[0, 2]:g}, {each[1, 2]:g})" for each in (right, left))
         raise document.refuse(
-            f"has its centre at {right_px} px, and the left eye's at {left_px}: distances would be"
-            " wrong.",
+            f"has its principal point at {right_px} px, but the left camera's is at"
+            f" {left_px}, so distances would be wrong.",
             _ONE_CAMERA,
         )
 
 
 _ONE_CAMERA = (
-    "Add --rectify and give raw images, or rectify both eyes to one centre and one focal length,"
-    " as OpenCV does with CALIB_ZERO_DISPARITY."
+    "Use raw images with --rectify, or rectify both images to the same principal point"
+    " and focal length, as OpenCV does with CALIB_ZERO_DISPARITY."
 )
 
 
 def _without_projection(document: CalibrationDocument) -> CalibrationInvalid:
     if _is_opencv_rig(document):
         return document.refuse(
-            "describes a camera whose images are still raw.", "Add --rectify to rectify them."
+            "describes a camera whose images are not rectified.", "Add --rectify to rectify them."
         )
     _refuse_other_names(document)
     if _lens_alone(document):
         return document.refuse(
-            "describes one lens and not where the other eye is.",
-            "Calibrate both eyes together: `fieldcam calibrate` does it from pictures of a board.",
+            "describes a single lens, without the position of the other camera.",
+            "Calibrate both cameras together with `fieldcam calibrate` and photos of a board.",
         )
     return document.refuse("has no entry P or projection_matrix.")
 
@@ -170,8 +171,8 @@ def _refuse_other_names(document: CalibrationDocument) -> None:
     names = [name for name in document.entries if _is_camera_matrix(document, name)]
     if len(names) > 1:
         raise document.refuse(
-            f"describes two raw eyes ({' and '.join(names)}), by names not known.",
-            "Call them M1, D1, M2, D2 (1 is the left eye), R and T, and add --rectify.",
+            f"describes two unrectified cameras under unknown keys ({' and '.join(names)}).",
+            "Name them M1, D1, M2, D2 (1 is the left camera), R and T, and add --rectify.",
         )
 
 
@@ -191,7 +192,7 @@ def _known_size(document: CalibrationDocument, fallback: tuple[int, int] | None)
     size = document.size_px() or fallback
     if size is None:
         raise document.refuse(
-            "does not give the image size.", "Add image_width and image_height to it."
+            "does not specify the image size.", "Add image_width and image_height to it."
         )
     return size
 
@@ -203,7 +204,7 @@ def _camera_info_rig(
     check_picture(right, windows[1], size_px)
     sizes_px = {seen.size_px for seen in windows}
     if len(sizes_px) > 1:
-        raise right.refuse(f"and {left.path.name} give different image sizes.")
+        raise right.refuse(f"and {left.path.name} have different image sizes.")
     (left_eye, of_left), (right_eye, of_right) = map(_eye_of, (left, right), windows)
     return assemble_rig(right, left_eye, right_eye, (of_left, of_right), sizes_px.pop())
 
@@ -224,14 +225,14 @@ def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) 
     if not _is_opencv_rig(document):
         if document.has(*PROJECTION):
             raise document.refuse(
-                "describes one eye, and --rectify needs both.",
-                "Give a folder with left.yml and right.yml; images that are rectified already"
-                " go without --rectify.",
+                "describes one camera, but --rectify needs both.",
+                "Use a folder with left.yml and right.yml, or omit --rectify if the images"
+                " are already rectified.",
             )
         _refuse_other_names(document)
         raise document.refuse(
-            "does not describe both raw eyes.",
-            "Give a file with M1, D1, M2, D2, R and T, or a folder with both eyes' files.",
+            "does not describe both unrectified cameras.",
+            "Use a file with M1, D1, M2, D2, R and T, or a folder with both cameras' files.",
         )
     size = _known_size(document, size_px)
     left, right = (_opencv_lens(document, eye) for eye in "12")

@@ -37,13 +37,13 @@ AS_YAML = "Save the calibration as .yml."
 AS_OPENCV = "Save M1, D1, M2, D2, R and T as OpenCV's .yml."
 OTHERS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
     (b"<", "XML", AS_YAML),
-    (b"PK\x03\x04", "a zip archive, as numpy and others write", AS_OPENCV),
+    (b"PK\x03\x04", "a zip archive (such as NumPy's .npz)", AS_OPENCV),
     (b"MATLAB", "a MATLAB file", AS_OPENCV),
     (b"\x89HDF", "an HDF5 or MATLAB file", AS_OPENCV),
-    (b"\x93NUMPY", "a numpy array", AS_OPENCV),
-    ((b"\x80\x02", b"\x80\x03", b"\x80\x04"), "a Python pickle, which is not opened", AS_OPENCV),
-    ((b"\x89PNG", b"\xff\xd8"), "a picture", "Give the calibration of the camera that took it."),
-    (b"[LEFT_CAM", "a ZED camera's settings", AS_OPENCV),
+    (b"\x93NUMPY", "a NumPy array", AS_OPENCV),
+    ((b"\x80\x02", b"\x80\x03", b"\x80\x04"), "a Python pickle", AS_OPENCV),
+    ((b"\x89PNG", b"\xff\xd8"), "an image", "Use the calibration of the camera that took it."),
+    (b"[LEFT_CAM", "a ZED camera settings file", AS_OPENCV),
 )
 """The magic bytes of unsupported formats, each with a description and a hint."""
 
@@ -75,7 +75,9 @@ def read_document(path: Path) -> CalibrationDocument:
     """Read a file that holds exactly one calibration document."""
     found = tuple(open_documents(path).values())
     if len(found) != 1:
-        raise CalibrationInvalid(f"{path} describes {len(found)} cameras.", "Give one file of one.")
+        raise CalibrationInvalid(
+            f"{path} describes {len(found)} cameras.", "Use a file that describes only one."
+        )
     return found[0]
 
 
@@ -111,7 +113,7 @@ def _parsed(path: Path, content: bytes) -> Documents:
         raise too_large(str(path), CALIBRATION)
     for start, what, hint in OTHERS:
         if content.lstrip().startswith(start):
-            raise CalibrationInvalid(f"{path} is {what}, and no calibration.", hint)
+            raise CalibrationInvalid(f"{path} is {what}, not a supported calibration file.", hint)
     text = _decoded(content)
     if is_ost(text):
         return _of_eyes(path, ost_eyes(text))

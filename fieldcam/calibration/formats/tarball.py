@@ -35,5 +35,5 @@ def unpacked_texts(path: Path) -> dict[str, bytes]:
                 assert file is not None  # The member is a regular file.
                 found.setdefault(name.stem, file.read(CALIBRATION.most_bytes + 1))
     except (tarfile.TarError, zlib.error, EOFError, OSError, ValueError) as error:
-        raise CalibrationInvalid(f"{path} is a damaged archive.", "Copy it again.") from error
+        raise CalibrationInvalid(f"{path} is a corrupted archive.", "Copy it again.") from error
     return found

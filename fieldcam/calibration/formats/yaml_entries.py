@@ -33,12 +33,12 @@ def yaml_mappings(text: str) -> list[dict[str, Entry]]:
             if isinstance(document, dict):
                 found.append(document)
             elif not found:
-                raise YamlRefused("is no calibration file: it has no named entries")
+                raise YamlRefused("is not a calibration file: it has no named entries")
     except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
         if not found:
-            raise YamlRefused("is no YAML file") from error
+            raise YamlRefused("is not valid YAML") from error
     if not found:
-        raise YamlRefused("is no calibration file: it has no named entries")
+        raise YamlRefused("is not a calibration file: it has no named entries")
     return found
 
 
@@ -63,7 +63,7 @@ class _Builder:
 
     def open(self, entry: list[Entry] | dict[str, Entry], anchor: str | None) -> None:
         if len(self.stack) >= DEEPEST_YAML:
-            raise YamlRefused("nests its entries too deep for a calibration")
+            raise YamlRefused("is nested too deeply for a calibration")
         self.stack.append(_Open(entry, anchor))
 
     def close(self) -> None:
@@ -72,7 +72,7 @@ class _Builder:
 
     def use(self, anchor: str | None) -> None:
         if anchor is None or anchor not in self.anchors:
-            raise YamlRefused(f"repeats {anchor!r}, which it does not define before")
+            raise YamlRefused(f"uses the undefined alias {anchor!r}")
         self.add(*self.anchors[anchor], None)
 
     def add(self, entry: Entry, parts: int, anchor: str | None) -> None:
@@ -84,7 +84,7 @@ class _Builder:
         holder = self.stack[-1]
         holder.parts += parts
         if holder.parts > MAX_YAML_PARTS:
-            raise YamlRefused("has more entries than a calibration may")
+            raise YamlRefused("has too many entries for a calibration")
         if isinstance(holder.entry, list):
             holder.entry.append(entry)
         elif holder.key is not None:
@@ -93,7 +93,7 @@ class _Builder:
         elif isinstance(entry, str):
             holder.key = entry
         else:
-            raise YamlRefused("has an entry without a plain name")
+            raise YamlRefused("has a key that is not plain text")
 
 
 def _documents(text: str) -> Iterator[Entry]:

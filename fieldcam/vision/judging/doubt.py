@@ -34,8 +34,8 @@ def judge_doubt(evidence: Evidence, unsure_px: Sequence[Middle]) -> Iterator[Fin
     """Ask the operator to count if too much of the target cluster may be unmeasured."""
     if len(unsure_px) > MAX_UNSURE * len(evidence.target):
         places = number_of(len(unsure_px), "place")
-        where = "in the cluster" if evidence.tag is None else "beside the tag"
-        text = f"{places} {where} may be fruit that was not measured: count them."
+        where = "in the cluster" if evidence.tag is None else "near the tag"
+        text = f"{places} {where} may be unmeasured fruit: check the count."
         yield confirm(ReasonCode.UNSURE_FRUIT, text)
 
 
@@ -46,7 +46,7 @@ def judge_cluster(evidence: Evidence) -> Iterator[Finding]:
     own = min((d for k, d in distances_mm.items() if k in measured), default=np.inf)
     other = min((d for k, d in distances_mm.items() if k not in measured), default=np.inf)
     if other < SURELY_FARTHER * own < np.inf:
-        text = "Another cluster hangs about as near to the tag: was the right one measured?"
+        text = "Another cluster is about as close to the tag. Was the right one measured?"
         yield confirm(ReasonCode.OTHER_CLUSTER, text)
 
 

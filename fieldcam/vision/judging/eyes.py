@@ -38,12 +38,10 @@ MISPAIRED_SPREAD_PX = 4.0
 
 SWAPPED = retake(
     ReasonCode.SWAPPED_EYES,
-    "Left and right are swapped: check cables and names (of a USB camera in camera.toml).",
+    "Left and right are swapped: check the cables and the names (USB camera: camera.toml).",
 )
-MISPAIRED = retake(
-    ReasonCode.MISPAIRED, "Left and right are not of the same moment: take it again."
-)
-DRIFT_TEXT = "The eyes have moved: calibrate again with `fieldcam calibrate`."
+MISPAIRED = retake(ReasonCode.MISPAIRED, "The left and right images are out of sync: retake.")
+DRIFT_TEXT = "The cameras have shifted: recalibrate with `fieldcam calibrate`."
 
 
 def judge_eyes(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
@@ -90,8 +88,8 @@ def _about_the_card(size_error: float, printed_mm: float) -> str:
     """Suggest that the printed tag may have a different size than the configured one."""
     measured_mm = printed_mm * (1 + unbiased(size_error))
     return (
-        f"The tag measures {measured_mm:.1f} mm, and is set up as {printed_mm:g} mm: correct the"
-        " size of the tags if the card has another one (Set-up). Else: "
+        f"The tag measures {measured_mm:.1f} mm but is set to {printed_mm:g} mm. If its"
+        " printed size differs, correct it in Set-up. Otherwise: "
     )
 
 

@@ -22,7 +22,7 @@ def confirm(code: ReasonCode, text: str) -> Finding:
     return Status.CONFIRM, Reason(code, text)
 
 
-NO_DEPTH = retake(ReasonCode.NO_DEPTH, "No depth was measured: wipe both lenses, take it again.")
+NO_DEPTH = retake(ReasonCode.NO_DEPTH, "No depth was measured: wipe both lenses and retake.")
 
 
 def judge_range(what: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
@@ -30,8 +30,8 @@ def judge_range(what: str, range_mm: float, calibration: Calibration) -> Iterato
     if range_mm < NEAREST_MM:
         yield retake(ReasonCode.TOO_NEAR, f"The {what} is {range_mm / 10:.0f} cm away: step back.")
     if range_mm > FARTHEST_MM:
-        yield retake(ReasonCode.TOO_FAR, f"The {what} is {range_mm / 10:.0f} cm away: go nearer.")
+        yield retake(ReasonCode.TOO_FAR, f"The {what} is {range_mm / 10:.0f} cm away: move closer.")
     elif calibration.focal_px < MIN_PX_PER_MM * range_mm:
         fine = calibration.px_per_mm(range_mm)
-        text = f"Too coarse: {fine:.1f} of {MIN_PX_PER_MM} pixels a mm."
-        yield retake(ReasonCode.TOO_COARSE, f"{text} Go nearer, or switch binning off.")
+        text = f"Low resolution: {fine:.1f} px/mm, need {MIN_PX_PER_MM}."
+        yield retake(ReasonCode.TOO_COARSE, f"{text} Move closer or turn binning off.")

@@ -83,22 +83,26 @@ def combine_findings(findings: Iterable[Finding]) -> Verdict:
 
 def _torn(evidence: Evidence) -> Iterator[Finding]:
     if evidence.torn:
-        eyes = f"The {evidence.torn[0]} picture lacks"
+        eyes = f"The {evidence.torn[0]} image is"
         if len(evidence.torn) > 1:
-            eyes = "Both pictures lack"
-        yield retake(ReasonCode.TORN, f"{eyes} a part: its file is damaged, take it again.")
+            eyes = "Both images are"
+        yield retake(ReasonCode.TORN, f"{eyes} incomplete (corrupted file): retake the photo.")
 
 
 def _light(quality: Quality) -> Iterator[Finding]:
     if _too_dark(quality):
         what = "picture" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
-        yield retake(ReasonCode.TOO_DARK, f"The {what} is too dark: go nearer, or check the flash.")
+        yield retake(
+            ReasonCode.TOO_DARK,
+            f"The {'photo' if what == 'picture' else what} is too dark: move closer or check"
+            " the flash.",
+        )
     elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
-        yield retake(ReasonCode.TOO_DARK, "The right eye is too dark: check its lens and flash.")
+        yield retake(ReasonCode.TOO_DARK, "The right image is too dark: check its lens and flash.")
     if quality.clipped_share > _most_clipped(quality):
-        yield retake(ReasonCode.OVEREXPOSED, "The picture is overexposed: lower the exposure.")
+        yield retake(ReasonCode.OVEREXPOSED, "The photo is overexposed: lower the exposure.")
     if _blurred(quality):
-        yield retake(ReasonCode.BLURRED, "The picture is blurred: hold still, wipe the lens.")
+        yield retake(ReasonCode.BLURRED, "The photo is blurred: hold still and wipe the lens.")
 
 
 def _too_dark(quality: Quality) -> bool:
@@ -125,12 +129,12 @@ def _tag(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
         return
     if expected is not None and tag.id != expected:
         yield retake(
-            ReasonCode.WRONG_TAG, f"Tag {tag.id} was read, {expected} is due: find that one."
+            ReasonCode.WRONG_TAG, f"Found tag {tag.id} but expected {expected}: go to that one."
         )
     ids = [t.id for t in evidence.tags_seen]
     if ids.count(tag.id) > 1 or (expected is None and len(set(ids)) > 1):
         yield confirm(
-            ReasonCode.SEVERAL_TAGS, f"Several tags in view, tag {tag.id} was taken: is it right?"
+            ReasonCode.SEVERAL_TAGS, f"Several tags are in view. Is tag {tag.id} the right one?"
         )
     if tag.range_mm is not None:
         yield from judge_range("tag", tag.range_mm, evidence.calibration)
@@ -139,10 +143,10 @@ def _tag(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
 def _no_tag(evidence: Evidence, spoiled: bool) -> str:
     """Return a message that names the likely reason why no tag was detected."""
     if spoiled:
-        return "No tag could be read in it."
+        return "No tag could be detected in it."
     if evidence.other_family:
-        return f"A tag of {evidence.other_family} is in view: only tag36h11 is read, print cards."
-    return "No tag was read: aim at it, turn it to the camera, clear leaves."
+        return f"Found a {evidence.other_family} tag, but only tag36h11 works: print new tags."
+    return "No tag found: aim at it, turn it to the camera, clear leaves."
 
 
 def _fruit(evidence: Evidence) -> Iterator[Finding]:
@@ -152,7 +156,7 @@ def _fruit(evidence: Evidence) -> Iterator[Finding]:
         return
     if _at_border(evidence, tag):
         yield retake(
-            ReasonCode.CUT_BY_BORDER, "The cluster is cut off by the border: aim at its middle."
+            ReasonCode.CUT_BY_BORDER, "The cluster is cut off at the edge: aim at its center."
         )
     elif not target:
         yield _nothing(evidence, tag)
@@ -171,9 +175,11 @@ def judge_count(found: int, before: int | None) -> Iterator[Finding]:
         return
     counts = f"{number_of(found, 'fruitlet')}, last visit {before}"
     if found < before:
-        yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}: fallen, or hidden by a leaf?")
+        yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}: dropped, or hidden by a leaf?")
     elif found > before:
-        yield confirm(ReasonCode.MORE_THAN_BEFORE, f"{counts}: hidden then, or of another cluster?")
+        yield confirm(
+            ReasonCode.MORE_THAN_BEFORE, f"{counts}: hidden then, or from another cluster?"
+        )
 
 
 def _untagged(evidence: Evidence) -> Iterator[Finding]:
@@ -181,17 +187,17 @@ def _untagged(evidence: Evidence) -> Iterator[Finding]:
     target = evidence.target
     if not target:
         lost = any(Flag.NO_DEPTH in f.flags for f in evidence.fruitlets)
-        text = "No fruitlets were found: aim at the middle of a cluster."
+        text = "No fruitlets were found: aim at the center of a cluster."
         yield NO_DEPTH if lost else retake(ReasonCode.NO_FRUITLETS, text)
         return
     ranges_mm = [f.range_mm for f in target if f.range_mm is not None]
     if ranges_mm:
         yield from judge_range("cluster", median(ranges_mm), evidence.calibration)
     if any(Flag.CUT_BY_BORDER in f.flags for f in target):
-        text = "The cluster is cut off by the border: aim at its middle."
+        text = "The cluster is cut off at the edge: aim at its center."
         yield retake(ReasonCode.CUT_BY_BORDER, text)
     elif all(f.diameter_mm is None for f in target):
-        yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized: try from another side.")
+        yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized: try another angle.")
 
 
 def _nothing(evidence: Evidence, tag: TagPose) -> Finding:
