@@ -180,8 +180,8 @@ class AimedCamera:
             pulled, making = self._pulled, self._fire()
         done, _ = wait((pulled, making), deadline_s, FIRST_COMPLETED)
         if not done:
-            sentence = f"The camera gave no pair within {deadline_s:g} s."
-            raise CaptureTimeout(sentence, "Take the picture again.")
+            sentence = f"The camera delivered no photo within {deadline_s:g} s."
+            raise CaptureTimeout(sentence, "Retake the photo.")
         self._flashed_s = monotonic()
         return (pulled if pulled in done else making).result()
 
@@ -259,4 +259,6 @@ def _sampled(length: int, away: float) -> np.ndarray[tuple[int], np.dtype[np.int
 
 
 def _unplugged() -> CameraUnplugged:
-    return CameraUnplugged("The camera is unplugged.", "Check its cable; it is found by itself.")
+    return CameraUnplugged(
+        "The camera is unplugged.", "Check its cable. It reconnects automatically."
+    )

@@ -48,7 +48,7 @@ class PictureProcess(Generic[About]):
             try:
                 self._connection.send(request)
             except OSError as error:
-                raise CameraUnplugged("The pictures' process has ended.") from error
+                raise CameraUnplugged("The camera process has exited.") from error
             return cast(RawPair, self._received())
 
     def close(self) -> None:
@@ -61,7 +61,7 @@ class PictureProcess(Generic[About]):
         try:
             answer: object = self._connection.recv()
         except (EOFError, OSError) as error:
-            raise CameraUnplugged("The pictures' process has ended.") from error
+            raise CameraUnplugged("The camera process has exited.") from error
         if isinstance(answer, FieldcamError):
             raise answer
         return answer

@@ -69,13 +69,13 @@ class SimulatedCamera:
     def last(self) -> SimulatedCapture:
         """The most recent capture, with its ground truth."""
         if self._last is None:
-            raise CameraUnplugged("The simulated camera has taken no picture yet.")
+            raise CameraUnplugged("The simulated camera has not taken a photo yet.")
         return self._last
 
     def capture(self, deadline_s: float) -> RawPair:
         """Return the walk's next capture."""
         if self._rendering is None:
-            raise CameraUnplugged("The simulated walk has no more pictures.")
+            raise CameraUnplugged("The simulated walk has no more photos.")
         try:
             self._last = self._rendering.result(timeout=deadline_s)
         except FutureTimeout as error:

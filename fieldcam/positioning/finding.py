@@ -42,15 +42,15 @@ def _plugged_in_fixes(speeds: deque[int]) -> Iterator[Fix | None]:
     """Read from whichever receiver is connected now, which may have changed."""
     plugged = _plugged_in()
     if plugged is None:
-        raise ReceiverTrouble("The GPS receiver was pulled out.", "Plug it in again.")
+        raise ReceiverTrouble("The GPS receiver was unplugged.", "Plug it in again.")
     # If gpsd is running, it consumes the port's data, so ask gpsd instead.
     return gpsd_fixes(HOST, PORT) if GPSD_SOCKET.exists() else nmea_fixes(plugged, speeds)
 
 
 def _not_understood(named: str) -> Iterator[Fix | None]:
     raise ReceiverTrouble(
-        f"{VARIABLE} names no GPS receiver: {named!a}.",
-        "It may be gpsd, gpsd://HOST:PORT, a serial line such as /dev/ttyUSB0, or none.",
+        f"{VARIABLE} has the invalid value {named!a}.",
+        "Use gpsd, gpsd://HOST:PORT, a serial port such as /dev/ttyUSB0, or none.",
     )
 
 

@@ -40,7 +40,9 @@ def gpsd_fixes(host: str, port: int) -> Iterator[Fix | None]:
     except TimeoutError:
         raise
     except OSError as error:
-        raise ReceiverTrouble(f"No gpsd answers at {host}, port {port}.", "Does it run?") from error
+        raise ReceiverTrouble(
+            f"gpsd does not respond at {host}, port {port}.", "Is it running?"
+        ) from error
 
 
 def decode_reports(lines: Iterable[bytes]) -> Iterator[Fix | None]:

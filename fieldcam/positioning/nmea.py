@@ -26,11 +26,17 @@ _SENTENCE = re.compile(rb"\$[A-Z][A-Z0-9]+,[^$*\x00-\x1f\x7f-\xff]*\*[0-9A-Fa-f]
 MAX_OTHER_SENTENCES = 60
 """The limit between two position messages. Four satellite systems send up to 40."""
 _WHY_CLOSED = {
-    errno.ENOENT: ("is not there", "Is the GPS receiver plugged in?"),
-    errno.EACCES: ("may not be read by you", "Add yourself to the group dialout, and log in anew."),
-    errno.EBUSY: ("is in use by another program", "Where that is gpsd, set FIELDCAM_GPS=gpsd."),
+    errno.ENOENT: ("does not exist", "Is the GPS receiver plugged in?"),
+    errno.EACCES: (
+        "cannot be opened: permission denied",
+        "Add yourself to the dialout group and log in again.",
+    ),
+    errno.EBUSY: (
+        "is in use by another program",
+        "If that program is gpsd, set FIELDCAM_GPS=gpsd.",
+    ),
 }
-_NO_LINE = ("is no serial line", "Name that of the receiver.")
+_NO_LINE = ("is not a serial port", "Specify the receiver's port.")
 _MEASURED = (1, 2, 3, 4, 5)
 """The GGA qualities of a real fix. Others mean no fix, dead reckoning, manual input or simulation.
 """
@@ -55,8 +61,8 @@ def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
             yield from decoder.decode(sentence)
     speeds.rotate(-1)
     raise ReceiverTrouble(
-        f"{path} sends no NMEA sentences at {speeds[-1]} baud; another speed is tried.",
-        "Is it a GPS receiver? One that speaks UBX or SiRF binary has to be set to NMEA.",
+        f"{path} sends no NMEA sentences at {speeds[-1]} baud. Trying another rate.",
+        "Is it a GPS receiver? A receiver in UBX or SiRF binary mode must be set to NMEA.",
     )
 
 
@@ -122,7 +128,7 @@ class NmeaDecoder:
             yield self._builder.build(*position) if _is_measured(sentence) else None
         elif self._since_fix > MAX_OTHER_SENTENCES:
             raise ReceiverTrouble(
-                "The GPS receiver sends no GGA sentences.", "Switch them on in its settings."
+                "The GPS receiver sends no GGA sentences.", "Enable them in its settings."
             )
 
     @property

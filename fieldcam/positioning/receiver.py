@@ -35,16 +35,16 @@ STEADY_S = 120.0
 NOWHERE = GeoPoint(0.0, 0.0)
 """Null Island, which some receivers report when they have no fix."""
 NOWHERE_M = 10_000.0
-NO_FIX = "The GPS receiver has no fix: it needs to see the sky."
+NO_FIX = "The GPS receiver has no fix: it needs a view of the sky."
 INACCURATE = (
     f"The GPS error is unknown or above {WORST_M:g} m: move to where the receiver sees more sky."
 )
-NOT_BELIEVED = "The GPS receiver says 0, 0, which is in the sea: it has no fix."
-STANDS_STILL = "The GPS receiver repeats an old fix: unplug it and plug it in again."
-JUMPED = "The GPS receiver jumped by {:.1f} km: positions are unknown until it is steady."
-SILENT = "The GPS receiver says nothing: is it plugged in, and does gpsd know it?"
-LOST = "The GPS receiver does not answer any more: it is tried again."
-NOT_INSTALLED = "To read the GPS receiver install: pip install 'fieldcam[gps]'."
+NOT_BELIEVED = "The GPS receiver reports 0, 0: it has no fix."
+STANDS_STILL = "The GPS receiver repeats an old fix: unplug and reconnect it."
+JUMPED = "The GPS position jumped {:.1f} km and is ignored until it is steady."
+SILENT = "The GPS receiver is silent: is it plugged in, and does gpsd know it?"
+LOST = "The GPS receiver stopped responding: retrying."
+NOT_INSTALLED = "To use the GPS receiver, run: pip install 'fieldcam[gps]'."
 
 
 @dataclass(frozen=True, slots=True)

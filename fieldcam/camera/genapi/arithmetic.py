@@ -29,7 +29,7 @@ def to_int(value: Number) -> int:
     if isinstance(value, int):
         return value
     if not LOWEST_INT <= value <= HIGHEST_INT:  # NaN also fails this test.
-        raise OverflowError(f"{value} is no 64-bit integer")
+        raise OverflowError(f"{value} is not a 64-bit integer")
     return wrap(int(value))
 
 
@@ -102,7 +102,7 @@ def _defined(function: Callable[..., float]) -> Callable[..., float]:
         try:
             return function(*arguments)
         except ValueError as error:
-            raise ArithmeticError(f"{function.__name__} is not defined there") from error
+            raise ArithmeticError(f"{function.__name__} is undefined for this argument") from error
 
     return call
 

@@ -40,7 +40,7 @@ class BooleanFeature(HandedOn, Valued[bool], Numeric):
     def _read(self) -> bool:
         found = self._held()
         if found not in (self._code(True), self._code(False)):
-            raise FeatureRefused(f"{self.name} holds {found}, which is neither on nor off.")
+            raise FeatureRefused(f"{self.name} has the value {found}, which is neither on nor off.")
         return found == self._code(True)
 
     def _write(self, value: bool) -> None:
@@ -143,7 +143,9 @@ class EnumerationFeature(HandedOn, Valued[str], Numeric):
         for entry in self.entries:
             if entry.code == code:
                 return entry
-        raise FeatureRefused(f"{self.name} holds {code}, which is none of its entries.")
+        raise FeatureRefused(
+            f"{self.name} has the value {code}, which matches none of its entries."
+        )
 
 
 class CommandFeature(HandedOn):
@@ -178,7 +180,7 @@ class CommandFeature(HandedOn):
         self.execute()
         while not self.done:
             if time.monotonic() >= ends_at:
-                raise FeatureRefused(f"{self.name} was not done within {deadline_s:g} s.")
+                raise FeatureRefused(f"{self.name} did not finish within {deadline_s:g} s.")
             time.sleep(self.polling_s)
 
     def _code(self) -> Number:

@@ -77,7 +77,9 @@ class OfFormulas(Ranged[Kind]):
         node = self._numeric(named)
         found = PROPERTIES[asked](node) if asked in PROPERTIES else _entry(node, asked)
         if found is None:
-            raise FeatureFileInvalid(f"A formula of {self.name} asks {named} for its {asked}.")
+            raise FeatureFileInvalid(
+                f"A formula of {self.name} uses the unsupported property {asked} of {named}."
+            )
         return found
 
 

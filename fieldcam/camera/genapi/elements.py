@@ -84,6 +84,6 @@ def _float(element: Element) -> float:
 
 def _no_number(element: Element) -> FeatureFileInvalid:
     return FeatureFileInvalid(
-        f"The camera's feature file has {element.text[:40]!r} under {element.tag}, "
-        "where a number is needed."
+        f"The camera's feature file has {element.text[:40]!r} under {element.tag} instead"
+        " of a number."
     )

@@ -207,7 +207,9 @@ class Feature:
         """Return the first child with one of these tags, which is required."""
         child = self._element.first(*tags)
         if child is None:
-            raise FeatureFileInvalid(f"The camera's feature file gives {self.name} no {tags[-1]}.")
+            raise FeatureFileInvalid(
+                f"The camera's feature file has no {tags[-1]} for {self.name}."
+            )
         return child
 
     def _whole(self, value: Number) -> int:
@@ -215,9 +217,7 @@ class Feature:
         try:
             return nearest_int(value)
         except ArithmeticError as error:
-            raise FeatureRefused(
-                f"{self.name} needs a whole number of 64 bits, and is given {value:g}."
-            ) from error
+            raise FeatureRefused(f"{self.name} needs a 64-bit integer, not {value:g}.") from error
 
     def _require_readable(self) -> None:
         access = self.access
@@ -230,7 +230,7 @@ class Feature:
             raise FeatureRefused(f"{self.name} cannot be set: {_WHY_NOT_WRITTEN[access]}.")
 
     def _refuse(self, value: object, allowed: str) -> FeatureRefused:
-        return FeatureRefused(f"{self.name} cannot be {value!r}: it takes {allowed}.")
+        return FeatureRefused(f"{self.name} cannot be {value!r}: it accepts {allowed}.")
 
 
 _FED = {
@@ -243,10 +243,10 @@ _FED = {
 """The most access that a node can have, given the access of one of its inputs."""
 _NOT_THERE = {
     Access.NOT_IMPLEMENTED: "this camera does not have it",
-    Access.NOT_AVAILABLE: "it is not available with the camera's present settings",
+    Access.NOT_AVAILABLE: "it is not available with the camera's current settings",
 }
-_WHY_NOT_READ = _NOT_THERE | {Access.WRITE_ONLY: "it can only be set"}
-_WHY_NOT_WRITTEN = _NOT_THERE | {Access.READ_ONLY: "it can only be read, or is locked now"}
+_WHY_NOT_READ = _NOT_THERE | {Access.WRITE_ONLY: "it is write-only"}
+_WHY_NOT_WRITTEN = _NOT_THERE | {Access.READ_ONLY: "it is read-only or currently locked"}
 
 
 class Valued(Feature, ABC, Generic[Value]):
@@ -304,6 +304,6 @@ def one_of(kind: type[Choice], text: str, otherwise: Choice) -> Choice:
 def listed(values: Sequence[object]) -> str:
     """Format allowed values for a message."""
     if not values:
-        return "nothing now"
+        return "no value at present"
     more = f" and {len(values) - MAX_LISTED} more" if len(values) > MAX_LISTED else ""
     return ", ".join(str(value) for value in values[:MAX_LISTED]) + more

@@ -36,7 +36,7 @@ def load_feature_file(data: bytes) -> FeatureFile:
     root = parsed(xml_text(plain_xml(data)))
     if root.tag != "RegisterDescription":
         raise FeatureFileInvalid(
-            f"The file is XML, but begins with {root.tag[:40]} instead of RegisterDescription.",
+            f"The XML root element is {root.tag[:40]} instead of RegisterDescription.",
             ASK_THE_MAKER,
         )
     return _describe(root)

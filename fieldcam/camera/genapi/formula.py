@@ -68,7 +68,7 @@ def _variable(name: str) -> Term:
         if value is None:
             value = CONSTANTS.get(name.upper())
         if value is None:
-            raise FeatureFileInvalid(f"A formula uses {name}, which nothing defines.")
+            raise FeatureFileInvalid(f"A formula uses the undefined name {name}.")
         return value
 
     return evaluate
@@ -148,19 +148,19 @@ class Formula:
             return self.domain.result(to_finite(self.term(variable)))
         except ArithmeticError as error:
             raise FeatureRefused(
-                f"The camera's formula {_shortened(self.text)} has no result: {error}."
+                f"Cannot evaluate the camera's formula {_shortened(self.text)}: {error}."
             ) from error
 
 
 def parse_formula(text: str, domain: Domain) -> Formula:
     """Parse a formula, or raise FeatureFileError."""
     if len(text) > MAX_FORMULA_CHARS:
-        raise FeatureFileInvalid(f"A formula has {len(text)} characters.")
+        raise FeatureFileInvalid(f"A formula is too long ({len(text)} characters).")
     parser = _Parser(text, domain)
     try:
         return Formula(text, parser.parse(), domain)
     except RecursionError as error:
-        raise parser.refuse("is nested too deep") from error
+        raise parser.refuse("is nested too deeply") from error
 
 
 def _shortened(text: str) -> str:
@@ -191,7 +191,7 @@ class _Parser:
         while place < end:
             found = _TOKEN.match(self._text, place)
             if found is None:
-                raise self.refuse(f"cannot be read at {self._text[place:][:10].strip()!r}")
+                raise self.refuse(f"cannot be parsed at {self._text[place:][:10].strip()!r}")
             kind = found.lastgroup or ""
             yield kind, found[kind]
             place = found.end()
@@ -208,7 +208,7 @@ class _Parser:
 
     def _expect(self, sign: str) -> None:
         if not self._take(sign):
-            raise self.refuse(f"has {self._token or 'its end'!r} where {sign!r} is needed")
+            raise self.refuse(f"has {self._token or 'its end'!r} where {sign!r} is expected")
 
     def _choice(self) -> Term:
         cases: list[tuple[Term, Term]] = []
@@ -256,7 +256,7 @@ class _Parser:
             return self._constant(wrap(int(token)) if whole else float(token))
         if kind == "name":
             return self._call(token) if self._take("(") else _variable(token)
-        raise self.refuse(f"has {token or 'its end'!r} where a value is needed")
+        raise self.refuse(f"has {token or 'its end'!r} where a value is expected")
 
     def _constant(self, value: Number) -> Term:
         found = self._literal(value)
@@ -264,12 +264,12 @@ class _Parser:
 
     def _call(self, name: str) -> Term:
         if name.upper() not in FUNCTIONS:
-            raise self.refuse(f"uses {name}, which is no function")
+            raise self.refuse(f"calls the unknown function {name}")
         function, least, most = FUNCTIONS[name.upper()]
         arguments = [self._choice()]
         while self._take(","):
             arguments.append(self._choice())
         self._expect(")")
         if not least <= len(arguments) <= most:
-            raise self.refuse(f"gives {name} {len(arguments)} values")
+            raise self.refuse(f"calls {name} with the wrong number of arguments ({len(arguments)})")
         return _called(function, arguments)

@@ -64,7 +64,7 @@ def _absent(depth: int, category: CategoryFeature) -> Iterator[Entry]:
             "visibility": Visibility.BEGINNER,
             "selects": [],
             "access": None,
-            "problem": f"{category.name} names it, and the file does not declare it.",
+            "problem": f"{category.name} lists it, but the file does not declare it.",
         }
 
 
@@ -85,7 +85,7 @@ def _entry(depth: int, feature: Feature, state: Callable[[Feature], Entry]) -> E
 
 
 def _not_asked(feature: Feature) -> Entry:
-    raise FeatureRefused("It was not asked: the features before it took too long.")
+    raise FeatureRefused("Skipped because the previous features took too long.")
 
 
 def _declared(feature: Feature) -> Entry:

@@ -113,7 +113,7 @@ class NodeMap:
         """Return a node that `wanted_by` refers to, or raise FeatureFileError."""
         if name not in self:
             raise FeatureFileInvalid(
-                f"In the camera's feature file {wanted_by} needs {name}, which is not there."
+                f"In the camera's feature file, {wanted_by} refers to the missing node {name}."
             )
         return self[name]
 
@@ -122,8 +122,8 @@ class NodeMap:
         node = self.node(name, wanted_by)
         if not isinstance(node, Numeric):
             raise FeatureFileInvalid(
-                f"In the camera's feature file {wanted_by} takes a number from {name}, "
-                "which has none."
+                f"In the camera's feature file, {wanted_by} needs a number from {name},"
+                " which is not numeric."
             )
         return node
 
@@ -159,7 +159,7 @@ class NodeMap:
         if isinstance(feature, kind):
             return feature
         tag = self.document.nodes[name].tag
-        raise FeatureMissing(f"The camera's feature {name} is no {kind.kind}, but {tag}.")
+        raise FeatureMissing(f"The camera's feature {name} has type {tag}, not {kind.kind}.")
 
     @cached_property
     def _foreign_ports(self) -> frozenset[str]:

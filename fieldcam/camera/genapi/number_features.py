@@ -85,7 +85,7 @@ class IntegerFeature(Ranged[int]):
 
     def _check(self, value: int) -> None:
         if not isinstance(value, int) or isinstance(value, bool):
-            raise self._refuse(value, "whole numbers")
+            raise self._refuse(value, "integers")
         if self.valid_values and value not in self.valid_values:
             raise self._refuse(value, listed(self.valid_values))
         lowest, highest, increment = self.min, self.max, self.increment

@@ -71,7 +71,8 @@ class IntReg(InRegister, IntegerFeature):
         length = self.length
         if length > MAX_INTEGER_BYTES:
             raise FeatureFileInvalid(
-                f"The camera's feature file gives the integer {self.name} {length} bytes."
+                f"The camera's feature file gives the integer {self.name} an invalid length"
+                f" of {length} bytes."
             )
         return 8 * length
 
@@ -102,8 +103,8 @@ class MaskedIntReg(IntReg):
         register_bits = self._bits()
         if not 0 <= first <= last < register_bits:
             raise FeatureFileInvalid(
-                f"The camera's feature file gives {self.name} bits {first} to {last} "
-                f"of a register of {register_bits}."
+                f"The camera's feature file gives {self.name} bits {first} to {last} of a"
+                f" {register_bits}-bit register."
             )
         shift = register_bits - 1 - last if self._big_endian else first
         return shift, last - first + 1
@@ -126,7 +127,8 @@ class FloatReg(InRegister, FloatFeature):
     def _layout(self) -> str:
         if self.length not in LAYOUTS:
             raise FeatureFileInvalid(
-                f"The camera's feature file gives the float {self.name} {self.length} bytes."
+                f"The camera's feature file gives the float {self.name} an invalid length"
+                f" of {self.length} bytes."
             )
         return (">" if self._big_endian else "<") + LAYOUTS[self.length]
 

@@ -29,7 +29,7 @@ class NotConnected(CameraUnplugged):
     """A register was accessed, but there is only a feature file and no camera."""
 
     def __init__(self) -> None:
-        super().__init__("Only the camera can tell, and none is connected.", "Plug it in.")
+        super().__init__("This value needs a camera, and none is connected.", "Plug it in.")
 
 
 class NoCamera:

@@ -26,7 +26,8 @@ class InRegister(Feature):
         length = 0 if found is None else self._whole(found)
         if not 0 < length <= MAX_REGISTER_BYTES:
             raise FeatureFileInvalid(
-                f"The camera's feature file gives the register {self.name} {length} bytes."
+                f"The camera's feature file gives the register {self.name} an invalid"
+                f" length of {length} bytes."
             )
         return length
 
@@ -41,7 +42,8 @@ class InRegister(Feature):
             data = self._registers().read(place.address, place.length)
             if len(data) != place.length:
                 raise FeatureRefused(
-                    f"The camera gave {len(data)} instead of {place.length} bytes of {self.name}."
+                    f"The camera returned {len(data)} instead of {place.length} bytes for"
+                    f" {self.name}."
                 )
             self._scope.cache.remember(self.name, place, data)
         return data
@@ -80,7 +82,7 @@ class InRegister(Feature):
     def _registers(self) -> Registers:
         registers = self._scope.registers(self._port)
         if registers is None:
-            raise FeatureRefused(f"{self.name} came with no image yet.")
+            raise FeatureRefused(f"{self.name} is not available until an image has arrived.")
         return registers
 
     def _place(self) -> RegisterRange:

@@ -43,8 +43,8 @@ class String(StringFeature):
         node = self._scope.node(child.text, self.name)
         if not isinstance(node, StringFeature):
             raise FeatureFileInvalid(
-                f"The camera's feature file has {self.name} read text from {node.name}, "
-                "which holds none."
+                f"In the camera's feature file, {self.name} needs text from {node.name},"
+                " which is not a string."
             )
         return node
 

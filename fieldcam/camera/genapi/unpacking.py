@@ -21,8 +21,7 @@ _HEADER = struct.Struct("<4xHHHHHIIIHH")
 _ENCRYPTED, _SIZES_BEHIND = 1, 8
 _STORED, _DEFLATED = 0, 8
 ASK_THE_MAKER = (
-    "Ask the camera's maker for its GenICam XML file, and name it under `feature_file` in"
-    " camera.toml."
+    "Ask the manufacturer for the camera's GenICam XML file, and set `feature_file` in camera.toml."
 )
 
 
@@ -56,7 +55,7 @@ def unzipped_xml(data: bytes) -> bytes:
     """
     members = [member for member in _members(data) if not member.is_folder]
     if not members:
-        raise FeatureFileInvalid("The zip holds no file.", ASK_THE_MAKER)
+        raise FeatureFileInvalid("The zip archive is empty.", ASK_THE_MAKER)
     named = [member for member in members if member.is_xml][:MAX_TRIED] or members[:1]
     found = [_unpacked(member) for member in named]
     return next((content for content in found if ROOT in content), found[0])
@@ -87,7 +86,7 @@ def _members(data: bytes) -> Iterator[_Member]:
 def _unpacked(member: _Member) -> bytes:
     if member.flags & _ENCRYPTED or member.method not in (_STORED, _DEFLATED):
         raise FeatureFileInvalid(
-            "The zip is encrypted, or packed in an unusual way.", ASK_THE_MAKER
+            "The zip archive is encrypted or uses an unsupported compression method.", ASK_THE_MAKER
         )
     if member.method == _STORED:
         found = _stored(member)
@@ -116,4 +115,4 @@ def _stored(member: _Member) -> bytes:
 
 
 def _damaged() -> FeatureFileInvalid:
-    return FeatureFileInvalid("The zipped feature file is damaged.", ASK_THE_MAKER)
+    return FeatureFileInvalid("The zipped feature file is corrupted.", ASK_THE_MAKER)

@@ -61,7 +61,7 @@ class Visits:
         """
         key = (node, question)
         if key in self._under_way:
-            raise FeatureFileInvalid(f"In the camera's feature file {node} depends on itself.")
+            raise FeatureFileInvalid(f"In the camera's feature file, {node} depends on itself.")
         outermost = not self._under_way
         if outermost:
             self.forget()
@@ -96,9 +96,13 @@ def _refused(node: str, question: str, error: CameraRefused) -> CameraRefused:
         return CameraRefused(f"{node}: {error.message}", error.hint)
     done = "set" if question == SETTING else "tell"
     return CameraRefused(
-        f"The camera refused to {done} {node}: {error.why}.", error.hint, error.why
+        f"The camera refused to {'set' if done == 'set' else 'read'} {node}: {error.why}.",
+        error.hint,
+        error.why,
     )
 
 
 def _too_deep(node: str) -> FeatureFileInvalid:
-    return FeatureFileInvalid(f"In the camera's feature file {node} depends on too many others.")
+    return FeatureFileInvalid(
+        f"In the camera's feature file, {node} depends on too many other nodes."
+    )

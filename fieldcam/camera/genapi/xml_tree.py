@@ -24,7 +24,7 @@ def parsed(text: str) -> Element:
             except expat.ExpatError:
                 pass  # Report the error for the original text.
         raise FeatureFileInvalid(
-            f"The feature file is no proper XML ({strict}).", ASK_THE_MAKER
+            f"The feature file is not valid XML ({strict}).", ASK_THE_MAKER
         ) from strict
 
 
@@ -55,13 +55,16 @@ class _Tree:
 
     def _refuse_declaration(self, *_declared: object) -> None:
         raise FeatureFileInvalid(
-            "The feature file's document type declares something of its own.", ASK_THE_MAKER
+            "The feature file's DOCTYPE contains declarations, which are not allowed.",
+            ASK_THE_MAKER,
         )
 
     def _start(self, tag: str, attributes: dict[str, str]) -> None:
         self._elements += 1
         if self._elements > MAX_FEATURE_ELEMENTS or len(self._open) >= DEEPEST_ELEMENTS:
-            raise FeatureFileInvalid("The feature file has too many elements, or nests too deep.")
+            raise FeatureFileInvalid(
+                "The feature file has too many elements or is nested too deeply."
+            )
         element = Element(tag.rpartition(":")[2], attributes)
         if self._open:
             self._open[-1][0].children.append(element)

@@ -81,7 +81,7 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> Adjusted:
             continue
         done.values[each.label] = found
         if not _alike(found, each.value):
-            done.lacks.append(f"{each.label} was set to {each.value} and is {found}.")
+            done.lacks.append(f"{each.label} was set to {each.value} but reads back as {found}.")
     return done
 
 
@@ -119,7 +119,7 @@ def _write(features: NodeMap, name: str, value: Value) -> None:
     elif isinstance(feature, Numbers) and not isinstance(plain, str):
         feature.assign(plain)
     else:
-        raise FeatureMissing(f"The camera's feature {name} does not take {value}.")
+        raise FeatureMissing(f"The camera's feature {name} does not accept {value}.")
 
 
 def value_of(features: NodeMap, name: str) -> Value:
@@ -127,7 +127,7 @@ def value_of(features: NodeMap, name: str) -> Value:
     feature = features[name]
     if isinstance(feature, EnumerationFeature | Numbers):
         return feature.value
-    raise FeatureMissing(f"The camera's feature {name} has no plain value.")
+    raise FeatureMissing(f"The camera's feature {name} has no simple value.")
 
 
 def _alike(found: Value, wanted: Value) -> bool:

@@ -181,7 +181,7 @@ class UsbStereoHead:
                 for eye in self._head.eyes:
                     eye.stop()
             except DeviceError as error:
-                log.warning("going to rest: %s", error)
+                log.warning("going idle: %s", error)
             if self._watch is None:
                 self._head.close()
                 self._head = None
@@ -237,7 +237,7 @@ class UsbStereoHead:
         if not any(flash_fired(mean, ambient) for mean in means):
             raise FlashMissing(
                 "The flash did not fire.",
-                "Wait until it is charged, check its power and cable, then take it again.",
+                "Wait for it to charge, check its power and cable, and retake the photo.",
             )
 
     def _follow_light(self, head: OpenHead, pair: EyePair) -> None:
@@ -256,7 +256,7 @@ class UsbStereoHead:
 
 def _power_lost() -> CameraPowerLost:
     return CameraPowerLost(
-        "The camera dropped off the bus just when its flash fired: most likely its port cannot"
-        " feed it.",
-        "Give the head power of its own or another port; if you pulled the cable, plug it in.",
+        "The camera disconnected when its flash fired. Its port probably cannot supply"
+        " enough power.",
+        "Use a separate power supply or another port. If you unplugged the cable, reconnect it.",
     )

@@ -47,7 +47,9 @@ def exposed(head: OpenHead, pool: Executor, ends_s: float) -> EyePair:
         wait(waiting)
     pair = head.pairing.pair(_received(waiting))
     if pair is None:
-        raise FrameIncomplete("Left and right picture are not of one flash.", "Take it again.")
+        raise FrameIncomplete(
+            "The left and right images are from different flashes.", "Retake the photo."
+        )
     return pair
 
 
@@ -62,8 +64,8 @@ def _received(waiting: Sequence[Future[Received]]) -> list[Received]:
             eye for eye, future in zip(Eye, waiting, strict=True) if future.exception() is worst
         )
         raise CaptureTimeout(
-            f"Only one eye sent a picture, the {silent} one none in time.",
-            "Check its cable and the wire between both eyes, then take it again.",
+            f"The {silent} camera sent no image in time.",
+            "Check its cable and the sync wire between the cameras, and retake the photo.",
         ) from worst
     raise worst
 

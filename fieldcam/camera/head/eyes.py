@@ -165,7 +165,7 @@ class EyeCamera:
             for name in ("DeviceTemperature", "LinkErrorCount", "LinkRecoveryCount"):
                 found += self._told(name)
         counts = self._stream.counts
-        found.append(f"{counts.frames} frames, {counts.spoiled} spoiled, {counts.lost} lost")
+        found.append(f"{counts.frames} frames, {counts.spoiled} corrupted, {counts.lost} lost")
         return ", ".join(found)
 
     def _told(self, name: str) -> list[str]:
@@ -210,8 +210,8 @@ class EyeCamera:
 
 def _too_late(came: int, wanted: int) -> CaptureTimeout:
     if came == 0:
-        return CaptureTimeout("The camera sent no picture in time.", "Take it again.")
+        return CaptureTimeout("The camera sent no image in time.", "Retake the photo.")
     return CaptureTimeout(
-        f"The camera sent {came} of {wanted} pictures in time.",
-        "Take it again; if it is so each time, check `layout` in camera.toml.",
+        f"The camera sent only {came} of {wanted} images in time.",
+        "Retake the photo. If this happens every time, check `layout` in camera.toml.",
     )

@@ -106,7 +106,8 @@ def choose(
         return by_serial[:1], []
     left, right = (camera.names.serial for camera in by_serial[:2])
     sentence = (
-        f"{left} is taken for the left camera, {right} for the right one: camera.toml names none."
+        f"Using {left} as the left camera and {right} as the right, because camera.toml"
+        " names neither."
     )
     return by_serial[:2], [sentence]
 
@@ -122,7 +123,9 @@ def _chosen_by_name(
     elif len(others) == 1 and not settings.has_one_camera:
         eyes += others
         serial = others[0].names.serial
-        notes.append(f"{serial} is taken for the right camera: camera.toml names only the left.")
+        notes.append(
+            f"Using {serial} as the right camera, because camera.toml names only the left."
+        )
     return eyes, notes
 
 
@@ -132,7 +135,7 @@ def _named(attached: Sequence[AttachedCamera], eye: Eye, serial: str) -> Attache
             return camera
     others = " and ".join(camera.names.serial for camera in attached)
     raise CameraUnplugged(
-        f"The {eye} camera {serial} is not plugged in, only {others}.",
+        f"The {eye} camera {serial} is not plugged in. Found only {others}.",
         f"Check its cable, or `{eye}` in camera.toml.",
     )
 
@@ -145,15 +148,16 @@ def _carrying(settings: HeadSettings, eyes: Sequence[EyeCamera]) -> Carrying:
     alone = looks_like is Carrying.TWO_DEVICES
     if settings.layout is Carrying.TWO_DEVICES:
         raise CameraUnplugged(
-            f"Only one of the head's two cameras is plugged in: {eyes[0].serial}.",
-            "Check the other one's cable."
+            f"Only one of the rig's two cameras is plugged in: {eyes[0].serial}.",
+            "Check the other camera's cable."
             if alone
-            else f"Its pictures look like {WORDS[looks_like]}: check `layout` in camera.toml.",
+            else f"Its images look like {WORDS[looks_like]}. Check `layout` in camera.toml.",
         )
     if settings.layout is None and alone:
         raise CameraUnsupported(
-            "Only one camera answers, and its picture is that of one eye.",
-            "Check the other camera's cable; a head with one cable needs `layout` in camera.toml.",
+            "Only one camera responds, and its image is not a stereo pair.",
+            "Check the other camera's cable. A rig with a single cable needs `layout` in"
+            " camera.toml.",
         )
     return settings.layout or looks_like
 
@@ -179,7 +183,8 @@ def _leader(settings: HeadSettings, eyes: Sequence[EyeCamera]) -> EyeCamera:
         if eye.serial == settings.leader:
             return eye
     raise CameraSettingsInvalid(
-        f"camera.toml names {settings.leader} as the leader, which is no camera of this head.",
+        f"camera.toml names {settings.leader} as the leader, but it is not one of this"
+        " rig's cameras.",
         f"Its cameras are {' and '.join(eye.serial for eye in eyes)}.",
     )
 
@@ -194,5 +199,5 @@ def _slow(eye: EyeCamera) -> list[str]:
     """Warn about USB 2, which works but is slower."""
     if eye.speed is LinkSpeed.UNKNOWN or eye.speed.is_usb3:
         return []
-    sentence = f"{eye.serial} is in a USB 2 port or on a USB 2 cable: each picture takes longer."
+    sentence = f"{eye.serial} is on a USB 2 port or cable, so each photo takes longer."
     return [sentence]

@@ -21,10 +21,10 @@ from fieldcam.values import ImageU8, PixelFormat, RawPair
 TOLERANCE_NS = 10_000_000
 """Well above the clock latching error on a busy bus, and well below the time between exposures."""
 WORDS = {
-    Carrying.TWO_DEVICES: "one eye's",
-    Carrying.SIDE_BY_SIDE: "both eyes' side by side",
-    Carrying.STACKED: "both eyes' one above the other",
-    Carrying.ALTERNATING: "the left and the right eye's in turn",
+    Carrying.TWO_DEVICES: "a single view",
+    Carrying.SIDE_BY_SIDE: "a side-by-side pair",
+    Carrying.STACKED: "a stacked pair",
+    Carrying.ALTERNATING: "alternating left and right views",
 }
 """A description of each layout's images."""
 
@@ -109,7 +109,9 @@ class Joined(Pairing):
         # Each half of a Bayer mosaic must start with the same color.
         step = 2 if both.pixel_format in (PixelFormat.RGB8, PixelFormat.MONO8) else 4
         if length % step:
-            raise CameraUnsupported(f"A picture of two eyes cannot be {length} pixels long.")
+            raise CameraUnsupported(
+                f"An image of {length} pixels cannot be split into a stereo pair."
+            )
         left, right = np.split(both.image, 2, self._axis)
         return EyePair(replace(both, image=left), replace(both, image=right))
 
@@ -168,8 +170,8 @@ def layout_doubt(carrying: Carrying, size_px: tuple[int, int], sources: int) -> 
         return None
     width_px, height_px = size_px
     return (
-        f"Pictures of {width_px} x {height_px} pixels are taken for {WORDS[carrying]}, but look"
-        f" like {WORDS[looks_like]}: check `layout` in camera.toml."
+        f"Images of {width_px} x {height_px} pixels are treated as {WORDS[carrying]} but"
+        f" look like {WORDS[looks_like]}. Check `layout` in camera.toml."
     )
 
 
@@ -180,8 +182,8 @@ def raw_pair(
     left, right = pair.left, pair.right
     if (left.image.shape, left.pixel_format) != (right.image.shape, right.pixel_format):
         raise PairMismatch(
-            "Left and right camera send pictures of different size or pixel format.",
-            "Set both alike.",
+            "The left and right cameras send images of different sizes or pixel formats.",
+            "Give both cameras the same settings.",
         )
     return RawPair(
         left=left.image,

@@ -49,7 +49,7 @@ def for_aiming(features: NodeMap, line: str, exposure_us: float) -> list[Adjustm
         MissingFeatureError: If the camera lacks a needed feature.
     """
     if not line:
-        raise FeatureRefused("The head fires its flash by itself.")
+        raise FeatureRefused("The rig fires its flash on its own.")
     at = ("LineSelector", line)
     if has(features, at[0]):
         adjust(features, [Adjustment(*at, need=Need.MUST)])

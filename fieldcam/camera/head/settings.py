@@ -102,15 +102,15 @@ def parse_settings(content: bytes, name: str) -> HeadSettings:
     try:
         given = tomllib.loads(content.decode())
     except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise _refused(name, f"is no proper TOML ({error})") from error
+        raise _refused(name, f"is not valid TOML ({error})") from error
     values: dict[str, Any] = {}
     for key, value in given.items():
         if key not in _KEYS:
-            raise _refused(name, f"has {key}, which is none of {', '.join(_KEYS)}")
+            raise _refused(name, f"has the unknown key {key}. Valid keys are {', '.join(_KEYS)}")
         reader = _KEYS[key]
         found = reader.read(value)
         if found is None:
-            raise _refused(name, f"gives {key} as {value!r}, where {reader.wanted} is needed")
+            raise _refused(name, f"sets {key} to {value!r}, but it must be {reader.wanted}")
         values[key] = found
     if "feature_file" in values:  # A relative path is relative to camera.toml.
         values["feature_file"] = Path(name).parent / values["feature_file"]
@@ -184,13 +184,13 @@ _KEYS: Mapping[str, _Key] = {
 
 def _consistent(settings: HeadSettings, name: str) -> HeadSettings:
     if settings.right is not None and settings.left is None:
-        raise _refused(name, "names the right camera and not the left one")
+        raise _refused(name, "names the right camera but not the left")
     if settings.left is not None and settings.left == settings.right:
-        raise _refused(name, f"names {settings.left} as the left and as the right camera")
+        raise _refused(name, f"names {settings.left} as both the left and the right camera")
     if (wrong := _both_ways(settings)) is not None:
-        raise _refused(name, f"gives {settings.strobe_line} as strobe_line and as {wrong}")
+        raise _refused(name, f"uses {settings.strobe_line} as both strobe_line and {wrong}")
     if settings.has_one_camera and settings.right is not None:
-        raise _refused(name, f"names a right camera, and the layout {settings.layout} has one only")
+        raise _refused(name, f"names a right camera, but the {settings.layout} layout has only one")
     return settings
 
 
@@ -202,4 +202,4 @@ def _both_ways(settings: HeadSettings) -> str | None:
 
 
 def _refused(name: str, what: str) -> CameraSettingsInvalid:
-    return CameraSettingsInvalid(f"{name} {what}.", "docs/camera.md shows a whole file.")
+    return CameraSettingsInvalid(f"{name} {what}.", "See docs/camera.md for a complete example.")

@@ -180,11 +180,11 @@ def _fault(block: _Block, trailer: Trailer) -> str | None:
     """Return the reason why a block is incomplete, or None if it is complete."""
     image = block.leader.image
     if trailer.status != GencpStatus.OK:
-        return f"was given up by the camera: {describe(trailer.status)}"
+        return f"was aborted by the camera: {describe(trailer.status)}"
     if trailer.valid_bytes > block.received:
-        return f"came with {block.received} of {trailer.valid_bytes} bytes"
+        return f"arrived with {block.received} of {trailer.valid_bytes} bytes"
     if image is not None and image.size_bytes > trailer.valid_bytes:
-        return f"holds only {trailer.valid_bytes} of {image.size_bytes} bytes"
+        return f"has only {trailer.valid_bytes} of {image.size_bytes} bytes"
     if image is not None and trailer.height_px is not None and trailer.height_px < image.height_px:
-        return f"holds only {trailer.height_px} of {image.height_px} rows"
+        return f"has only {trailer.height_px} of {image.height_px} rows"
     return None

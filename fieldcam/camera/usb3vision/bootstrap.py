@@ -69,7 +69,9 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
     command_bytes, ack_bytes = read_u32(registers, sbrm + 0x14), read_u32(registers, sbrm + 0x18)
     for length, overhead in ((command_bytes, WRITE_OVERHEAD_BYTES), (ack_bytes, HEADER_BYTES)):
         if length < overhead + 4:
-            raise CameraUnsupported(f"The camera says that its packets hold {length} bytes.")
+            raise CameraUnsupported(
+                f"The camera reports an implausible packet size of {length} bytes."
+            )
     limits = ChannelLimits(
         min(command_bytes, _MAX_PACKET_BYTES),
         min(ack_bytes, _MAX_PACKET_BYTES),
@@ -88,7 +90,9 @@ def read_sirm(registers: Registers, address: int) -> Sirm:
     """Read the SIRM, which must be repeated after any change to the image size."""
     alignment_log2 = read_u32(registers, address) >> 24
     if alignment_log2 > _MAX_ALIGNMENT_LOG2:
-        raise CameraUnsupported(f"The camera aligns its transfers to 2^{alignment_log2} bytes.")
+        raise CameraUnsupported(
+            f"The camera reports an implausible transfer alignment of 2^{alignment_log2} bytes."
+        )
     return Sirm(
         1 << alignment_log2,
         read_u64(registers, address + 0x08),

@@ -146,7 +146,7 @@ class ControlChannel:
         command = partial(pack_read, address=address, length=length)
         ack = self._transact(command, HEADER_BYTES + length, ATTEMPTS)
         if ack.status != GencpStatus.OK or len(ack.payload) != length:
-            raise _refusal(ack, f"to give {length} bytes at 0x{address:X}")
+            raise _refusal(ack, f"to read {length} bytes at 0x{address:X}")
         return ack.payload
 
     def _transact(self, command: Callable[[int], bytes], ack_bytes: int, attempts: int) -> Ack:
@@ -175,7 +175,8 @@ class ControlChannel:
             return ack
         self._fell_silent = self._fell_silent or attempts == ATTEMPTS
         raise CameraSilent(
-            f"The camera answered none of {number_of(attempts, 'attempt')}.", "Plug it in again."
+            f"The camera did not respond after {number_of(attempts, 'attempt')}.",
+            "Unplug and reconnect it.",
         ) from faults[-1]
 
     def _attempt(self, packet: bytes, ack_bytes: int) -> Ack:
@@ -215,7 +216,7 @@ class ControlChannel:
 def _check_range(address: int, length: int) -> None:
     """Validate an address range, which a camera's feature file can compute freely."""
     if address < 0 or length < 0 or address + length > _MEMORY_END:
-        raise CameraRefused(f"No camera has {length} bytes at {address:#x}.")
+        raise CameraRefused(f"Invalid register range: {length} bytes at {address:#x}.")
 
 
 def _whole_words(length: int) -> int:
@@ -225,7 +226,7 @@ def _whole_words(length: int) -> int:
 
 def _refusal(ack: Ack, what: str) -> CameraRefused:
     if ack.status == GencpStatus.OK:
-        return CameraRefused(f"The camera was asked {what} and gave {len(ack.payload)}.")
+        return CameraRefused(f"The camera was asked {what} but returned {len(ack.payload)}.")
     leaf = _BadAlignment if ack.status == GencpStatus.BAD_ALIGNMENT else CameraRefused
     why = describe(ack.status)
     return leaf(f"The camera refused {what}: {why}.", why=why)

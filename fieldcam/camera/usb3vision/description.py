@@ -54,7 +54,7 @@ def describe(
     for entry in entries:
         try:
             document = load_feature_file(fetch_description(registers, entry, cache))
-            older = f"An older description is used: {troubles[0].message}" if troubles else ""
+            older = f"Using an older description: {troubles[0].message}" if troubles else ""
             return Description(document, older)
         except (CameraUnsupported, CameraRefused, FeatureFileInvalid) as error:
             troubles.append(error)
@@ -69,17 +69,19 @@ def _given(path: Path, trouble: FieldcamError) -> Description:
         document = load_feature_file(read_foreign(path, FEATURES))
     except BadInput as error:
         raise CameraUnsupported(
-            f"{trouble.message} The one that camera.toml names cannot be read either:"
+            f"{trouble.message} The feature file named in camera.toml is also unreadable:"
             f" {error.message}",
             error.hint,
         ) from error
-    return Description(document, f"{path.name} is used: {trouble.message}")
+    return Description(document, f"Using {path.name}: {trouble.message}")
 
 
 def fetch_description(registers: Registers, entry: ManifestEntry, cache: Path) -> bytes:
     """Return an entry's raw file, raising UnsupportedCameraError if its size is implausible."""
     if not 1 <= entry.length <= FEATURES.most_bytes:
-        raise CameraUnsupported(f"The camera's description has {entry.length} bytes.")
+        raise CameraUnsupported(
+            f"The camera reports an implausible description size of {entry.length} bytes."
+        )
     content = _kept(entry, cache)
     if content is None:
         content = registers.read(entry.address, entry.length)

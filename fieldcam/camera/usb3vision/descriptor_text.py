@@ -68,8 +68,8 @@ _TEXTS: Mapping[int, tuple[int, Callable[[bytes], str]]] = {
     _ASSOCIATION: (
         8,
         lambda raw: (
-            f"  association of {number_of(raw[3], 'interface')} from {raw[2]} on, "
-            f"class {_kind(raw, 4)}"
+            f"  association of {number_of(raw[3], 'interface')} starting at {raw[2]}, class"
+            f" {_kind(raw, 4)}"
         ),
     ),
     INTERFACE: (

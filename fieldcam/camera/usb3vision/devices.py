@@ -168,4 +168,4 @@ def claim_attached(camera: AttachedCamera, backend: IBackend | None = None) -> U
     for device, interfaces in attached(backend):
         if (device.bus, device.address) == (camera.bus, camera.address):
             return UsbLink(device, interfaces)
-    raise CameraUnplugged("The camera is gone.", "Check its cable at both ends.")
+    raise CameraUnplugged("The camera was disconnected.", "Check its cable at both ends.")

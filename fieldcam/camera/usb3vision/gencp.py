@@ -98,7 +98,7 @@ def describe(status: int) -> str:
     try:
         words = GencpStatus(status).name.lower().replace("_", " ")
     except ValueError:
-        words = "a status of its own"
+        words = "unknown status"
     return f"{words} (0x{status:04X})"
 
 

@@ -53,7 +53,9 @@ def read_manifest(registers: Registers, address: int) -> tuple[ManifestEntry, ..
     """Read the camera's one or more manifest entries."""
     count = read_u64(registers, address)
     if not 1 <= count <= MAX_ENTRIES:
-        raise CameraUnsupported(f"The camera says that it has {count} description files.")
+        raise CameraUnsupported(
+            f"The camera reports an implausible number of description files: {count}."
+        )
     return tuple(
         parse_entry(registers.read(address + 8 + index * _ENTRY.size, _ENTRY.size))
         for index in range(count)

@@ -46,7 +46,7 @@ def decode(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
     coding = CODINGS.get(info.pixel_format)
     if coding is None:
         raise CameraUnsupported(
-            f"The camera's pixel format 0x{info.pixel_format:08X} is unknown.",
+            f"The camera's pixel format 0x{info.pixel_format:08X} is not supported.",
             "Set PixelFormat to one of the 8-bit Bayer formats.",
         )
     pixels = coding.to_8_bits(_rows(frame.payload, info))
@@ -58,8 +58,8 @@ def decode(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
 def _rows(payload: Bytes, info: ImageInfo) -> Rows:
     if not info.size_bytes or info.row_bits % 8:
         raise CameraUnsupported(
-            f"The camera sends pictures of {info.width_px} x {info.height_px} pixels, "
-            "whose rows do not end with a byte.",
+            f"The camera sends images of {info.width_px} x {info.height_px} pixels, whose"
+            " rows do not end on a byte boundary.",
             "Set Width to a multiple of 8.",
         )
     row_bytes = info.row_bits // 8

@@ -172,7 +172,7 @@ class UsbEndpoint:
         with usb_faults():
             count = self.device.write(self.address, data, _milliseconds(timeout_s))
         if count < len(data):
-            raise TransferTimeout(f"The camera took {count} of {len(data)} bytes in time.")
+            raise TransferTimeout(f"The camera accepted only {count} of {len(data)} bytes in time.")
 
     def read(self, into: Bytes, timeout_s: float) -> int:
         """Receive one transfer into a buffer and return its length."""
@@ -248,7 +248,7 @@ def _busy(device: usb.core.Device, busy: CameraBusy) -> CameraBusy:
     holder = None
     if device.bus is not None and device.address is not None:
         holder = holder_of(device.bus, device.address)
-    return busy if holder is None else CameraBusy(f"The camera is held by {holder}.", busy.hint)
+    return busy if holder is None else CameraBusy(f"The camera is in use by {holder}.", busy.hint)
 
 
 def link_speed(device: usb.core.Device) -> LinkSpeed:

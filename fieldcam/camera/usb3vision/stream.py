@@ -95,13 +95,13 @@ class ImageStream:
             if assembler.in_block:
                 left_s = max(left_s, MID_FRAME_S)
             elif left_s <= 0:
-                raise CaptureTimeout(f"The camera sent no picture within {timeout_s:g} s.")
+                raise CaptureTimeout(f"The camera sent no image within {timeout_s:g} s.")
             outcome = self._step(assembler, left_s)
             if isinstance(outcome, UsbFrame):
                 self._faults = 0
                 return outcome
             if outcome is not None:
-                raise FrameIncomplete(f"The picture {outcome.reason}.", "Take it again.")
+                raise FrameIncomplete(f"The image {outcome.reason}.", "Retake the photo.")
 
     def flush(self) -> int:
         """Discard the frames that have already arrived, and return their number.
@@ -133,7 +133,7 @@ class ImageStream:
         try:
             count = self._pipe.read(assembler.window(), timeout_s)
         except TransferTimeout:
-            return assembler.abandon("stopped in the middle")
+            return assembler.abandon("stopped partway")
         except TransferFault as fault:
             spoiled = assembler.abandon(f"was cut off. {fault.message.rstrip('.')}")
             self._recover(fault)

@@ -49,9 +49,11 @@ class TransferPlan:
 def plan_transfers(sirm: Sirm, largest_transfer: int = MAX_TRANSFER_BYTES) -> TransferPlan:
     """Plan a block's transfers, raising UnsupportedCameraError for implausible sizes."""
     if not 1 <= sirm.payload_bytes <= MAX_PAYLOAD_BYTES:
-        raise CameraUnsupported(f"The camera wants to send pictures of {sirm.payload_bytes} bytes.")
+        raise CameraUnsupported(
+            f"The camera reports an unsupported image size of {sirm.payload_bytes} bytes."
+        )
     if max(sirm.leader_bytes, sirm.trailer_bytes) > _MAX_LEADER_BYTES:
-        raise CameraUnsupported("The camera wants to send more about a picture than can be.")
+        raise CameraUnsupported("The camera reports an implausibly large leader or trailer.")
     unit = max(sirm.alignment_bytes, MAX_PACKET_BYTES)
     payload = max(unit, largest_transfer - largest_transfer % unit)
     count, rest = divmod(sirm.payload_bytes, payload)

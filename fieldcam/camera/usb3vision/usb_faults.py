@@ -38,27 +38,27 @@ _USBFS_MEMORY = "/sys/module/usbcore/parameters/usbfs_memory_mb"
 _CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
     errno.ENODEV: (
         CameraUnplugged,
-        "The camera is gone.",
-        "Check its cable at both ends; if it went at a flash, its power supply.",
+        "The camera was disconnected.",
+        "Check its cable at both ends. If this happened at a flash, check its power supply.",
     ),
     errno.EACCES: (
         CameraForbidden,
-        "You may not use the camera on this machine.",
-        f"Put this line into {UDEV_RULE_PATH}: {UDEV_RULE} - then run `sudo udevadm control "
-        "--reload` and plug the camera in again.",
+        "You do not have permission to use the camera.",
+        f"Add this line to {UDEV_RULE_PATH}: {UDEV_RULE} - then run `sudo udevadm control"
+        " --reload` and reconnect the camera.",
     ),
-    errno.EBUSY: (CameraBusy, "Another program holds the camera.", "Close it and try again."),
+    errno.EBUSY: (CameraBusy, "Another program is using the camera.", "Close it and try again."),
     errno.ENOMEM: (
         UsbMemoryShort,
-        "The kernel grants no more memory for USB transfers.",
+        "The kernel's memory limit for USB transfers was reached.",
         f"Run: echo 256 | sudo tee {_USBFS_MEMORY}",
     ),
     errno.ETIMEDOUT: (TransferTimeout, "The camera sent nothing in time.", ""),
-    errno.EPIPE: (EndpointStalled, "The camera halted a transfer.", "Take the picture again."),
+    errno.EPIPE: (EndpointStalled, "The camera halted a transfer.", "Retake the photo."),
     errno.EOVERFLOW: (
         TransferOverflow,
-        "The camera sent more than was asked for.",
-        "Take the picture again.",
+        "The camera sent more data than was requested.",
+        "Retake the photo.",
     ),
 }
 _LINK = (LinkFault, "The USB link reported an error.", "Use a shorter cable or another port.")
