@@ -70,9 +70,9 @@ class Arrived:
         if self.refused:
             others = len(self.refused) - 1
             more = f" and {number_of(others, 'other')}" if others else ""
-            said.append(f"row {self.refused[0]}{more}: none that fieldcam writes")
+            said.append(f"row {self.refused[0]}{more}: invalid")
         if awaited := self.rows[Arrival.AWAITED]:
-            said.append(f"{number_of(awaited, 'row')}: what they rest on is not here")
+            said.append(f"{number_of(awaited, 'row')}: referenced rows are missing")
         return "; ".join(said)
 
 

@@ -34,7 +34,7 @@ def _numbered(data: Path) -> Iterator[tuple[int, Path]]:
     try:
         members = list(folder.iterdir()) if folder.is_dir() else []
     except OSError as error:
-        raise StorageError(f"{folder} cannot be read: {error.strerror}.") from error
+        raise StorageError(f"Cannot read {folder}: {error.strerror}.") from error
     for path in members:
         if match := NUMBERED.fullmatch(path.name):
             yield int(match[1]), path

@@ -60,7 +60,7 @@ def read_back(saved: SavedCapture) -> CaptureContent:
     try:
         return CaptureContent(facts, saved.left.read_bytes(), saved.right.read_bytes())
     except OSError as error:
-        raise StorageError(f"Capture {saved.key} cannot be read back: {error}.") from error
+        raise StorageError(f"Cannot read capture {saved.key}: {error}.") from error
 
 
 def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
@@ -71,8 +71,8 @@ def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
 def _image(eye: str, name: str, content: bytes, decode: Decode) -> ImageU8:
     if sha256(content).hexdigest() != name.partition(".")[0]:
         raise ImageUnreadable(
-            f"The {eye} image of this picture is damaged: its file is not what was saved.",
-            "Import the original again, or copy it back from another copy of the data folder.",
+            f"The {eye} image of this photo is corrupted: its checksum does not match.",
+            "Import the original again, or restore it from a copy of the data folder.",
         )
     return decode(content, name)
 
@@ -82,7 +82,7 @@ def refuse_other_kind(folder: DataFolder, simulated: bool) -> None:
     if simulated != (folder.kind is DataKind.SIMULATED):
         raise StorageError(
             f"{folder.path} is for {folder.kind} captures only.",
-            "Name another folder with --data.",
+            "Choose another folder with --data.",
         )
 
 

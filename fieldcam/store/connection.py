@@ -92,7 +92,7 @@ def check_disk(folder: Path) -> None:
 def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Database:
     """Open a read-only connection, which also works on a read-only disk."""
     if not path.is_file():
-        raise StorageError(f"There is no database at {path}.", "Check the data folder's name.")
+        raise StorageError(f"There is no database at {path}.", "Check the path of the data folder.")
     with storage_errors(path):
         try:
             return _open_to_read(path, "mode=ro", busy_timeout_s)
@@ -186,7 +186,7 @@ def refuse_foreign(database: Database, path: Path) -> None:
     (tables,) = database.execute("SELECT count(*) FROM sqlite_schema").fetchone()
     if owner not in (0, APPLICATION_ID) or (owner == 0 and tables):
         raise StorageError(
-            f"{path} is not a database of fieldcam.", "Name another folder with --data."
+            f"{path} is not a fieldcam database.", "Choose another folder with --data."
         )
 
 
@@ -202,7 +202,7 @@ def _make_durable(database: Database, path: Path) -> None:
     for pragma, wanted in (("synchronous", _FULL), ("foreign_keys", 1)):
         database.execute(f"PRAGMA {pragma}={wanted}")
         if database.execute(f"PRAGMA {pragma}").fetchone()[0] != wanted:
-            raise StorageError(f"SQLite does not take the setting {pragma} for {path}.")
+            raise StorageError(f"SQLite did not accept the {pragma} setting for {path}.")
 
 
 def _waited_for(connection: sqlite3.Connection, sql: str, busy_timeout_s: float) -> object:
@@ -242,7 +242,7 @@ _NO_SHARED_MEMORY = (
 def _no_log(path: Path) -> StorageError:
     """Return the error for a disk without WAL support, such as some network drives."""
     return StorageError(
-        f"The disk of {path} cannot keep SQLite's write-ahead log.",
+        f"The disk that holds {path} does not support SQLite's write-ahead log.",
         "Use a data folder on a local disk that is formatted for Linux (ext4).",
     )
 
@@ -252,33 +252,35 @@ def _explained(path: Path, error: sqlite3.DatabaseError) -> StorageError | None:
     code = getattr(error, "sqlite_errorcode", 0)
     family = code & 0xFF
     if family == sqlite3.SQLITE_FULL or (family == sqlite3.SQLITE_IOERR and _no_room(path)):
-        return StorageFull(f"No room is left to write {path}.", "Free some space and try again.")
+        return StorageFull(
+            f"Cannot write {path}: the disk is full.", "Free some space and try again."
+        )
     if code in _NO_SHARED_MEMORY or family == sqlite3.SQLITE_PROTOCOL:
         return _no_log(path)
     if family in _DAMAGED:
         return damaged(path)
     if family in _UNWRITABLE:
         return StorageError(
-            f"{path} cannot be written.",
+            f"Cannot write {path}.",
             "Check the data folder's owner and that its disk is not read-only.",
         )
     if family in _BUSY:
-        return StorageBusy(f"Another program keeps {path} locked.", "Close it and try again.")
+        return StorageBusy(f"Another program has locked {path}.", "Close it and try again.")
     if any(sign in str(error) for sign in _DAMAGED_TEXTS):
         return StorageDamaged(
-            f"A row of the database {path} is damaged.", "`fieldcam recover` finds and mends it."
+            f"A row in the database {path} is corrupted.", "Run `fieldcam recover` to repair it."
         )
     if family == sqlite3.SQLITE_IOERR:
-        return StorageError(f"The disk gave an error while {path} was used.", "Check the disk.")
+        return StorageError(f"A disk error occurred while accessing {path}.", "Check the disk.")
     return None
 
 
 def damaged(path: Path) -> StorageDamaged:
     """Return the error for a database with corrupted pages."""
     return StorageDamaged(
-        f"The database {path} is damaged.",
-        "`fieldcam recover` keeps it as it is, and makes a new one of what can be read and of the"
-        " pictures.",
+        f"The database {path} is corrupted.",
+        "Run `fieldcam recover`. It keeps the old file and builds a new one from the"
+        " readable rows and the photos.",
     )
 
 

@@ -33,7 +33,8 @@ def check_here(*images: Path) -> None:
     for image in images:
         if not image.exists() and (places := images_elsewhere(image.parents[2]).get(image.name)):
             raise ImageElsewhere(
-                f"This picture is kept at {' and in '.join(places)}.", "Its sizes are here."
+                f"This photo is stored at {' and in '.join(places)}.",
+                "Its sizes are still available here.",
             )
 
 

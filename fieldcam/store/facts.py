@@ -83,7 +83,7 @@ def load_facts(content: bytes) -> CaptureFacts:
     try:
         return _load(json.loads(content))
     except (KeyError, TypeError, AttributeError, RecursionError) as error:
-        raise ValueError("these are no facts of a capture") from error
+        raise ValueError("not a capture sidecar") from error
 
 
 def all_facts(objects: Objects) -> Iterator[CaptureFacts]:
@@ -110,7 +110,7 @@ def readable_facts(objects: Objects) -> Iterator[CaptureFacts]:
 
 def _load(document: Mapping[str, Any]) -> CaptureFacts:
     if document["schema"] != SCHEMA:
-        raise ValueError("these facts are of a form unknown here")
+        raise ValueError("unsupported sidecar schema")
     shutter, visit, block = document["shutter"], document["visit"], document["block"]
     position = document.get("position")  # Missing in older sidecars.
     return CaptureFacts(

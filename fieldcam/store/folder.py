@@ -34,7 +34,7 @@ def database_in(path: Path) -> Path:
     found = _read_marker(path / MARKER_NAME) or {}
     name = found.get("database", DATABASE_NAME)
     if not isinstance(name, str) or Path(name).name != name:
-        raise StorageError(f"{path / MARKER_NAME} names no database.", _MAKE_ANEW)
+        raise StorageError(f"{path / MARKER_NAME} has an invalid database name.", _MAKE_ANEW)
     return path / name
 
 
@@ -43,8 +43,8 @@ def data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path:
     path = data_path_if_any(option, kind)
     if path is None:
         raise StorageError(
-            "This user has no home folder to keep data in.",
-            f"Name a folder with --data or {DATA_VARIABLE}.",
+            "This user has no home folder for the data.",
+            f"Specify a folder with --data or {DATA_VARIABLE}.",
         )
     return _no_file(path)
 
@@ -76,8 +76,8 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
         write_durably(path / MARKER_NAME, content)
     elif found is not kind:
         raise StorageError(
-            f"{path} holds {found} captures and takes no {kind} ones.",
-            "Name another folder with --data.",
+            f"{path} holds {found} captures and cannot store {kind} ones.",
+            "Choose another folder with --data.",
         )
     return DataFolder(path, kind)
 
@@ -96,7 +96,11 @@ def known_data_folder(path: Path) -> DataFolder:
     found = kind_of(path)
     if found is None:
         demo = demo_beside(path)
-        other = f"The demo's is {demo}: name it" if any(demo.glob(MARKER_NAME)) else "Name another"
+        other = (
+            f"The demo data is in {demo}. Select it"
+            if any(demo.glob(MARKER_NAME))
+            else "Choose another folder"
+        )
         raise StorageError(f"There is no data folder at {path}.", f"{other} with --data.")
     return DataFolder(path, found)
 
@@ -107,10 +111,10 @@ def check_marker(path: Path) -> None:
         return
     database = " and a database" if any(path.glob("*.db")) else ""
     raise StorageError(
-        f"{path} holds pictures{database}, but no {MARKER_NAME}, the file that says which kind they"
-        " are.",
-        "If the folder was copied, copy this file too; if it is lost, `fieldcam recover` makes it"
-        " anew.",
+        f"{path} contains photos{database} but no {MARKER_NAME}, which records whether they"
+        " are real or simulated.",
+        "If you copied the folder, copy this file too. If it is lost, run `fieldcam"
+        " recover` to recreate it.",
     )
 
 
@@ -128,20 +132,20 @@ def _folder(named: Path) -> Path:
             return path.parent if database_in(path.parent) == path else _no_file(path)
         return _no_file(path)
     except RuntimeError as error:  # Python raises this for symlink loops.
-        raise BadInput(f"{named} is a link that leads to itself.") from error
+        raise BadInput(f"{named} is a symbolic link loop.") from error
     except OSError as error:
-        raise BadInput(f"{named} cannot be used: {error.strerror}.") from error
+        raise BadInput(f"Cannot use {named}: {error.strerror}.") from error
 
 
 def _no_file(path: Path) -> Path:
     with suppress(PermissionError):  # Later reads and writes report this.
         there = next(each for each in (path, *path.parents) if each.exists())
         if not there.is_dir():
-            raise StorageError(f"{there} is a file, not a folder.", "Name a folder with --data.")
+            raise StorageError(f"{there} is a file, not a folder.", "Specify a folder with --data.")
     return path
 
 
-_MAKE_ANEW = "Delete it, then `fieldcam recover` makes it anew."
+_MAKE_ANEW = "Delete it, then run `fieldcam recover` to recreate it."
 
 
 def _read_marker(marker: Path) -> dict[str, object] | None:
@@ -150,9 +154,9 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise StorageError(f"{marker} cannot be read: {error.strerror}.") from error
+        raise StorageError(f"Cannot read {marker}: {error.strerror}.") from error
     except ValueError as error:
-        raise StorageError(f"{marker} cannot be read: {error}.", _MAKE_ANEW) from error
+        raise StorageError(f"Cannot read {marker}: {error}.", _MAKE_ANEW) from error
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
-        raise StorageError(f"{marker} does not say what kind of data its folder holds.", _MAKE_ANEW)
+        raise StorageError(f"{marker} does not specify a valid kind of data.", _MAKE_ANEW)
     return content

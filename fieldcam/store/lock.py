@@ -26,9 +26,10 @@ class FolderLock:
         except OSError as error:
             if error.errno in (errno.EROFS, errno.EACCES, errno.EPERM):
                 raise StorageError(
-                    f"{path} cannot be written: {error.strerror}.",
-                    "Check the data folder's owner and that its disk is not read-only;"
-                    " `fieldcam follow`, `growth`, `evaluate` and `export` look at it as it is.",
+                    f"Cannot write {path}: {error.strerror}.",
+                    "Check the data folder's owner and that its disk is not read-only."
+                    " `fieldcam follow`, `growth`, `evaluate` and `export` work without"
+                    " write access.",
                 ) from error
             raise storage_error(path, error) from error
         # An exclusive lock is held for seconds at most.

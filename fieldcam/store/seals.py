@@ -56,7 +56,7 @@ def damage_sentence(found: Sequence[DamagedReading]) -> str:
         return ""
     named = "; ".join(each.picture for each in found[:_MAX_NAMED])
     more = f"; and {len(found) - _MAX_NAMED} more" if len(found) > _MAX_NAMED else ""
-    return f"Damaged readings were left out: {named}{more}."
+    return f"Corrupted results were excluded: {named}{more}."
 
 
 def sealed_document(database: Database, key: EntryId) -> str:
@@ -71,8 +71,8 @@ def sealed_document(database: Database, key: EntryId) -> str:
 def damaged(database: Database, key: EntryId) -> ReadingDamaged:
     """Return the error for a corrupted result."""
     return ReadingDamaged(
-        f"The reading of {_named(database, key).picture} is damaged.",
-        "`fieldcam recover` reads its picture again.",
+        f"The result for {_named(database, key).picture} is corrupted.",
+        "Run `fieldcam recover` to analyze the photo again.",
         key,
     )
 
@@ -103,7 +103,7 @@ def _named(database: Database, key: EntryId) -> DamagedReading:
     )
     found = rows(database, sql, key)
     if not found:
-        return DamagedReading(key, "an unknown picture")
+        return DamagedReading(key, "an unknown photo")
     row = found[0]
     tag_id = row["tag_expected"] if row["tag_id"] is None else row["tag_id"]
     day: date = datetime.fromisoformat(row["day"]).date()

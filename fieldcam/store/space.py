@@ -49,8 +49,8 @@ class Space:
         no_names_left = found.f_files > 0 and found.f_favail == 0
         if free < self._needed or no_names_left:
             raise StorageFull(
-                f"Only {free / 1e6:.0f} MB are free for {self._folder}.",
-                "Free some space before the next picture.",
+                f"Only {free / 1e6:.0f} MB is free for {self._folder}.",
+                "Free some space before taking the next photo.",
             )
 
     def set_aside(self) -> bool:

@@ -28,14 +28,19 @@ def authorized_line(key: Path, inbox: Path) -> str:
     text = read_foreign(key, PUBLIC_KEY).decode(errors="replace")
     if "PRIVATE KEY" in text:
         raise BadInput(
-            f"{key} is a private key, which never leaves its laptop.", f"Give {key}.pub instead."
+            f"{key} is a private key, which must stay on its laptop.", f"Use {key}.pub instead."
         )
     found = _KEY.fullmatch(text)
     if found is None:
-        raise BadInput(f"{key} is no public key of ssh.", "`ssh-keygen -t ed25519` makes one.")
+        raise BadInput(
+            f"{key} is not an SSH public key.", "Create one with `ssh-keygen -t ed25519`."
+        )
     folder = str(inbox.absolute())
     if '"' in folder or "\\" in folder or not folder.isprintable():
-        raise BadInput(f"{inbox} cannot stand in authorized_keys.", "Give it a plainer name.")
+        raise BadInput(
+            f"The path {inbox} cannot be used in authorized_keys.",
+            "Choose one without quotes, backslashes or control characters.",
+        )
     command = shlex.join([RRSYNC, *_ONLY, folder])
     comment = "".join(c for c in found["comment"] or "" if c.isprintable())
     return f'restrict,command="{command}" {found["kind"]} {found["key"]} {comment}'.rstrip()

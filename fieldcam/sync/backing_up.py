@@ -59,7 +59,7 @@ def back_up(folder: DataFolder, database: Database, target: Path) -> Iterator[tu
     if left:
         raise StorageDamaged(
             f"{number_of(len(left), 'file')} could not be copied.",
-            "`fieldcam verify` names what is missing or changed here.",
+            "Run `fieldcam verify` to list the missing or changed files.",
         )
 
 
@@ -69,7 +69,7 @@ def not_in_copy(folder: DataFolder, database: Database, target: Path) -> tuple[N
     rows, belong = (named_files(database), owners(database)) if gone else ({}, {})
     return tuple(
         NotCopied(
-            belongs_to=belong.get(rows.get(name), "no picture"),
+            belongs_to=belong.get(rows.get(name), "no photo"),
             held_at=tuple(place for place in places if place != str(target)),
             was_there=str(target) in places,
         )

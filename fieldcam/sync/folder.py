@@ -82,7 +82,7 @@ class FolderTransport:
             yield
         except StorageFull as error:
             raise TargetFull(
-                f"No room is left in {self.folder}.", "Free some space there and try again."
+                f"{self.folder} is full.", "Free some space there and try again."
             ) from error
 
     def _files(self, top: Path) -> Iterator[tuple[str, int]]:
@@ -113,14 +113,16 @@ def _keep(source: Path, target: Path) -> bool:
             return True
         target.unlink()
         if is_whole(source):
-            raise OSError(errno.EIO, "what was written there reads back as something else")
+            raise OSError(errno.EIO, "the data read back differs from the data written")
     return False
 
 
 def _check_inside(folder: Path, path: str) -> None:
     """Raise InputError if a symbolic link leads out of the untrusted folder."""
     if not (folder / path).parent.resolve().is_relative_to(folder.resolve()):
-        raise BadInput(f"{(folder / path).parent} leads out of {folder}.", "Delete this link.")
+        raise BadInput(
+            f"{(folder / path).parent} is a link that points outside {folder}.", "Delete this link."
+        )
 
 
 def _take(source: Path, target: Path) -> bool:

@@ -19,7 +19,7 @@ from fieldcam.sync.names import LogName, is_object
 from fieldcam.values import DataKind, EntryId
 
 FORM = 1
-DAMAGED = "it is damaged: its content is not what its name says"
+DAMAGED = "it is corrupted: its checksum does not match"
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 
 
@@ -64,9 +64,9 @@ def header_of(content: bytes) -> LogHeader:
     try:
         header = msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
     except _UNREADABLE as error:
-        raise RowsRefused("it is no file of rows") from error
+        raise RowsRefused("it is not a log file") from error
     if header.form > FORM or header.schema > SCHEMA_VERSION:
-        raise RowsRefused("a newer fieldcam wrote it: update fieldcam on this machine")
+        raise RowsRefused("it was written by a newer fieldcam; update fieldcam on this machine")
     return header
 
 
@@ -76,15 +76,17 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
         raise RowsRefused(DAMAGED)
     header = header_of(content)
     if header.data is not data:
-        raise RowsRefused(f"it holds {header.data} pictures, which are kept apart from {data} ones")
+        raise RowsRefused(
+            f"it contains {header.data} photos, which cannot be mixed with {data} ones"
+        )
     try:
         rows = _decode_rows(content.partition(b"\n")[2], header.schema)
     except _UNREADABLE as error:
-        raise RowsRefused("it holds something else than rows") from error
+        raise RowsRefused("it contains invalid records") from error
     if header.device != name.device or not _are_counted(name, rows):
-        raise RowsRefused("its rows are not those that its name says")
+        raise RowsRefused("its records do not match its file name")
     if not all(is_object(each) for row in rows for each in row.objects):
-        raise RowsRefused("it names files that no data folder has")
+        raise RowsRefused("it references invalid file names")
     return RowBatch(name.path, name.device, rows)
 
 

@@ -40,7 +40,7 @@ class ObjectStoreTransport:
             from obstore.store import S3Store
         except ImportError as error:
             raise ExtraMissing(
-                "Object stores need a part of fieldcam that is not installed.",
+                "Syncing to an object store requires the s3 extra, which is not installed.",
                 "Install it with `pip install 'fieldcam[s3]'`.",
             ) from error
         with _remote_errors():
@@ -122,17 +122,19 @@ def _remote_errors() -> Iterator[None]:
         yield
     except (FileNotFoundError, GenericError) as error:
         if isinstance(error, FileNotFoundError) or "NoSuchBucket" in str(error):
-            raise RemoteError("There is no such bucket.", "Make it, or check its name.") from error
+            raise RemoteError(
+                "The bucket does not exist.", "Create it, or check its name."
+            ) from error
         if any(sign in str(error) for sign in _NO_KEYS):
             raise RemoteError(
-                "The object store's keys are not set.",
+                "The object store credentials are not set.",
                 "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
             ) from error
         raise RemoteUnreachable(
-            "The object store cannot be reached.", "Check the network and AWS_ENDPOINT_URL."
+            "Cannot reach the object store.", "Check the network and AWS_ENDPOINT_URL."
         ) from error
     except BaseError as error:
         raise RemoteError(
-            f"The object store refused: {type(error).__name__.removesuffix('Error')}.",
-            "Check the bucket's name and the keys.",
+            f"The object store refused the request: {type(error).__name__.removesuffix('Error')}.",
+            "Check the bucket name and the credentials.",
         ) from error

@@ -37,7 +37,7 @@ from fieldcam.sync.taking import MISNAMED, UNNAMED, Taken, kind_of_tree, missing
 from fieldcam.sync.transport import Inbox
 from fieldcam.values import DataKind, EntryId
 
-NAMED_SINCE = "what came before it was named; `fieldcam office ingest` of that inbox takes it in"
+NAMED_SINCE = "data that arrived before it was named; run `fieldcam office ingest` on that inbox"
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,13 +63,13 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
     kind = kind_of(folder)
     if kind is None:
         if isinstance(inbox, FolderTransport) and folder.resolve() == inbox.folder.resolve():
-            raise BadInput(f"{folder} is the inbox.", "Give the database a folder of its own.")
+            raise BadInput(f"{folder} is the inbox.", "Put the database in a separate folder.")
         kind = kind_of_tree(inbox) or DataKind.FIELD
         open_data_folder(folder, kind, database.name)
     if database_in(folder) != database:
         raise BadInput(
-            f"{folder} is the folder of {database_in(folder).name}.",
-            "Give each office a folder of its own.",
+            f"{folder} already holds the database {database_in(folder).name}.",
+            "Use a separate folder for each office.",
         )
     with open_store(folder, kind) as store:
         yield store
@@ -114,19 +114,19 @@ def is_second(store: Store, inbox: Inbox) -> bool:
 def name_device(store: Store, beginning: str, name: str) -> EntryId:
     """Name and admit the device whose ID has this prefix, among those seen in an inbox."""
     if not beginning.strip():
-        raise BadInput("Which device is to be named?", "`fieldcam office status` lists them.")
+        raise BadInput(
+            "No device ID was given.", "Run `fieldcam office status` to list the devices."
+        )
     seen = [device for device in answers_of(store.folder.path) if device.startswith(beginning)]
     if len(seen) != 1:
         raise BadInput(
-            f"{'No device' if not seen else 'More than one device'} that brought something here"
-            f" has an id that begins with {beginning!r}.",
-            "`fieldcam office status` lists them.",
+            f"{'No device' if not seen else 'More than one device'} at this office has an"
+            f" ID that starts with {beginning!r}.",
+            "Run `fieldcam office status` to list the devices.",
         )
     for device, known in device_names(store.database).items():
         if known.casefold() == name.casefold() and device != seen[0]:
-            raise BadInput(
-                f"{device[:8]} is called {known} already.", "Give each a name of its own."
-            )
+            raise BadInput(f"Device {device[:8]} is already named {known}.", "Choose another name.")
     store.append(DeviceName(seen[0], name))
     return seen[0]
 

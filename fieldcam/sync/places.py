@@ -60,10 +60,10 @@ def memory_of(data: Path, target: str, transport: Transport) -> TargetMemory:
     if place in known or not any(known) or is_attached(Path(target)):
         return recall(data, target, place)
     raise RemoteUnreachable(
-        f"{target} is not the folder that was synced to before: its file {PLACE_FILE}"
-        " is missing or another one. Nothing was written.",
-        "Plug the stick in, or mount the disk. If it is a new one:"
-        f" `fieldcam sync {target} --forget`, then sync again.",
+        f"{target} is not the folder that was synced to before: its {PLACE_FILE} file is"
+        " missing or different. Nothing was written.",
+        f"Plug in or mount the drive. If it is a new one, run `fieldcam sync {target}"
+        " --forget` and sync again.",
     )
 
 
@@ -71,15 +71,16 @@ def check_still_there(target: str, place: str, transport: Transport) -> None:
     """Raise RemoteUnreachableError if the drive was unplugged, to avoid writing locally."""
     if place_of(transport) != place:
         raise RemoteUnreachable(
-            f"{target} went away meanwhile.", "Plug it in and sync again; what arrived stays."
+            f"{target} was disconnected during the sync.",
+            "Plug it in and sync again. The files already copied are kept.",
         )
 
 
 def _check_elsewhere(data: Path, folder: Path) -> None:
     if folder.resolve().is_relative_to(data.resolve()):
         raise BadInput(
-            f"{folder} lies in the data folder that is to be copied.",
-            "Name a folder on another disk, or on a stick.",
+            f"{folder} is inside the data folder that is being copied.",
+            "Choose a folder on another disk or a USB drive.",
         )
 
 
@@ -87,9 +88,9 @@ def check_tree(transport: Transport) -> None:
     """Raise InputError for a data folder, whose app would adopt pushed files as orphans."""
     if isinstance(transport, FolderTransport) and kind_of(transport.folder) is not None:
         raise BadInput(
-            f"{transport.folder} is a data folder, which others neither send to nor take from.",
-            f"`fieldcam --data {transport.folder} sync FOLDER` brings its pictures to a folder that"
-            " others can use.",
+            f"{transport.folder} is a data folder and cannot be used as a remote.",
+            f"Run `fieldcam --data {transport.folder} sync FOLDER` to push its photos to a"
+            " shared folder.",
         )
 
 

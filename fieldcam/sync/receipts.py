@@ -41,6 +41,6 @@ def read_receipt(path: Path) -> Receipt:
     except (BadInput, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return Receipt(refused={"": "the office's receipt cannot be read"})
     if receipt.form > FORM:
-        newer = "the office has a newer fieldcam: update fieldcam on this machine"
+        newer = "the office has a newer fieldcam; update fieldcam on this machine"
         return Receipt(refused={"": newer})
     return receipt

@@ -88,8 +88,8 @@ def send(
         except TargetFull as error:
             needed = _bytes_to_come(database, memory, there) / 1e6
             raise TargetFull(
-                f"{target} is full: {needed:,.1f} MB of pictures are still to go there.",
-                "Free some space there and sync again; what arrived stays.",
+                f"{target} is full, and {needed:,.1f} MB of photos remain to be synced.",
+                "Free some space there and sync again. The files already copied are kept.",
             ) from error
         finally:
             # If this is interrupted too, the next sync lists the remote.

@@ -85,7 +85,9 @@ def _rsync(*arguments: str, given: Iterable[str] = (), missing_ok: bool = False)
                 command, stdin=names, stdout=subprocess.PIPE, stderr=said, text=True
             )
         except FileNotFoundError as error:
-            raise ExtraMissing("rsync is not installed.", "`sudo apt install rsync`.") from error
+            raise ExtraMissing(
+                "rsync is not installed.", "Install it with `sudo apt install rsync`."
+            ) from error
         with process:
             assert process.stdout is not None
             try:
@@ -101,26 +103,30 @@ def _rsync(*arguments: str, given: Iterable[str] = (), missing_ok: bool = False)
 def _failure(status: int, said: str) -> RemoteError | TargetFull:
     """Convert an rsync failure to an error. The first line of stderr gives the cause."""
     lines = [line for line in said.splitlines() if line.strip()]
-    why = lines[0].removeprefix("rsync: ").rstrip(".!") if lines else f"rsync ended with {status}"
+    why = (
+        lines[0].removeprefix("rsync: ").rstrip(".!")
+        if lines
+        else f"rsync exited with status {status}"
+    )
     if "IDENTIFICATION HAS CHANGED" in said:
         return RemoteError(
-            "The host's key is another one than before: the office has a new machine, or another"
-            " one answers in its place.",
-            "Ask there for the new fingerprint; `ssh-keygen -R HOST` forgets the old one, and"
-            " `ssh HOST` shows the new one.",
+            "The host key has changed. Either the office has a new machine, or another"
+            " host is impersonating it.",
+            "Ask the office for the new fingerprint. `ssh-keygen -R HOST` removes the old"
+            " key, and `ssh HOST` shows the new one.",
         )
     if "Host key verification failed" in said:
         return RemoteError(
-            "The host's key is not known here.",
-            "Connect once by hand with `ssh HOST` and compare its fingerprint with the office's.",
+            "The host key is unknown.",
+            "Connect once with `ssh HOST` and compare the fingerprint with the office's.",
         )
     if _NOT_LET_IN.search(said):
         return RemoteError(
-            "The office does not let this laptop in.",
-            "Give it this laptop's public key; `fieldcam office authorize` there admits it.",
+            "The office denied access to this laptop.",
+            "Send it this laptop's public key, and run `fieldcam office authorize` there.",
         )
     if "No space left" in said:
-        return TargetFull("No room is left at the other end.", "Free some space there.")
+        return TargetFull("The remote is full.", "Free some space there.")
     if status in _LOST and not _REFUSED.search(said):
-        return RemoteUnreachable(f"The other end cannot be reached: {why}.", "Sync again later.")
-    return RemoteError(f"The other end refused: {why}.", "Ask whoever looks after it.")
+        return RemoteUnreachable(f"Cannot reach the remote: {why}.", "Sync again later.")
+    return RemoteError(f"The remote refused the request: {why}.", "Contact its administrator.")

@@ -37,9 +37,9 @@ AT_ONCE = 20
 MAX_ASKED = 5
 """The number of logs read to detect a remote's kind of data."""
 UNNAMED = "the office does not know this device"
-NO_FILE = "it is a link, or cannot be read as a file"
-MISNAMED = "its name is none that fieldcam gives"
-TOO_LARGE = "it is larger than fieldcam writes one"
+NO_FILE = "it is a link or cannot be read"
+MISNAMED = "its file name is invalid"
+TOO_LARGE = "it is too large"
 
 
 @dataclass(slots=True)
@@ -93,7 +93,8 @@ def _arriving(store: Store) -> Iterator[Path]:
         with lock.alone() as alone:
             if not alone:
                 raise StorageBusy(
-                    f"Another fieldcam takes files into {store.folder.path}.", "Wait for its end."
+                    f"Another fieldcam process is pulling into {store.folder.path}.",
+                    "Wait until it finishes.",
                 )
             for cut in folder.rglob(PARTS):
                 cut.unlink()

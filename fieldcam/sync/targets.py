@@ -21,7 +21,7 @@ _ADDRESS = re.compile(r"[A-Za-z][\w+.-]*://.*", re.ASCII)
 _PASSWORD = re.compile(r"[\w+.-]+://[^/]*:.*@")
 _END = re.compile(r"(?<=[^:/])/+$")
 """Makes `office:inbox/` equal to `office:inbox`."""
-_KINDS = "Give a folder, HOST:FOLDER for ssh, or s3://BUCKET/FOLDER."
+_KINDS = "Specify a folder, HOST:FOLDER for SSH, or s3://BUCKET/FOLDER."
 _MEDIA = tuple(map(Path, ("/media", "/run/media", "/mnt")))
 """The usual mount points of removable and network drives."""
 
@@ -37,7 +37,8 @@ def open_inbox(name: str) -> Inbox:
         return ObjectStoreTransport(name)
     if _HOST.fullmatch(name):
         raise BadInput(
-            f"{name} is on another machine.", "Run the office where its inbox lies, as a folder."
+            f"{name} is on another machine.",
+            "Run the office on the machine that has the inbox folder.",
         )
     folder = Path(name)
     _check_attached(folder)
@@ -47,14 +48,14 @@ def open_inbox(name: str) -> Inbox:
 def full_name(text: str) -> str:
     """Return an address that is independent of the working folder, or raise InputError."""
     if not text.strip():
-        raise BadInput("The target has no name.", _KINDS)
+        raise BadInput("The remote's address is empty.", _KINDS)
     if _PASSWORD.match(text):
         raise BadInput(
-            "The address holds a password or key, which would show on screens and in logs.",
-            "Keys of an object store belong in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+            "The address contains a password or key, which would appear on screens and in logs.",
+            "Put object store credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
         )
     if _ADDRESS.fullmatch(text) and not text.startswith(_OBJECT_STORE):
-        raise BadInput(f"{text} is an address of a kind that is not known here.", _KINDS)
+        raise BadInput(f"{text} is an unsupported kind of address.", _KINDS)
     folder = expanded(Path(text)).absolute()
     if not folder.exists() and (text.startswith(_OBJECT_STORE) or _HOST.fullmatch(text)):
         return _END.sub("", text)
@@ -67,7 +68,7 @@ def existing_name(text: str) -> str:
     """Normalize an address to read from, raising InputError if its folder does not exist."""
     name = full_name(text)
     if isinstance(open_target(name), FolderTransport) and not Path(name).is_dir():
-        raise BadInput(f"{name} is not there.", "Give the folder that the laptops sync to.")
+        raise BadInput(f"{name} does not exist.", "Specify the folder that the laptops sync to.")
     return name
 
 
@@ -79,7 +80,7 @@ def is_attached(folder: Path) -> bool:
 def _check_attached(folder: Path) -> None:
     """Raise if a drive is not mounted, so that its folder is not created on the local disk."""
     if not folder.exists() and _is_for_media(folder) and not is_attached(folder):
-        raise RemoteUnreachable(f"{folder} is not there.", "Plug the stick in, or mount the disk.")
+        raise RemoteUnreachable(f"{folder} does not exist.", "Plug in or mount the drive.")
 
 
 def _is_for_media(folder: Path) -> bool:

@@ -26,10 +26,10 @@ from fieldcam.values import DataKind
 SCHEMA = "fieldcam"
 """The PostgreSQL schema that separates the mirror from other tables."""
 CONNECT_S = 10
-_WITHOUT_PASSWORD = "Leave it out: PostgreSQL looks it up in ~/.pgpass, which only you can read."
-_WITH_PASSWORD = (
-    "PostgreSQL looks it up in ~/.pgpass: HOST:PORT:*:USER:PASSWORD, for your eyes only."
+_WITHOUT_PASSWORD = (
+    "Remove it. PostgreSQL reads the password from ~/.pgpass, which only you can read."
 )
+_WITH_PASSWORD = "Put the password in ~/.pgpass as HOST:PORT:*:USER:PASSWORD, readable only by you."
 _BEFORE_REASON = re.compile(r"^.* failed: (?:FATAL:  |fe_sendauth: )?")
 Connection = psycopg.Connection[tuple[Any, ...]]
 
@@ -51,12 +51,13 @@ def place_of(address: str) -> str:
     except psycopg.ProgrammingError:
         # The original error quotes the address, which may contain a password.
         raise BadInput(
-            "This is no address of PostgreSQL.", "Such as postgresql://reader@office/orchard."
+            "This is not a valid PostgreSQL address.",
+            "Example: postgresql://reader@office/orchard.",
         ) from None
     if any("password" in name and value for name, value in parts.items()):
         raise BadInput(
-            "The address holds a password, which everybody on this machine can read in the list"
-            " of processes.",
+            "The address contains a password, which every user of this machine can see in"
+            " the process list.",
             _WITHOUT_PASSWORD,
         )
     return f"PostgreSQL at {parts.get('host') or 'this machine'}"
@@ -100,18 +101,22 @@ def _connected(address: str) -> Iterator[Connection]:
     except psycopg.OperationalError as error:
         reason = _reason(error)
         if "password" in reason:
-            raise RemoteError(f"{where} refused: {reason}", _WITH_PASSWORD) from error
+            raise RemoteError(
+                f"{where} refused the connection: {reason}", _WITH_PASSWORD
+            ) from error
         if "FATAL" in str(error):
-            raise RemoteError(f"{where} refused: {reason}") from error
-        raise RemoteUnreachable(f"{where} cannot be reached: {reason}") from error
+            raise RemoteError(f"{where} refused the connection: {reason}") from error
+        raise RemoteUnreachable(f"Cannot reach {where}: {reason}") from error
     try:
         with connection:
             yield connection
     except psycopg.OperationalError as error:
-        hint = "Nothing of this run was kept; run it again."
-        raise RemoteUnreachable(f"{where} was lost: {_reason(error)}", hint) from error
+        hint = "No changes were saved. Run the command again."
+        raise RemoteUnreachable(
+            f"Lost the connection to {where}: {_reason(error)}", hint
+        ) from error
     except psycopg.Error as error:
-        raise RemoteError(f"{where} refused: {_reason(error)}") from error
+        raise RemoteError(f"{where} refused the request: {_reason(error)}") from error
 
 
 def _reason(error: psycopg.Error) -> str:
@@ -131,12 +136,12 @@ def _prepare(connection: Connection, form: MirrorForm, kind: DataKind) -> bool:
     version, its_kind, digest = (said or f"0 {kind} -").split()
     if its_kind != kind:
         raise BadInput(
-            f"This mirror is of {its_kind} captures and takes no {kind} ones.",
-            "Name another database of PostgreSQL.",
+            f"This mirror holds {its_kind} captures and cannot store {kind} ones.",
+            "Choose another PostgreSQL database.",
         )
     if int(version) > form.version:
         raise RemoteError(
-            "The mirror was made by a newer fieldcam.", "Update fieldcam on this machine."
+            "The mirror was created by a newer fieldcam.", "Update fieldcam on this machine."
         )
     if digest == form.digest:
         return False

@@ -79,7 +79,7 @@ def block_named(database: Database, name: str) -> BlockSummary | None:
     found = [block for block in _told_apart(known) if block.id in fitting]
     if len(found) > 1:
         which = " or ".join(f'"{block.name}"' for block in found)
-        raise BadInput(f'{len(found)} blocks are named "{name}": say {which}.')
+        raise BadInput(f'{len(found)} blocks are named "{name}". Specify {which}.')
     return found[0] if found else None
 
 

@@ -41,7 +41,7 @@ class ReadPicture:
     @property
     def name(self) -> str:
         """A label such as `tag 17 on 19 May 2026, view 1`."""
-        what = "a picture of no tag" if self.tag_id is None else cluster_name(self.tag_id)
+        what = "a photo without a tag" if self.tag_id is None else cluster_name(self.tag_id)
         when = "" if self.day is None else f" on {self.day:%d %b %Y}"
         return f"{what}{when}, view {self.view}"
 

@@ -46,7 +46,7 @@ class FileProblem:
     """The ID of the capture or object row, or None if no row references the file."""
     name: str
     fault: FileFault
-    belongs_to: str = "no picture"
+    belongs_to: str = "no photo"
     """A label for the operator, such as a capture's tag and day."""
 
 
@@ -129,8 +129,8 @@ def owners(database: Database) -> dict[EntryId | None, str]:
 
 
 def _picture(tag_id: int | None, day: str) -> str:
-    what = "a picture" if tag_id is None else f"tag {tag_id}"
-    return f"{what} of {datetime.fromisoformat(day):%d %b %Y}"
+    what = "a photo" if tag_id is None else f"tag {tag_id}"
+    return f"{what} on {datetime.fromisoformat(day):%d %b %Y}"
 
 
 def _pragma_check(database: Database, pragma: str) -> None:

@@ -73,9 +73,9 @@ def check_images(path: Path) -> None:
     lost = sum(not image.exists() and image.name not in elsewhere for image in newest)
     if lost > max(MAX_LOST, len(newest) // 2):
         raise ImagesLost(
-            f"Of the newest {number_of(len(newest), 'picture')} in {path}, {lost} have no images:"
-            " is the folder still being copied?",
-            "Wait until all of it is there; until then nothing is written.",
+            f"Images are missing for {lost} of the newest {number_of(len(newest), 'photo')}"
+            f" in {path}. Is the folder still being copied?",
+            "Wait until the copy is complete. Nothing is written until then.",
         )
 
 
@@ -83,15 +83,15 @@ def check_file(database: Path) -> None:
     """Raise StorageError if the database path is a folder."""
     if database.is_dir():
         raise StorageError(
-            f"{database} is a folder, and the database should be there.",
-            "Move this folder away; if the database is nowhere else, `fieldcam recover` then makes"
-            " rows of the pictures.",
+            f"{database} is a folder, but it should be the database file.",
+            "Move this folder away. If the database is lost, run `fieldcam recover` to"
+            " rebuild it from the photos.",
         )
 
 
 _HINT = (
-    "If the folder was copied, copy these files too. Where they are lost, `fieldcam recover`"
-    " makes new rows of the pictures; until then nothing is written."
+    "If you copied the folder, copy these files too. If they are lost, run `fieldcam"
+    " recover` to rebuild the records from the photos. Nothing is written until then."
 )
 
 
@@ -99,10 +99,13 @@ def _seen(path: Path, file: Path, lost: int, images: int) -> str:
     pictures = number_of((images + 1) // 2, "picture")
     log = log_of(file).name
     if not file.is_file():
-        return f"{path} holds {pictures} and no database: is {file.name}, with {log}, missing?"
+        return (
+            f"{path} contains {number_of((images + 1) // 2, 'photo')} but no database. Are"
+            f" {file.name} and {log} missing?"
+        )
     which = "any" if lost == images else str((lost + 1) // 2)
-    seen = f"{path} holds {pictures}, and {file.name} has no row for {which} of them:"
-    return f"{seen} was {log} beside it, and was it copied too?"
+    seen = f"{path} contains {pictures}, but {file.name} has no record of {which} of them."
+    return f"{seen} Was there a {log} next to it that was not copied?"
 
 
 def _has_log(file: Path) -> bool:

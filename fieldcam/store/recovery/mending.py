@@ -78,7 +78,9 @@ def recover(path: Path) -> Recovered:
 def _kind_of_pictures(path: Path) -> DataKind:
     """Infer the kind of a folder that has no marker from its sidecars."""
     if next(Objects(path).names(), None) is None:
-        raise StorageError(f"There is no data folder at {path}.", "Name another with --data.")
+        raise StorageError(
+            f"There is no data folder at {path}.", "Choose another folder with --data."
+        )
     simulated = any(facts.capture.simulated for facts in all_facts(Objects(path)))
     return DataKind.SIMULATED if simulated else DataKind.FIELD
 
@@ -88,7 +90,7 @@ def _alone(path: Path) -> Iterator[None]:
     with closing(FolderLock(path)) as lock, lock.alone() as alone:
         if not alone:
             raise StorageBusy(
-                f"Another fieldcam has {path} open.", "Close it, then recover the folder."
+                f"Another fieldcam process has {path} open.", "Close it, then recover the folder."
             )
         yield
 

@@ -35,7 +35,7 @@ from fieldcam.words import number_of
 
 CLOCK_TOLERANCE = timedelta(minutes=2)
 MAX_NAMED = 5
-TO_DO = "Copy them back from another copy of this data folder; sizes that were read are kept."
+TO_DO = "Restore them from a copy of this data folder. The measured sizes are kept."
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +80,7 @@ class StartupReport:
     def sentences(self) -> tuple[str, ...]:
         """The messages for the operator, which are empty if all is well."""
         taken = len(self.taken_up.captures)
-        said = f"Pictures taken up that a crash had left without a row: {taken}."
+        said = f"Photos recovered after a crash: {taken}."
         return (said, *self.beside_pictures) if taken else self.beside_pictures
 
     @property
@@ -162,31 +162,32 @@ def _sentences(report: StartupReport) -> Iterator[str]:
     taken_up = report.taken_up
     if taken_up.loose and taken_up.of_others:
         yield (
-            f"Images kept without a picture: {len(taken_up.loose)}. Where they came from others,"
-            " `fieldcam sync --pull` or `fieldcam office ingest` brings their rows back."
+            f"Images without a record: {len(taken_up.loose)}. If they came from other"
+            " devices, run `fieldcam sync --pull` or `fieldcam office ingest` to restore"
+            " their records."
         )
     elif taken_up.loose:
-        yield f"Single images kept without their other eye: {len(taken_up.loose)}."
+        yield f"Images kept without the other half of their pair: {len(taken_up.loose)}."
     broken = [*taken_up.broken, *(p for p in report.problems if p.fault is FileFault.CHANGED)]
     if broken:
-        yield f"Image files that are not what was saved: {len(broken)}, {_of(broken)}. {TO_DO}"
+        yield f"Corrupted image files: {len(broken)} ({_of(broken)}). {TO_DO}"
     missing = [p for p in report.problems if p.fault is FileFault.MISSING]
     if missing:
-        yield f"Image files that are missing: {len(missing)}, {_of(missing)}. {TO_DO}"
+        yield f"Missing image files: {len(missing)} ({_of(missing)}). {TO_DO}"
     if report.damaged:
-        yield f"{damage_sentence(report.damaged)} Their pictures are read again."
+        yield f"{damage_sentence(report.damaged)} Their photos will be analyzed again."
     if report.identity.copied:
-        yield "This data folder comes from another machine; its rows are counted anew here."
+        yield "This data folder came from another machine, so it has a new device ID here."
     if report.identity.lacks_rows:
-        yield "Rows that were sent are missing here: `fieldcam sync --pull` brings them back."
+        yield "Some synced records are missing here. Run `fieldcam sync --pull` to restore them."
     if taken_up.left:
         images = number_of(taken_up.left, "image")
-        yield f"The disk is full: {images} that a crash had left without a row can wait for room."
+        yield f"The disk is full. {images} left by a crash will be recovered once there is space."
     if report.clock_behind is not None:
         hours = report.clock_behind.total_seconds() / 3600
-        yield f"The clock is {hours:.1f} h before the newest picture: set it before the walk."
+        yield f"The clock is {hours:.1f} h behind the newest photo. Set it before the walk."
     if report.in_use:
-        yield "Another fieldcam has this data folder open."
+        yield "Another fieldcam process has this data folder open."
     if report.no_room:
         yield report.no_room
     elif not report.reserve:
@@ -197,4 +198,4 @@ def _of(problems: Sequence[FileProblem]) -> str:
     """List the first few captures that these files belong to."""
     owners = list(dict.fromkeys(problem.belongs_to for problem in problems))
     more = f" and {len(owners) - MAX_NAMED} more" if len(owners) > MAX_NAMED else ""
-    return f"of {', '.join(owners[:MAX_NAMED])}{more}"
+    return f"{', '.join(owners[:MAX_NAMED])}{more}"

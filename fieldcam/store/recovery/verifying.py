@@ -137,7 +137,7 @@ def _of_facts(database: Database, facts: Mapping[str, CaptureFacts]) -> Iterator
             yield FileProblem(None, name, FileFault.EXTRA)
     for row in dropwhile(lambda row: row["id"] not in told, captures):
         if row["due"] and row["id"] not in told:
-            yield FileProblem(row["id"], f"facts ({FACTS_SUFFIX})", FileFault.MISSING)
+            yield FileProblem(row["id"], f"sidecar ({FACTS_SUFFIX})", FileFault.MISSING)
 
 
 def _of_rows(database: Database) -> Iterator[str]:
@@ -147,9 +147,9 @@ def _of_rows(database: Database) -> Iterator[str]:
         )
         (lost,) = rows(database, sql, table)
         if lost["n"]:
-            yield f"Missing: {number_of(lost['n'], 'row')} of the table {table}."
+            yield f"The table {table} is missing {number_of(lost['n'], 'row')}."
     for reading in damaged_readings(database):
-        yield f"The reading of {reading.picture} is not what was written."
+        yield f"The result for {reading.picture} is corrupted."
 
 
 def _of_captures(database: Database, facts: Iterable[CaptureFacts]) -> Iterator[str]:
@@ -161,4 +161,4 @@ def _of_captures(database: Database, facts: Iterable[CaptureFacts]) -> Iterator[
         if written.get(row["id"], found) != found:
             changed.append(row["id"])
     named = owners(database) if changed else {}
-    yield from (f"The row of {named[key]} is not what was written." for key in changed)
+    yield from (f"The record for {named[key]} is corrupted." for key in changed)

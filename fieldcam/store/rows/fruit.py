@@ -38,7 +38,7 @@ class CaliperSize(Row):
 
     def told(self, letter: Letters) -> str:
         """Describe the measurement."""
-        return f"{self.fruit} has {self.diameter_mm:.2f} mm by caliper on {self.day:%d %b}"
+        return f"{self.fruit} measured {self.diameter_mm:.2f} mm by caliper on {self.day:%d %b}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ class CaliperIdentity(Row):
 
     def told(self, letter: Letters) -> str:
         """Describe the naming."""
-        return f"fruitlet {letter(self.result, self.fruitlet)} is called {self.fruit}"
+        return f"fruitlet {letter(self.result, self.fruitlet)} is named {self.fruit}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,8 +94,8 @@ class AssociationWord(Row):
     def told(self, letter: Letters) -> str:
         """Describe the match."""
         there = self.other_result, self.other_fruitlet
-        partner = "not in" if there[1] is None else f"{letter(there[0], there[1])} of"
-        return f"fruitlet {letter(self.one_result, self.one_fruitlet)} is {partner} another picture"
+        partner = "not in" if there[1] is None else f"{letter(there[0], there[1])} in"
+        return f"fruitlet {letter(self.one_result, self.one_fruitlet)} is {partner} another photo"
 
 
 @dataclass(frozen=True, slots=True)

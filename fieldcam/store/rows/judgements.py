@@ -25,7 +25,9 @@ class Decision(Row):
 
     def told(self, letter: Letters) -> str:
         """Describe the decision."""
-        return self.action.done + ("" if self.answer is None else f", fewer as {self.answer}")
+        return self.action.done + (
+            "" if self.answer is None else f", missing fruitlets {self.answer}"
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +35,7 @@ class Skip(Row):
     """A cluster that is skipped on a visit."""
 
     table: ClassVar[str] = "skip"
-    named: ClassVar[str] = "the skipping"
+    named: ClassVar[str] = "the skip"
     about: ClassVar[OfCluster] = ON_A_VISIT
     visit: EntryId
     tag_id: int
@@ -67,7 +69,7 @@ class FruitletMark(Row):
     def told(self, letter: Letters) -> str:
         """Describe the mark."""
         if self.diameter_mm is not None:
-            return f"{self.mark.told} with {self.diameter_mm:.2f} mm"
+            return f"{self.mark.told}, {self.diameter_mm:.2f} mm"
         if self.fruitlet is None:
             return f"{self.count} {self.mark.told}"
         return f"fruitlet {letter(self.result or '', self.fruitlet)} {self.mark.told}"
@@ -90,7 +92,7 @@ class TagCorrection(Row):
     """A manually set tag of a capture, which overrides the decoded and expected ones."""
 
     table: ClassVar[str] = "tag_correction"
-    named: ClassVar[str] = "the tag's correction"
+    named: ClassVar[str] = "the tag correction"
     about: ClassVar[OfCluster] = of_capture()
     key: ClassVar[str] = same("capture")
     capture: EntryId
@@ -98,7 +100,7 @@ class TagCorrection(Row):
 
     def told(self, letter: Letters) -> str:
         """Describe the correction."""
-        return f"is of tag {self.tag_id}"
+        return f"tag set to {self.tag_id}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +108,7 @@ class TargetCorrection(Row):
     """A manual choice of a result's target cluster (`Fruitlet.cluster`)."""
 
     table: ClassVar[str] = "target_correction"
-    named: ClassVar[str] = "the choice of the target"
+    named: ClassVar[str] = "the target choice"
     about: ClassVar[OfCluster] = of_reading()
     key: ClassVar[str] = same("result")
     result: EntryId

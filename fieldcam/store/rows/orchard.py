@@ -54,7 +54,7 @@ class BlockFacts(Row):
     """A correction of a block's orchard, variety and season."""
 
     table: ClassVar[str] = "block_correction"
-    named: ClassVar[str] = "the block's facts"
+    named: ClassVar[str] = "the block details"
     about: ClassVar[OfBlock] = OfBlock()
     key: ClassVar[str] = same("block")
     block: EntryId
@@ -79,7 +79,7 @@ class Cluster(Row):
     """The assignment of a block's tag to a tree. The latest row wins."""
 
     table: ClassVar[str] = "cluster"
-    named: ClassVar[str] = "the place on the route"
+    named: ClassVar[str] = "the route position"
     about: ClassVar[OfBlock] = OfBlock()
     key: ClassVar[str] = same("block", "tag_id")
     block: EntryId
@@ -104,7 +104,7 @@ class BlockSetting(Row):
     """A numeric setting of a block or tree. A value of 0 clears it."""
 
     table: ClassVar[str] = "block_setting"
-    named: ClassVar[str] = "the number"
+    named: ClassVar[str] = "the setting"
     about: ClassVar[OfBlock] = OfBlock()
     key: ClassVar[str] = same("block", "tree", "name")
     block: EntryId

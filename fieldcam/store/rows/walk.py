@@ -46,7 +46,7 @@ class VisitDay(Row):
     """A correction of a visit's date. The latest row wins."""
 
     table: ClassVar[str] = "visit_correction"
-    named: ClassVar[str] = "the visit's day"
+    named: ClassVar[str] = "the visit date"
     about: ClassVar[OfBlock] = OfBlock("(SELECT block FROM visit WHERE visit.id = item.visit)")
     key: ClassVar[str] = same("visit")
     visit: EntryId
