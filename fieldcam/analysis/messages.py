@@ -143,7 +143,7 @@ def decode_reply(document: bytes) -> Reply:
             case _:
                 return None
     except (msgspec.DecodeError, ValueError, RecursionError, ReadingInvalid) as error:
-        raise MessageInvalid("This is no reply.") from error
+        raise MessageInvalid("The reply is invalid.") from error
 
 
 def _sendable(sentence: str) -> str:
@@ -162,7 +162,7 @@ def _error_class(name: str) -> type[FieldcamError]:
 def frame(document: bytes) -> bytes:
     """Prefix a document with its length."""
     if not 0 < len(document) <= MAX_BYTES:
-        raise MessageInvalid(f"No reply has {len(document)} bytes.")
+        raise MessageInvalid(f"Invalid reply length: {len(document)} bytes.")
     return _LENGTH.pack(len(document)) + document
 
 
@@ -186,5 +186,5 @@ class Frames:
             return _LENGTH.size + 1
         length: int = _LENGTH.unpack_from(self._buffer)[0]
         if not 0 < length <= MAX_BYTES:
-            raise MessageInvalid(f"A frame announces {length} bytes.")
+            raise MessageInvalid(f"Invalid frame length: {length} bytes.")
         return _LENGTH.size + length

@@ -21,8 +21,8 @@ from fieldcam.analysis.messages import (
 )
 from fieldcam.errors import AnalysisFailed, AnalysisOff, AnalysisTimeout
 
-KEPT = "The picture is kept."
-NO_ANSWER = "The analysis gave an answer that is none."
+KEPT = "The photo is saved."
+NO_ANSWER = "The analysis sent an invalid reply."
 _PIECE_BYTES = 1 << 20
 _LOG_BYTES = 1 << 20
 """A longer log is truncated."""
@@ -74,9 +74,7 @@ class AnalysisProcess:
                     [*command, str(os.getpid())], stdin=PIPE, stdout=PIPE, stderr=output, bufsize=0
                 )
         except OSError as error:
-            raise AnalysisFailed(
-                f"The analysis cannot be started: {error.strerror}.", KEPT
-            ) from error
+            raise AnalysisFailed(f"Cannot start the analysis: {error.strerror}.", KEPT) from error
         self._requests, self._replies = _pipe(self._process.stdin), _pipe(self._process.stdout)
         self._frames = Frames()
         self.heard_s = monotonic()
@@ -95,7 +93,7 @@ class AnalysisProcess:
                 for reply in self._receive():
                     return reply
         raise AnalysisTimeout(
-            f"The analysis took longer than {deadline_s:g} s and was ended.", KEPT
+            f"The analysis took longer than {deadline_s:g} s and was stopped.", KEPT
         )
 
     def check(self) -> None:
@@ -144,7 +142,7 @@ class AnalysisProcess:
         except MessageInvalid as error:
             raise AnalysisFailed(NO_ANSWER, KEPT) from error
         if len(replies) > 1:
-            raise AnalysisFailed("The analysis gave more answers than one.", KEPT)
+            raise AnalysisFailed("The analysis sent more than one reply.", KEPT)
         return replies
 
     def _hears(self, longest_s: float) -> bool:
@@ -162,16 +160,16 @@ class AnalysisProcess:
             self._receive()
         except AnalysisFailed as lost:
             if self._process.returncode == 0:
-                raise AnalysisOff("The analysis left by itself.", KEPT) from lost
+                raise AnalysisOff("The analysis exited unexpectedly.", KEPT) from lost
             raise
-        raise AnalysisFailed("The analysis spoke without being asked.", KEPT)
+        raise AnalysisFailed("The analysis sent an unexpected reply.", KEPT)
 
     def _lost(self) -> AnalysisFailed:
         try:
             how = ending(self._process.wait(_END_S))
         except TimeoutExpired:
             how = "it closed its pipe"
-        return AnalysisFailed(f"The analysis ended in the middle ({how}).", KEPT)
+        return AnalysisFailed(f"The analysis crashed ({how}).", KEPT)
 
 
 def _pipe(stream: IO[bytes] | None) -> IO[bytes]:

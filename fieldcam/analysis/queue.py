@@ -177,14 +177,16 @@ class WorkQueue:
 
     def _refusal(self, pair: PairJob) -> AnalysisFailed | None:
         if self._crashes[_key(pair)] >= self._tries:
-            again = AnalysisFailed("This pair ended the analysis before; it is not retried.", KEPT)
+            again = AnalysisFailed(
+                "This photo crashed the analysis before and is not retried.", KEPT
+            )
             return self._off() or again
         return self._off()
 
     def _off(self) -> AnalysisOff | None:
         if self._status.state is not AnalysisState.STOPPED:
             return None
-        return AnalysisOff("The analysis is off.", f"{KEPT} Start the analysis again.")
+        return AnalysisOff("The analysis has stopped.", f"{KEPT} Restart the analysis.")
 
 
 def _key(pair: PairJob) -> str:

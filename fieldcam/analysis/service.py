@@ -46,8 +46,8 @@ class Service:
             return frame(encode_reply(error))
         except Exception as error:  # This is the process boundary, so no caller could report it.
             traceback.print_exc()
-            sentence = f"The analysis failed on this: {type(error).__name__}: {error}."
-            hint = "The picture is kept. Please report this with the analysis log."
+            sentence = f"The analysis failed: {type(error).__name__}: {error}."
+            hint = "The photo is saved. Please report this with the analysis log."
             return frame(encode_reply(AnalysisFailed(sentence, hint)))
 
     def _answer(self, request: Request) -> Answer:

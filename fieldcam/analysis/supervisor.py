@@ -24,7 +24,7 @@ from fieldcam.values.status import AnalysisState, AnalysisStatus, Limits, Setup
 CHILD = (*PYTHON, "-m", "fieldcam.analysis.child")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
 DEFAULTS = Limits()
-DEFECT = AnalysisOff("The analysis is off, by a defect of fieldcam.", KEPT)
+DEFECT = AnalysisOff("The analysis stopped because of an internal error.", KEPT)
 
 
 def _deaf(status: AnalysisStatus) -> None:
@@ -220,6 +220,7 @@ class RestartWindow:
 
 def _given_up(limits: Limits) -> AnalysisOff:
     return AnalysisOff(
-        f"The analysis ended {limits.restarts + 1} times within {limits.span_s:g} s and is off.",
-        "The pictures are kept. Start the analysis again, or analyse them in the evening.",
+        f"The analysis crashed {limits.restarts + 1} times within {limits.span_s:g} s and"
+        " has stopped.",
+        "The photos are saved. Restart the analysis, or analyze them later.",
     )

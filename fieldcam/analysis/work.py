@@ -58,7 +58,7 @@ class VisionWork:
         try:
             content = image.read_bytes()
         except OSError as error:
-            raise ImageUnreadable(f"The preview cannot be read: {error.strerror}.") from error
+            raise ImageUnreadable(f"Cannot read the preview: {error.strerror}.") from error
         pixels = decode_raw(content, image.name)
         size_px = pixels.shape[1] * shrunk, pixels.shape[0] * shrunk
         camera = _described(calibration or self._setup.camera, size_px)
@@ -145,8 +145,8 @@ class DirectAnalyst:
             return own_camera(calibration, size_px)
         if self._camera is None:
             raise CalibrationInvalid(
-                "The picture came without a calibration.",
-                "Calibrate the camera: `fieldcam calibrate`.",
+                "The photo has no calibration.",
+                "Calibrate the camera with `fieldcam calibrate`.",
             )
         return self._camera
 

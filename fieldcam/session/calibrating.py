@@ -18,8 +18,8 @@ from fieldcam.store.store import Store
 from fieldcam.values import Calibration, SavedCapture
 
 MISSING = (
-    "The camera is not calibrated yet: pictures are saved, and read once `fieldcam calibrate`"
-    " was run."
+    "The camera is not calibrated yet. Photos are saved and will be analyzed after you"
+    " run `fieldcam calibrate`."
 )
 
 Version = tuple[Path, int, int]
@@ -67,10 +67,10 @@ class OwnCalibration:
         if own is None or own == serials:
             return ""
         if own == serials[::-1]:
-            return "Left and right were swapped since the camera was calibrated: do it again."
+            return "The left and right cameras were swapped after calibration. Calibrate again."
         return (
-            f"The calibration is of another head, {' and '.join(own)}: sizes will be wrong"
-            " until `fieldcam calibrate` was run with this one."
+            f"The calibration is for another camera ({' and '.join(own)}). Sizes will be"
+            " wrong until you run `fieldcam calibrate` with this one."
         )
 
     def completed(self, saved: SavedCapture) -> SavedCapture | None:
@@ -137,7 +137,7 @@ def keep_known(store: Store, camera: Calibration | Path | None) -> KnownCalibrat
 
 
 def _waiting(error: FieldcamError) -> str:
-    return f"Pictures are saved and wait: {error}"
+    return f"Photos are saved but not analyzed: {error}"
 
 
 def _version(path: Path) -> Version | None:

@@ -47,9 +47,9 @@ def _decoded(path: Path) -> ImageU8:
             command, stdin=subprocess.DEVNULL, capture_output=True, timeout=DEADLINE_S, check=False
         )
     except subprocess.TimeoutExpired as error:
-        raise ImageUnreadable(f"{path.name} could not be decoded in time.") from error
+        raise ImageUnreadable(f"Decoding {path.name} timed out.") from error
     if done.returncode:
-        raise ImageUnreadable(f"{path.name} cannot be decoded.")
+        raise ImageUnreadable(f"Cannot decode {path.name}.")
     return decode_raw(done.stdout, path.name)
 
 

@@ -18,7 +18,7 @@ class NewDay(BadInput):
     """The date has changed since the visit was opened, so a new visit may be needed."""
 
     def __init__(self, day: AnotherDay) -> None:
-        super().__init__("The calendar has gone on since the visit was opened.")
+        super().__init__("The date has changed since the visit was opened.")
         self.day = day
 
 

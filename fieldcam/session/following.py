@@ -67,7 +67,7 @@ class Follower:
                 self._try()
         finally:
             # The last state must not appear to be current.
-            self._tell(NothingToFollow("The walk is not followed any more: open this page again."))
+            self._tell(NothingToFollow("Monitoring has stopped. Reload this page."))
 
     def _try(self) -> None:
         try:
@@ -85,7 +85,9 @@ class Follower:
             if (changes := store.changes()) != seen:
                 seen, view = changes, _view(store, view)
                 self._tell(
-                    NothingToFollow("No walk was begun yet.") if view is None else view.state()
+                    NothingToFollow("No walk has been started yet.")
+                    if view is None
+                    else view.state()
                 )
             self._look()
             self._closed.wait(self._poll_s)

@@ -85,10 +85,10 @@ class GoingHome:
             CommandRefusedError: If a sync is running or no remote is known.
         """
         if self.state.running:
-            raise NotNow("The pictures are on their way already.")
+            raise NotNow("A sync is already running.")
         targets = (target,) if target else known_targets(self._folder.path)
         if not targets:
-            raise NotNow("No place is known yet: run `fieldcam sync TARGET` once.")
+            raise NotNow("No remote is set up yet. Run `fieldcam sync TARGET` once.")
         self.state = Homeward(running=True, target=targets[0])
         self._thread = threading.Thread(target=self._run, args=[targets], name="home", daemon=True)
         self._thread.start()

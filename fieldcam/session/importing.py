@@ -126,7 +126,7 @@ def _analysed(
     event = keeping.read(reader, taken.unread, view.expectation(file.tag_id), pardoned)
     if isinstance(event, VerdictReady):
         return Outcome(file, taken.fate, event.verdict, mended=taken.mended)
-    problem = f"It is stored, but was not analysed: {event.error.message}"
+    problem = f"It was stored but not analyzed: {event.error.message}"
     unread = isinstance(event.error, AnalysisFailed)
     return Outcome(file, taken.fate, problem=problem, unread=unread, mended=taken.mended)
 

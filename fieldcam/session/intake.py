@@ -126,5 +126,5 @@ class Intake:
 
 
 def _stored_as(file: CaptureFile, pair: KnownPair) -> str:
-    where = f"tag {pair.tag_expected} of {pair.day}, block {pair.block_name}"
-    return f"{file.left.name} and {file.right.name} are stored already, as {where}."
+    where = f"tag {pair.tag_expected} on {pair.day} in block {pair.block_name}"
+    return f"{file.left.name} and {file.right.name} are already stored as {where}."

@@ -149,7 +149,7 @@ class LiveWalk:
             case c.RestartAnalysis():
                 self._analysis.restart()
                 self._readings.take_up(again=True)
-                return "The analysis was started again."
+                return "The analysis was restarted."
             case c.BringHome(target):
                 return self._home.start(target)
             case c.Refresh():
@@ -180,12 +180,12 @@ class LiveWalk:
         if not self._shutter.drop():
             return done
         self._in_flight = None
-        return f"{done} The picture of {shot.named} that waited was not taken."
+        return f"{done} The queued photo of {shot.named} was canceled."
 
     def _check_shown(self) -> None:
         shot = self._in_flight
         if shot is not None and shot.expectation.tag_id == self._view.standing():
-            raise NotNow("A picture is being taken here: decide when it is shown.")
+            raise NotNow("A photo is being taken here. Decide when it appears.")
 
     def _run(self) -> None:
         """Survive a failed task, but crash if the state cannot be published any more."""
@@ -212,7 +212,7 @@ class LiveWalk:
 
     def _leave_out(self, damage: ReadingDamaged) -> None:
         """Revoke a corrupted result and analyze its capture again."""
-        self._tell(events.Damaged(f"{damage.message} Its picture is read again."))
+        self._tell(events.Damaged(f"{damage.message} The photo will be analyzed again."))
         self._store.undo(damage.reading, why=WHY)
         self._readings.take_up(again=False)
         self.do(c.Refresh())
@@ -243,14 +243,14 @@ class LiveWalk:
     def _check_shutter(self) -> None:
         """Refuse a second press during a capture, since the operator may have moved on."""
         if self._in_flight is not None:
-            raise NotNow("A picture is being taken: wait until it is saved.")
+            raise NotNow("A photo is being taken. Wait until it is saved.")
         if (day := self._another_day()) is not None:
             raise NewDay(day)
 
     def _sent(self, shot: Shot) -> str:
         self._in_flight, self._shutter.moved_to = shot, None
         self._shutter.fire(shot)
-        return f"Taking {shot.named}."
+        return f"Photographing {shot.named}."
 
     def _report_sync(self, event: events.SyncEnded) -> None:
         """Queue the event, so that it follows the message that the sync has started."""

@@ -34,7 +34,7 @@ class Locating:
         found = self._receiver.status()
         if found.position is not None and self._trouble:
             self._trouble = ""
-            self._tell(events.Done("The GPS receiver knows where it is again."))
+            self._tell(events.Done("The GPS receiver has a position again."))
         elif found.trouble not in ("", self._trouble):
             self._trouble = found.trouble
             self._tell(events.Unlocated(found.trouble))

@@ -54,4 +54,4 @@ def tell_old_damage(
 
 
 def _sentence(problem: FileProblem) -> str:
-    return f"An old image file is {problem.fault}, of {problem.belongs_to}. {TO_DO}"
+    return f"An old image file ({problem.belongs_to}) is {problem.fault}. {TO_DO}"

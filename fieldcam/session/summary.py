@@ -52,8 +52,8 @@ LISTED = 6
 
 LEFT = {
     ClusterState.SKIPPED: "Skipped",
-    ClusterState.UNDECIDED: "Not decided",
-    ClusterState.WAITING: "Not read",
+    ClusterState.UNDECIDED: "Undecided",
+    ClusterState.WAITING: "Not analyzed",
 }
 
 

@@ -194,10 +194,10 @@ def _warnings(shown: Shown | None, route: WalkRoute) -> Iterator[str]:
     if read is None:
         here = None if tag_id is None else route.stop(tag_id)
         if shown.record.tag_expected is None and here is not None and len(here.captures) > 1:
-            yield f"Tag {tag_id} was taken already on this visit."
+            yield f"Tag {tag_id} was already photographed on this visit."
         return
     stop: Stop | None = route.stop(read)
     if stop is None:
         yield f"Tag {read} is not on this route."
     elif stop.state is ClusterState.ACCEPTED:
-        yield f"Tag {read} is done already."
+        yield f"Tag {read} is already done."

@@ -27,7 +27,7 @@ def cluster(setup: Setup, address: str) -> Iterator[Pool]:
         from distributed import Client
     except ImportError as error:
         raise ExtraMissing(
-            "A cluster needs the extra `cluster`.", "Install `fieldcam[cluster]`."
+            "Using a cluster requires the `cluster` extra.", "Install `fieldcam[cluster]`."
         ) from error
     for name in _TALKERS:
         logging.getLogger(name).setLevel(logging.CRITICAL + 1)
@@ -35,15 +35,15 @@ def cluster(setup: Setup, address: str) -> Iterator[Pool]:
         client = Client(address, timeout=ANSWER_S, set_as_default=False)
     except (OSError, ValueError) as error:
         raise RemoteUnreachable(
-            f"No Dask scheduler answers at {address}.", "Is it running?"
+            f"No Dask scheduler responds at {address}.", "Is it running?"
         ) from error
     with client:
         try:
             client.wait_for_workers(1, timeout=ANSWER_S)
         except TimeoutError as error:
             raise RemoteUnreachable(
-                f"The scheduler at {address} has no worker.",
-                f"Start some: `dask worker {address} --nworkers auto`.",
+                f"The scheduler at {address} has no workers.",
+                f"Start some with `dask worker {address} --nworkers auto`.",
             ) from error
         kit = client.scatter(Kit.of(setup), broadcast=True)
         size = sum(client.nthreads().values())
@@ -57,10 +57,11 @@ def _explained(error: BaseException) -> FieldcamError:
 
     if isinstance(error, CancelledError):
         return RemoteUnreachable(
-            "The cluster was lost.", "What was read is kept; run the same command again."
+            "The connection to the cluster was lost.",
+            "Finished results are saved. Run the same command again.",
         )
     if isinstance(error, KilledWorker):
         return AnalysisFailed(
-            f"It ended each worker that read it, or took longer than {PAIR_S:g} s there."
+            f"The capture crashed every worker that tried it, or took longer than {PAIR_S:g} s."
         )
-    return AnalysisFailed(f"The cluster could not read it: {type(error).__name__}.")
+    return AnalysisFailed(f"The cluster could not analyze the capture: {type(error).__name__}.")

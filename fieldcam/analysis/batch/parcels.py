@@ -132,7 +132,7 @@ class _Workplace:
     def __init__(self, kit: Kit) -> None:
         if kit.version != __version__:
             raise RemoteError(
-                f"A worker has fieldcam {__version__}, and this machine {kit.version}.",
+                f"A worker has fieldcam {__version__}, but this machine has {kit.version}.",
                 "Install the same version on both.",
             )
         self._kept = TemporaryDirectory(prefix="fieldcam-")

@@ -102,7 +102,7 @@ def _begin(parent_pid: int, log: Path) -> None:
 
 def _explained(error: BaseException) -> FieldcamError:
     if isinstance(error, TimeoutError):
-        return AnalysisTimeout(f"It took longer than {PAIR_S:g} s and was ended.")
+        return AnalysisTimeout(f"The analysis took longer than {PAIR_S:g} s and was stopped.")
     code: Any = getattr(error, "exitcode", None)
     how = type(error).__name__ if code is None else ending(code)
-    return AnalysisFailed(f"The analysis ended in the middle of it ({how}).")
+    return AnalysisFailed(f"The analysis crashed ({how}).")

@@ -62,7 +62,7 @@ class Aiming:
         try:
             image = self._file.keep_image(preview.left)
         except OSError as error:
-            sentence = f"The preview cannot be written: {error.strerror}."
+            sentence = f"Cannot write the preview: {error.strerror}."
             self._told(preview, self._blind(preview, sentence))
             return
         calibration = None if self._calibration is None else self._calibration.file

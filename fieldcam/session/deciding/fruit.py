@@ -30,14 +30,14 @@ def name_fruit(view: WalkView, said: NameFruit, insist: bool) -> str:
     record, reading = read_picture(view, said.capture)
     living = {seen.id: seen for seen in reading.target if seen.living}
     if said.fruitlet not in living:
-        raise NotNow("Choose a fruitlet of the list first.")
+        raise NotNow("Select a fruitlet in the list first.")
     if record.tag_id is None or record.day is None:
-        raise NotNow("Which tag this picture shows is not known yet.")
+        raise NotNow("This photo's tag is not known yet.")
     names = names_in(view.store.database, reading.id)
     typed = fruit_name(" ".join(said.fruit.split()))
     name = typed or names.get(said.fruitlet) or _next_number(view, record.tag_id)
     if len(name) > MAX_NAME_CHARS or not name.isprintable():
-        raise NotNow(f"A fruit's name has at most {MAX_NAME_CHARS} letters.")
+        raise NotNow(f"A fruit name can have at most {MAX_NAME_CHARS} characters.")
     of_living = {each: names[each] for each in living if each in names}
     doubts = [
         *_doubts_on_name(reading, of_living, said.fruitlet, name),
@@ -52,14 +52,14 @@ def name_fruit(view: WalkView, said: NameFruit, insist: bool) -> str:
         written.append(CaliperSize(block, record.tag_id, day, name, said.diameter_mm))
         measured = f", {said.diameter_mm:.2f} mm by caliper"
     view.store.append(*written)
-    return f"Fruitlet {reading.letter(said.fruitlet)} is called {name}{measured}."
+    return f"Fruitlet {reading.letter(said.fruitlet)} is named {name}{measured}."
 
 
 def match_fruit(view: WalkView, word: MatchWord) -> str:
     """Record a manual match, provided that both results are still current."""
     row = AssociationWord.of(word)
     if row.one_result == row.other_result:
-        raise NotNow("A match is one of two pictures.")
+        raise NotNow("A match needs two different photos.")
     _check_read(view, row.one_result, row.one_fruitlet)
     _check_read(view, row.other_result, row.other_fruitlet)
     view.store.append(row)
@@ -70,7 +70,7 @@ def crown_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
     """Mark one of the target's living fruitlets as the king fruit."""
     _, reading = read_picture(view, capture)
     if not any(f.id == fruitlet and f.in_target and f.living for f in reading.fruitlets):
-        raise NotNow("Choose a fruitlet of the list first.")
+        raise NotNow("Select a fruitlet in the list first.")
     view.store.append(FruitletMark.on_fruitlet(MarkKind.KING, reading.id, fruitlet))
     return f"Fruitlet {reading.letter(fruitlet)} is the king."
 
@@ -89,7 +89,7 @@ def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, insist: bo
 
 def _check_size(diameter_mm: float) -> None:
     if not 0 < diameter_mm <= MAX_MM:
-        raise NotNow(f"A fruitlet measures between 0 and {MAX_MM:g} mm.")
+        raise NotNow(f"The diameter must be between 0 and {MAX_MM:g} mm.")
 
 
 def _check_read(view: WalkView, reading: EntryId, fruitlet: int | None) -> None:
@@ -97,7 +97,7 @@ def _check_read(view: WalkView, reading: EntryId, fruitlet: int | None) -> None:
     _, now = read_picture(view, captured_in(view.store.database, reading) or "")
     ids = [None, *(seen.id for seen in now.fruitlets)]
     if now.id != reading or fruitlet not in ids:
-        raise NotNow("The picture was read again meanwhile: look again.")
+        raise NotNow("The photo has been analyzed again. Check it again.")
 
 
 def _next_number(view: WalkView, tag_id: int) -> str:
@@ -113,10 +113,10 @@ def _doubts_on_name(
     """Yield warnings about name conflicts. `names` are those of the living fruitlets."""
     here = reading.letter(fruitlet)
     if names.get(fruitlet, name) != name:
-        yield f"{here} is called {names[fruitlet]} already. Is it called {name} from now on?"
+        yield f"{here} is already named {names[fruitlet]}. Rename it to {name}?"
     others = (n for n, said in names.items() if said == name and n != fruitlet)
     if there := next(map(reading.letter, others), ""):
-        yield f"{there} is called {name} already. Is it {here} that is, and {there} not?"
+        yield f"{there} is already named {name}. Move the name to {here}?"
 
 
 def _doubts_on_size(
@@ -127,8 +127,8 @@ def _doubts_on_size(
         return
     if camera_mm is not None and abs(calipers_mm - camera_mm) > max(FAR_MM, FAR_SHARE * camera_mm):
         yield (
-            f"The camera measured {camera_mm:.2f} mm on {reading.letter(seen.id)}."
-            f" Is it {calipers_mm:.2f} mm by caliper?"
+            f"The camera measured {camera_mm:.2f} mm for {reading.letter(seen.id)}. Is the"
+            f" caliper size really {calipers_mm:.2f} mm?"
         )
     elif warning := FRUITLET_DIAMETER_MM.format_warning(calipers_mm):
         yield f"{warning} Continue?"

@@ -21,20 +21,20 @@ def standing(view: WalkView) -> int:
     if tag_id is not None:
         return tag_id
     if view.shown(None, view.route()) is not None:
-        sentence = "Which tag this picture shows is not known yet."
+        sentence = "This photo's tag is not known yet."
         raise NotNow(sentence, Instead.SAY_TAG_OR_RETAKE)
     if view.route().without_tags:
-        raise NotNow("Take a picture first.")
+        raise NotNow("Take a photo first.")
     if learning(view):
-        raise NotNow("Take a picture first: its tag joins the route.")
-    raise NotNow(f"{nothing_due(view)} Choose one on the route to go back to it.")
+        raise NotNow("Take a photo first. Its tag will be added to the route.")
+    raise NotNow(f"{nothing_due(view)} Select a cluster on the route to return to it.")
 
 
 def shown_here(view: WalkView) -> Shown:
     """Return the current cluster's last capture, or raise CommandRefusedError."""
     shown = view.shown(view.standing(), view.route())
     if shown is None:
-        raise NotNow("There is no picture of this cluster yet.")
+        raise NotNow("This cluster has no photo yet.")
     return shown
 
 
@@ -42,7 +42,7 @@ def read_picture(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, Readi
     """Return a capture of any visit and its result, or raise CommandRefusedError."""
     record = capture_record(view.store.database, capture)
     if record is None or record.result is None:
-        raise NotNow("This picture has no reading.")
+        raise NotNow("This photo has not been analyzed.")
     return record, record.result
 
 
@@ -64,7 +64,7 @@ def check_tag(shown: Shown) -> None:
     """Raise CommandRefusedError if a capture shows a tag other than the expected one."""
     read, due = shown.wrong_tag, shown.record.tag_id
     if read is not None:
-        raise NotNow(f"Tag {read} was read, {due} is due.", Instead.RETAKE_OR_SAY_TAG)
+        raise NotNow(f"Found tag {read}, expected {due}.", Instead.RETAKE_OR_SAY_TAG)
 
 
 def learning(view: WalkView) -> bool:

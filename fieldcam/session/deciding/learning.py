@@ -38,7 +38,7 @@ def tree_after(view: WalkView) -> EntryId:
     """Return the block's next tree, creating one after the last."""
     route, (_, here) = view.route(), view.place()
     if route.stops and all(stop.tree is None for stop in route.stops):
-        raise NotNow("Nothing says which tree these tags hang in.", Instead.GIVE_TREES)
+        raise NotNow("These tags are not assigned to trees.", Instead.GIVE_TREES)
     known = trees(view.store.database, route.block)
     if here is None or here not in known:
         return _first_tree(view.store, route.block)
@@ -46,7 +46,7 @@ def tree_after(view: WalkView) -> EntryId:
     if following:
         return following[0]
     if all(stop.tree != here for stop in route.stops):
-        raise NotNow(f"Tree {known[here]} has no cluster yet.")
+        raise NotNow(f"Tree {known[here]} has no clusters yet.")
     number = len(known) + 1
     while str(number) in known.values():
         number += 1

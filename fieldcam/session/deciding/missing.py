@@ -51,7 +51,7 @@ def tell_missing(view: WalkView, told: TellMissing) -> str:
     place, mark = told.place, MARKS[told.answer]
     words = missing_words(view.store.database, visit, tag_id)
     if place in {Place(word.result, word.fruitlet) for word in words}:
-        raise NotNow("That was told already.", Instead.UNDO_ANSWER)
+        raise NotNow("That fruitlet is already marked.", Instead.UNDO_ANSWER)
     marks = view.marks(tag_id, visit)
     left = left_to_tell(view.store.database, view.route().block, record) - 1
     if left < 0:
@@ -61,17 +61,17 @@ def tell_missing(view: WalkView, told: TellMissing) -> str:
         rows.insert(0, MissingWord(visit, tag_id, place.reading, place.fruitlet, told.answer))
     if left:
         view.store.append(*rows)
-        return f"Told: {told.answer}. {number_of(left, 'fruitlet')} left to tell."
+        return f"Marked {told.answer}. {number_of(left, 'fruitlet')} left to mark."
     alike = all(each.mark is mark for each in marks)
     _accept(view, record, visit, tag_id, told.answer if alike else None, rows)
-    return f"{cluster_name(tag_id).capitalize()} accepted: all that is missing is told."
+    return f"{cluster_name(tag_id).capitalize()} accepted: all missing fruitlets are marked."
 
 
 def accept_picture(view: WalkView, capture: EntryId) -> str:
     """Accept a capture of any visit, provided that no missing fruitlet is unexplained."""
     record, visit, tag_id = _open_question(view, capture)
     if record.result is None or record.result.status is Status.RETAKE:
-        raise NotNow("There are no sizes to accept: the verdict is RETAKE, or there is none.")
+        raise NotNow("There are no sizes to accept: the verdict is RETAKE or missing.")
     if left := left_to_tell(view.store.database, view.route().block, record):
         raise NotNow(f"{number_of(left, 'fruitlet')} missing.", Instead.COMPARE_DAYS)
     _accept(view, record, visit, tag_id)
@@ -96,9 +96,9 @@ def _open_question(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, Ent
     """Return an undecided capture with its visit and tag, or raise CommandRefusedError."""
     record = capture_record(view.store.database, capture)
     if record is None or record.visit is None or record.tag_id is None:
-        raise NotNow("Which cluster this picture shows is not known yet.")
+        raise NotNow("This photo's cluster is not known yet.")
     if record.action is not None:
-        raise NotNow("This picture is decided on already.", Instead.UNDO_DECISION)
+        raise NotNow("This photo is already decided.", Instead.UNDO_DECISION)
     return record, record.visit, record.tag_id
 
 
@@ -111,7 +111,7 @@ def _answered(view: WalkView, answer: Answer, tag_id: int, shown: Shown, fewer: 
         # Written last, so that an undo after a restart revokes it first.
         rows.append(FruitletMark.on_cluster(MARKS[answer], view.visit, tag_id, fewer - before))
     _accept(view, shown.record, view.visit, tag_id, answer, rows)
-    known = f" ({before} of them marked before)" if before else ""
+    known = f" ({before} already marked)" if before else ""
     return f"{cluster_name(tag_id).capitalize()} accepted, {fewer} {answer}{known}."
 
 
@@ -124,12 +124,12 @@ def _check_room(view: WalkView, answer: Answer, tag_id: int, shown: Shown) -> No
     """Refuse a mark if the seen and marked fruitlets already account for the whole cluster."""
     before, marked = view.expectation(tag_id).fruitlets, _marked(view, tag_id)
     if before is None and answer is Answer.FALLEN:
-        raise NotNow("No earlier visit is known here: nothing can have fallen since.")
+        raise NotNow("This cluster has no earlier visit, so nothing can have fallen.")
     counts = shown.record.action in (None, Action.ACCEPT)
     known = marked + ((shown.living or 0) if counts else 0)
     if known < (MAX_FRUITLETS if before is None else before):
         return
     if marked:
-        had = f"of the {before} last visit" if before is not None else "of a cluster"
-        raise NotNow(f"No more: {known} {had} are seen or marked already.")
+        had = f"of the last visit's {before}" if before is not None else "fruitlets"
+        raise NotNow(f"Cannot mark more: {known} {had} are already seen or marked.")
     raise NotNow("No fruitlet is missing.", Instead.MARK_UNSEEN)

@@ -25,7 +25,7 @@ def go_to(view: WalkView, tag_id: int) -> str:
     if stop is None:
         raise NotNow(f"Tag {tag_id} is not on this route.")
     stand_at(view, tag_id)
-    done = ", which is done already" if stop.state is ClusterState.ACCEPTED else ""
+    done = ", which is already done" if stop.state is ClusterState.ACCEPTED else ""
     return f"At {cluster_name(tag_id)}{done}."
 
 
@@ -49,4 +49,8 @@ def next_tree(view: WalkView) -> str:
     tag_id = next((stop.tag_id for stop in due or stops), None)
     view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=tag_id, tree=tree))
     label = trees(view.store.database, route.block)[tree]
-    return f"Tree {label}." if stops else f"Tree {label}: each tag you take joins the route."
+    return (
+        f"Tree {label}."
+        if stops
+        else f"Tree {label}: each tag you photograph is added to the route."
+    )

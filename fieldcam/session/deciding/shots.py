@@ -16,7 +16,7 @@ def due_shot(view: WalkView, insist: bool = False) -> Shot:
         return _shot_of_any_tag(view, shown, tree, insist)
     stop = route.stop(tag_id)
     if stop is not None and stop.state is ClusterState.ACCEPTED and not insist:
-        raise Doubtful(f"{cluster_name(tag_id).capitalize()} is done already. Take it again?")
+        raise Doubtful(f"{cluster_name(tag_id).capitalize()} is already done. Retake it?")
     expected = view.expectation(tag_id)
     if shown is None:
         return Shot(expected, tree=tree)
@@ -37,7 +37,7 @@ def _shot_of_any_tag(
     if view.route().without_tags:
         return Shot(Expectation(view.new_number()), tree=tree)
     if not insist and not learning(view):
-        raise Doubtful(f"{nothing_due(view)} Take one that the route does not have?")
+        raise Doubtful(f"{nothing_due(view)} Photograph a cluster that is not on the route?")
     again = shown is not None and shown.stage is not Stage.ANALYSING
     replaced = shown.id if shown is not None and again else None
     return Shot(Expectation(), retake_of=replaced, tree=tree)

@@ -33,7 +33,6 @@ def _told(undone: Undone | None, what: str, tag_id: int) -> str:
     """Describe an undo, or refuse with `what` as the kind of annotation that was not found."""
     if undone is None:
         raise NotNow(
-            f"No {what} of {cluster_name(tag_id)} is left to undo here;"
-            " decisions are undone on Walk."
+            f"No {what} to undo for {cluster_name(tag_id)}. Undo decisions on the Walk screen."
         )
     return f"Undone: {undone.named} on {cluster_name(tag_id)}."

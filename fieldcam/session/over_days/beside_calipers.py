@@ -53,17 +53,17 @@ def evaluated(
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
     forecasts = _Forecasts(calipers, days, photographed & measured)
     clusters = named_clusters(database, block.id)
-    readings = [score_readings("stored readings", clusters, calipers, forecasts.persist_pct)]
+    readings = [score_readings("stored results", clusters, calipers, forecasts.persist_pct)]
     if not any(pair.shown and pair.calipers_mm is not None for pair in readings[0].pairs):
         raise BadInput(
-            f"No fruit of block {block.name} has the same tag, name and day in the pictures and"
-            " in the caliper table.",
+            f"No fruit in block {block.name} has the same tag, name and date in the photos"
+            " and in the caliper table.",
             other_year(set(calipers.visits), set(days))
-            or "Name the fruitlets on the Cluster screen as the table does.",
+            or "On the Cluster screen, give the fruitlets the names that the table uses.",
         )
     if by_sgbm is not None:
         again = by_sgbm(named_clusters(database, block.id), len(photographed))
-        name, methods = "read again with SGBM", (Association.GEOMETRY,)
+        name, methods = "reanalyzed with SGBM", (Association.GEOMETRY,)
         readings.append(score_readings(name, again, calipers, forecasts.persist_pct, methods))
     notes = (
         *(doubt.text for doubt in doubtful_dates(calipers.visits, date.today())),
@@ -103,9 +103,10 @@ class _Forecasts:
         try:
             self._interval = chosen_interval(replace(calipers, visits=shared))
         except BadInput:
-            days = " and ".join(map(str, shared)) or "no day"
+            days = " and ".join(map(str, shared)) or "no date"
             self.whys.append(
-                f"Camera and calipers share {days}: that is too little for a forecast."
+                f"The camera and calipers have {days} in common, which is not enough for a"
+                " forecast."
             )
 
     def persist_pct(self, block: BlockRecord) -> float | None:
@@ -143,19 +144,19 @@ def _typed_otherwise(database: Database, block: EntryId, table: BlockRecord) -> 
     if not other and not missing:
         return ""
     return (
-        f"Caliper sizes typed at the tags: {other} with another value in the table, {missing} not"
-        " in it at all; only the table counts here."
+        f"Of the caliper sizes entered in the field, {other} differ from the table and"
+        f" {missing} are not in it. Only the table is used here."
     )
 
 
 def _clusters_of_one(photographed: Set[int], measured: Set[int]) -> str:
     """Describe the clusters that are only in the captures or only in the table, if any."""
     only = (
-        ("tags of the table that are not in the block", measured - photographed),
-        ("tags of the block that are not in the table", photographed - measured),
+        ("tags only in the table", measured - photographed),
+        ("tags only in the block", photographed - measured),
     )
     told = [f"{what}: {', '.join(map(str, sorted(tags)))}" for what, tags in only if tags]
-    return f"Left out of both forecasts, {'; '.join(told)}." if told else ""
+    return f"Excluded from both forecasts: {'; '.join(told)}." if told else ""
 
 
 def _seconds_per_cluster(database: Database, block: EntryId) -> dict[str, Seconds]:
@@ -165,8 +166,8 @@ def _seconds_per_cluster(database: Database, block: EntryId) -> dict[str, Second
         for cluster in visit_times(database, visit.id).clusters
     ]  # fmt: skip
     timed = {
-        "from the first picture to its acceptance": [c.at_cluster_s for c in clusters],
-        "from one cluster to the next, walking included": [c.since_last_s for c in clusters],
+        "from the first photo to acceptance": [c.at_cluster_s for c in clusters],
+        "from one cluster to the next, including walking": [c.since_last_s for c in clusters],
     }
     found = {
         what: seconds_of([s for s in times if s is not None and not is_pause(s)])

@@ -46,7 +46,6 @@ def _camera(saved: SavedCapture, size_px: tuple[int, int], read_with: Calibratio
     camera = None if in_use is None else own_camera(in_use, size_px)
     if camera is None or camera.calibration != read_with:
         raise CalibrationInvalid(
-            "It came without a calibration, and the one that it was read with is not in use any"
-            " more."
+            "It has no stored calibration, and the one used to analyze it is no longer current."
         )
     return camera

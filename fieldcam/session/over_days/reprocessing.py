@@ -74,8 +74,8 @@ def _first_done(
     done, _ = wait(waiting, SILENCE_S, FIRST_COMPLETED)
     if not done:
         raise AnalysisOff(
-            f"Nothing was read for {SILENCE_S / 60:.0f} minutes.",
-            "What was read before is kept; run the same command again.",
+            f"No result has arrived for {SILENCE_S / 60:.0f} minutes.",
+            "The results so far are saved. Run the same command again.",
         )
     lost = None
     for each in done:

@@ -26,10 +26,10 @@ def check_season(database: Database, name: str, days: Iterable[date]) -> None:
         if min(abs(day - walked) for walked in known) > MAX_SEASON:
             last = max(known)
             raise BadInput(
-                f"{day} is not of the season of block {name}, last walked on {last}:"
-                " a block is one season.",
-                "Give the other season's a name of its own, such as"
-                f' --block "{name} {day.year + (day.year == last.year)}".',
+                f"{day} is outside the season of block {name}, which was last walked on"
+                f" {last}. A block covers one season.",
+                f'Use a separate name for the other season, such as --block "{name}'
+                f' {day.year + (day.year == last.year)}".',
             )
 
 

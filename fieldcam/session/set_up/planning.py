@@ -137,7 +137,9 @@ def _describe_effect_on_settings(
     if moved:
         sentences.append(f"Bloom counts and girths move from {_format_trees(moved)}.")
     if unused:
-        sentences.append(f"The bloom counts and girths of {_format_trees(unused)} no longer count.")
+        sentences.append(
+            f"The bloom counts and girths of {_format_trees(unused)} are no longer used."
+        )
     return sentences
 
 

@@ -147,13 +147,13 @@ class SetUp:
         self._store.sign_in(name)
         self._store.append(Event(EventKind.SIGNED_IN))
         self.operator = name
-        return f"{name} walks."
+        return f"{name} is signed in."
 
     def choose_block(self, name: str) -> str:
         """Switch to another block without opening a visit."""
         found = block_named(self._store.database, name)
         if found is None:
-            raise NotNow(f"There is no block {name}.")
+            raise NotNow(f"There is no block named {name}.")
         if found.id != self.block:
             self.block, self.visit = found.id, None
         return f"Block {name}."
@@ -162,13 +162,13 @@ class SetUp:
         """Create a block and switch to it."""
         check_new_block(name, [each.name for each in blocks(self._store.database)])
         self.block, self.visit = self._store.block(Block(name, orchard, variety, season)), None
-        return f"Block {name} was made."
+        return f"Created block {name}."
 
     def correct_block(self, orchard: str, variety: str, season: int, why: str = "") -> str:
         """Correct the block's orchard, variety and season."""
         facts = BlockFacts(self._block(), orchard, variety, season)
         self._store.append(facts, why=why or None)
-        return "Written down."
+        return "Saved."
 
     def set_trees(self, count: int) -> str:
         """Add numbered trees until the block has `count` of them."""
@@ -194,18 +194,18 @@ class SetUp:
     def _write_number(self, name: Setting, value: float | None, tree: EntryId | None) -> str:
         self._store.append(BlockSetting(self._block(), name, value or 0.0, tree))
         if not value:
-            return "It counts as not known."
+            return "The value is now unknown."
         database, block = self._store.database, self._block()
         odd = odd_trees([settings(database, block, each) for each in trees(database, block)])
-        return " ".join(("Written down.", *(each.text for each in odd)))
+        return " ".join(("Saved.", *(each.text for each in odd)))
 
     def walk_without_tags(self, wanted: bool) -> str:
         """Switch between untagged and tagged sampling. A block with tags must stay tagged."""
         block = self._block()
         if wanted and tree_of_tags(self._store.database, block):
-            raise NotNow("This block has tags. Make another one to be walked without.")
+            raise NotNow("This block has tags. Create another block to walk without tags.")
         self._store.append(BlockSetting(block, Setting.WITHOUT_TAGS, float(wanted)))
-        return "Any clusters, about 120 on each walk." if wanted else "Its clusters have tags."
+        return "Photograph any clusters, about 120 per walk." if wanted else "The block uses tags."
 
     @property
     def walked(self) -> tuple[EntryId | None, float | None]:
@@ -217,12 +217,12 @@ class SetUp:
     def add_spray(self, day: date, product: str, rate: str) -> str:
         """Record a thinning spray."""
         self._store.append(Spray(self._block(), day, product, rate))
-        return f"{product} on {day} was written down."
+        return f"Recorded {product} on {day}."
 
     def strike_spray(self, spray: EntryId) -> str:
         """Revoke a spray that was recorded by mistake."""
         self._store.undo(spray)
-        return "The spray was struck out."
+        return "The spray was removed."
 
     def plan_route(self, route: PlannedRoute) -> str:
         """Import a planned route for the block."""
@@ -232,7 +232,7 @@ class SetUp:
         """Undo the block's last change since the app started."""
         undone = undo_last_set_up(self._store, self._block(), self._begun)
         if undone is None:
-            raise NotNow("There is nothing to undo: nothing was changed since the app was started.")
+            raise NotNow("There is nothing to undo since the app started.")
         return f"Undone: {undone.named}."
 
     def doubt(self) -> str | None:
@@ -268,18 +268,18 @@ class SetUp:
     def keep_day(self) -> str:
         """Continue the current visit although the date has changed."""
         self._opened_on = self.today()
-        return "The visit goes on."
+        return "Continuing the visit."
 
     def correct_day(self, visit: EntryId, day: date, why: str = "") -> str:
         """Change the date of a visit and of the caliper sizes entered on it."""
         database = self._store.database
         before = date.fromisoformat(row_of(database, "current_visit", visit)["day"])
         if day == before:
-            raise NotNow(f"The visit is of {told(day)} already.")
+            raise NotNow(f"The visit is already dated {told(day)}.")
         twice = day in self._days()
         self._store.together(self._correct_day, visit, before, day, why or None)
-        said = f"The visit of {told(before)} was on {told(day)}."
-        return f"{said} That day has two visits now, which count as one." if twice else said
+        said = f"Moved the visit from {told(before)} to {told(day)}."
+        return f"{said} That day now has two visits, which count as one." if twice else said
 
     def _correct_day(self, visit: EntryId, before: date, day: date, why: str | None) -> None:
         typed = typed_sizes(self._store.database, visit, before)
@@ -291,7 +291,7 @@ class SetUp:
 
     def _block(self) -> EntryId:
         if self.block is None:
-            raise NotNow("Choose a block first, or make one.")
+            raise NotNow("Choose or create a block first.")
         return self.block
 
     def _with_block(self, state: SetUpState, block: EntryId) -> SetUpState:
@@ -315,7 +315,7 @@ class SetUp:
 def check_new_block(name: str, known: Sequence[str]) -> None:
     """Raise CommandRefusedError if a block with this name exists."""
     if normalize_name(name) in known:
-        raise NotNow(f"There is a block {name} already; choose it from the list.")
+        raise NotNow(f"Block {name} already exists. Choose it from the list.")
 
 
 def check_trees(count: int, known: int, has_route: bool) -> None:
@@ -326,6 +326,6 @@ def check_trees(count: int, known: int, has_route: bool) -> None:
             " To change them, edit the route file and import it again."
         )
     if count < known:
-        raise NotNow(f"The block has {number_of(known, 'tree')} already.")
+        raise NotNow(f"The block already has {number_of(known, 'tree')}.")
     if count > MAX_TREES:
-        raise NotNow(f"A block has at most {MAX_TREES} trees.")
+        raise NotNow(f"A block can have at most {MAX_TREES} trees.")

@@ -26,7 +26,7 @@ def clock_doubt(day: date, walked: Iterable[date]) -> str | None:
     if last > day:
         why = f", but the last visit was on {told(last)}"
     elif day < EARLIEST_DAY:
-        why = ", which is before this version of fieldcam was made"
+        why = ", which is before this version of fieldcam was released"
     else:
         return None
     return f"The clock says {told(day)}{why}. Is today {told(day)}?"
@@ -38,6 +38,6 @@ def season_doubt(block: str, day: date, walked: Iterable[date]) -> str | None:
     if day - last <= MAX_SEASON:
         return None
     return (
-        f"Block {block} was last walked on {told(last)}, and a block is one season. Is today's"
-        f" walk, of {told(day)}, still of {block}?"
+        f"Block {block} was last walked on {told(last)}, and a block covers one season."
+        f" Does today's walk ({told(day)}) still belong to {block}?"
     )

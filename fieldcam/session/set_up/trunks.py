@@ -13,7 +13,7 @@ _WRITTEN = re.compile(
     r"(?P<number>\d+(?:[.,]\d+)?)\s*(?P<unit>[a-z\"]*)",
     re.ASCII | re.IGNORECASE,
 )
-_HOW = "Write the girth with its unit, as in 12.6 cm, or the diameter, as in d 4 cm."
+_HOW = "Enter the girth with its unit, such as 12.6 cm, or the diameter, such as d 4 cm."
 USUAL_PER_CM2 = {"Gala": 6, "McIntosh": 6, "Empire": 6, "Honeycrisp": 4, "Fuji": 4}
 """The typical fruit per cm2 TCSA for trees in their second to seventh leaf.
 
@@ -31,15 +31,15 @@ def girth_mm(text: str) -> float:
     """
     written = _WRITTEN.fullmatch(text.strip())
     if written is None:
-        raise BadInput(f"{text.strip() or 'Nothing'} is no thickness of a trunk. {_HOW}")
+        raise BadInput(f"{text.strip() or 'An empty value'} is not a trunk size. {_HOW}")
     if not written["unit"]:
-        raise BadInput(f"{text.strip()} lacks a unit, mm, cm or in. {_HOW}")
+        raise BadInput(f"{text.strip()} needs a unit: mm, cm or in. {_HOW}")
     if (unit := UNITS_MM.get(written["unit"].lower())) is None:
-        raise BadInput(f"{written['unit']} is no unit for a trunk: take mm, cm or in. {_HOW}")
+        raise BadInput(f"{written['unit']} is not a valid unit. Use mm, cm or in. {_HOW}")
     size_mm = float(written["number"].replace(",", ".")) * unit
     around = size_mm * math.pi if written["across"] else size_mm
     if not GIRTHS_MM[0] <= around <= GIRTHS_MM[1]:
-        raise BadInput(f"No trunk is {around / 10:.1f} cm around. {_HOW}")
+        raise BadInput(f"A girth of {around / 10:.1f} cm is implausible. {_HOW}")
     return around
 
 
@@ -47,7 +47,7 @@ def checked_load(per_cm2: float) -> float:
     """Return a target per cm2 TCSA, raising InputError if it is implausibly high."""
     if per_cm2 > MAX_PER_CM2:
         raise BadInput(
-            f"No trunk should carry {per_cm2:g} apples a cm²: is that the number for a whole tree?"
+            f"{per_cm2:g} fruit/cm² TCSA is implausibly high. Is that the number for a whole tree?"
         )
     return per_cm2
 
@@ -57,4 +57,4 @@ def usual_load(variety: str) -> str:
     known = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
     if known is None:
         return ""
-    return f" Usual on young {known} trees: {USUAL_PER_CM2[known]}."
+    return f" Typical for young {known} trees: {USUAL_PER_CM2[known]}."
