@@ -70,12 +70,12 @@ class CropPlan:
 def odd_trees(trees: Sequence[TreeSettings]) -> Iterator[Warning]:
     """Yield a warning for each trunk girth or bloom count that is far from the other trees'."""
     for girth_mm, usual in _unusual(trees, Setting.TRUNK_GIRTH_MM).items():
-        told = f"A trunk is {girth_mm / 10:.1f} cm around, others {usual / 10:.1f}"
-        yield Warning("odd_trunk", f"{told}: is that right?")
+        told = f"One trunk girth is {girth_mm / 10:.1f} cm, but the median is {usual / 10:.1f} cm"
+        yield Warning("odd_trunk", f"{told}. Is that right?")
     if bloom := _unusual(trees, Setting.BLOOM_CLUSTERS_PER_TREE):
         count, usual = max(bloom.items())
-        told = f"A tree has {count:g} flower clusters, others {usual:g}"
-        yield Warning("odd_bloom", f"{told}: is that right?")
+        told = f"One tree has {count:g} flower clusters, but the median is {usual:g}"
+        yield Warning("odd_bloom", f"{told}. Is that right?")
 
 
 def _values(trees: Sequence[TreeSettings], setting: Setting) -> list[float]:

@@ -183,7 +183,7 @@ def forecast(block: BlockRecord, start: date, end: date) -> Forecast:
     """
     before, after = visit_on(block, start), visit_on(block, end)
     if before.first >= after.first:
-        raise BadInput(f"The visit of {after.first} is not after that of {before.first}.")
+        raise BadInput(f"The visit on {after.first} is not later than the visit on {before.first}.")
     followed = follow(block, before, after)
     if not _any_grew(followed):
         raise BadInput(_why_none(block, followed, before, after))
@@ -277,13 +277,14 @@ def _why_none(
 ) -> str:
     if any(Doubt.GROWTH in each.doubts for each in followed):
         return (
-            f"All fruitlets of block {block.name} that have a size both on {start} and on {end}"
-            f" grew more than {MAX_MM_PER_DAY} mm/day. Are the sizes in mm, and the dates right?"
+            f"All fruitlets of block {block.name} with sizes on both {start} and {end} grew"
+            f" more than {MAX_MM_PER_DAY} mm/day. Check that the sizes are in mm and the"
+            " dates are right."
         )
     fallen = sum(each.fallen for each in followed)
-    all_fell = f"all {fallen} have fallen"
-    some = f"{fallen} of {len(followed)} have fallen, the others were not seen or not sized"
+    all_fell = f"all {fallen} have dropped"
+    some = f"{fallen} of {len(followed)} have dropped, and the others were not seen or not sized"
     return (
-        f"No fruitlet of block {block.name} has a size both on {start} and on {end}:"
+        f"No fruitlet of block {block.name} has sizes on both {start} and {end}:"
         f" {all_fell if followed and fallen == len(followed) else some}."
     )

@@ -91,23 +91,23 @@ def chosen_interval(
     visits = visits_of(block)
     if len(visits) < 2:
         raise BadInput(
-            f"Block {block.name} has {_counted(visits)}; growth needs two.",
+            f"Block {block.name} has {_counted(visits)}, but a growth forecast needs two.",
             _to_do_first(block) or f"Measure it {_still_to_do(visits)}.",
         )
     last = visits[-1] if end is None else visit_on(block, end)
     if start is not None:
         return visit_on(block, start).first, last.first
     if last == visits[0]:
-        raise BadInput(f"Block {block.name} has no visit before that of {last}.")
+        raise BadInput(f"Block {block.name} has no visit before {last}.")
     return next(before.first for before, after in intervals(visits) if after == last), last.first
 
 
 def _to_do_first(block: BlockRecord) -> str:
     """Return a hint on how stored captures could add a visit, or an empty string."""
     if unread := unread_pictures(block):
-        return f"{unread} `fieldcam recover` reads them."
+        return f"{unread} Run `fieldcam recover` to analyze them."
     if undecided := undecided_pictures(block):
-        return f"{undecided} In the app Cluster and Two days show them and take answers."
+        return f"{undecided} Review them on the app's Cluster and Two days screens."
     return ""
 
 
@@ -118,28 +118,26 @@ def visit_on(block: BlockRecord, day: date) -> BlockVisit:
         if day in visit.days:
             return visit
     days = ", ".join(map(str, visits)) or "never"
-    raise BadInput(f"Block {block.name} was not measured on {day}.", f"Its visits: {days}.")
+    raise BadInput(f"Block {block.name} was not measured on {day}.", f"Visits: {days}.")
 
 
 def unread_pictures(block: BlockRecord) -> str | None:
     """Describe the captures that are not yet analyzed, or return None if there are none."""
     if not block.unread:
         return None
-    return f"{_pictures_of(block.unread, 'not read')}: nothing is known of them yet."
+    return f"{_pictures_of(block.unread, 'not analyzed')}, so their sizes are unknown."
 
 
 def undecided_pictures(block: BlockRecord) -> str | None:
     """Describe the analyzed captures that are not accepted, or return None if there are none."""
     if not block.undecided:
         return None
-    return f"{_pictures_of(block.undecided, 'read, but not accepted')}: they are left out."
+    return f"{_pictures_of(block.undecided, 'analyzed but not accepted')}, so they are excluded."
 
 
 def _pictures_of(clusters: Mapping[date, int], how: str) -> str:
     days = ", ".join(f"{count} on {day}" for day, count in sorted(clusters.items()))
-    return (
-        f"Pictures of {number_of(sum(clusters.values()), 'cluster')} are stored and {how} ({days})"
-    )
+    return f"Photos of {number_of(sum(clusters.values()), 'cluster')} are {how} ({days})"
 
 
 def _still_to_do(visits: Sequence[BlockVisit]) -> str:
@@ -149,4 +147,4 @@ def _still_to_do(visits: Sequence[BlockVisit]) -> str:
 
 
 def _counted(visits: Sequence[BlockVisit]) -> str:
-    return f"only the visit of {visits[0]}" if visits else "no visit"
+    return f"only one visit ({visits[0]})" if visits else "no visits"

@@ -65,7 +65,7 @@ def _placed(cells: ImageU8, cell_mm: float, paper: Paper) -> Iterator[Rectangle]
 
 def _title(board: Board) -> Text:
     text = (
-        f"{board.kind} {board.columns}x{board.rows}, squares {board.square_mm:g} mm."
-        " Print at 100 %: this ruler must be 100 mm long."
+        f"{board.kind} {board.columns}x{board.rows}, squares {board.square_mm:g} mm. Print"
+        " at 100%: this ruler must be 100 mm long."
     )
     return Text(MARGIN_MM, MARGIN_MM - 1.5, TEXT_MM, text)

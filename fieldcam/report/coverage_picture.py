@@ -50,7 +50,7 @@ def draw_coverage(result: Calibrated) -> ImageU8:
 
 
 def _draw_eye(canvas: Canvas, panel: Rect, result: Calibrated, eye: str) -> None:
-    title = f"{eye} eye: corners of {len(result.kept)} views"
+    title = f"{eye} camera: corners of {len(result.kept)} views"
     canvas.text((panel.x0, panel.y0 - 12), title, TEXT, INK)
     unseen = {cell[1:] for cell in result.coverage.missing_cells if cell.eye == eye}
     xs = [panel.x0 + edge * (panel.x1 - panel.x0) for edge in COLUMN_EDGES]
@@ -104,7 +104,7 @@ def _draw_distances(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> N
 def _draw_residuals(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
     """Draw one bar per view, in name order, clipping the tallest ones."""
     limit_px = max(each.judged.worst_px for each in views if not each.judged.why_dropped)
-    title = f"residuals by view; the longest that counts is {limit_px:.2f} px"
+    title = f"residuals by view (largest used: {limit_px:.2f} px)"
     canvas.text((box.x0, box.y0 - 12), title, TEXT, INK)
     step = min(2.0 * BAR_PX, (box.x1 - box.x0) / len(views))
     for i, view in enumerate(views):

@@ -28,56 +28,57 @@ from fieldcam.words import number_of, signed
 NOTHING = "\N{EN DASH}"
 FOLLOWED_BY = {
     Association.GEOMETRY: "geometry (fieldcam)",
-    Association.PAPER: "ICP (the paper's)",
+    Association.PAPER: "ICP (paper)",
     Association.SIZE_ORDER: "size order",
 }
 PAPER_SIZES = (
-    "The paper's range over its six sets, all days: MAE 0.597 to 0.739 mm, MAPE 7.9 to 10.2 %,"
-    " sized 84.9 to 95.7 %, R² 0.724 to 0.899."
+    "Paper, range over six data sets and all days: MAE 0.597–0.739 mm, MAPE 7.9–10.2%,"
+    " sized 84.9–95.7%, R² 0.724–0.899."
 )
 PAPER_FORECASTS = (
-    "The paper's averages over its six sets: AAPD 3.75 points with known association and 3.33"
-    " end to end, association precision 92.2 and recall 76.1 %; by size order 4.52 points, 46.1"
-    " and 43.6 %; with SGBM stereo 10.5 and 10.9 points, 83.6 and 47.6 %."
+    "Paper, mean over six data sets: AAPD 3.75 points with known association and 3.33 end"
+    " to end, association precision 92.2% and recall 76.1%. By size order: 4.52 points,"
+    " 46.1% and 43.6%. With SGBM stereo: 10.5 and 10.9 points, 83.6% and 47.6%."
 )
 METHOD = (
-    "Fruit by camera and by calipers are matched by the names that were given to them in the"
-    " pictures, never by size. Where two pictures of a day show a fruit, its better-known size"
-    " counts: that of the smaller standard deviation, and the larger one where it is unknown.",
-    f"Sizes by camera {OUTLIER_Z:g} or more standard deviations from their day's mean are left"
-    " out of all figures but the share that was sized.",
-    "R² is that of a straight line fitted to camera over calipers, as in the paper. It says how"
-    " well a line fits and nothing of bias and scale; bias and limits of agreement do.",
-    "Association: of matches between a visit and the next, of fruitlets sized on both. Precision:"
-    " share of the matches made that are right. Recall: share of the possible ones that were made.",
-    "Known association: fruitlets followed by name, and what no picture shows has fallen where"
-    " the calipers say so. End to end: from pictures alone.",
-    "AAPD: absolute difference of the share that falls (abscission) from that by calipers, in"
-    " points.",
-    f"Limits that hold 95 % are given from {ENOUGH} sizes on.",
+    "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
+    " never by size. If two photos from one day show a fruit, the size with the smaller"
+    " standard deviation is used, or the larger size if that is unknown.",
+    f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
+    " excluded from all statistics except the percentage sized.",
+    "R² is for a linear fit of camera on caliper sizes, as in the paper. It ignores bias"
+    " and scale, so see the bias and the limits of agreement.",
+    "Association is scored between consecutive visits, for fruitlets sized on both."
+    " Precision is the percentage of matches that are correct. Recall is the percentage"
+    " of possible matches that were found.",
+    "Known association tracks fruitlets by name and takes dropped fruit from the caliper"
+    " table. End to end uses only the photos.",
+    "AAPD is the absolute difference between the camera's and the calipers' abscission"
+    " rates, in percentage points.",
+    f"The 95% limits of agreement require at least {ENOUGH} sizes.",
 )
 
 
 def evaluation_page(found: Sequence[Evaluation]) -> str:
     """Render the evaluation of one block, or of several data sets side by side."""
-    title = f"Camera against calipers: {', '.join(each.block for each in found)}"
+    title = f"Camera vs. calipers: {', '.join(each.block for each in found)}"
     parts = [element("h1", title), *map(_summary, found), *_size_sections(found)]
     parts += [_forecast_section(found), _fate_section(found), _time_section(found)]
     parts.append(_unmatched_section(found))
     notes = [note for each in found for note in each.notes]
     if refused := [sentence for each in found for sentence in each.refused]:
-        parts.append(section("Not stated", listing(refused)))
+        parts.append(section("Not reported", listing(refused)))
     parts.append(section("Method", listing([*METHOD, *notes])))
     return page(title, parts, any(each.simulated for each in found))
 
 
 def _summary(found: Evaluation) -> Html:
     if not found.readings:
-        return element("p", f"{found.block}: no pictures.", "verdict open")
+        return element("p", f"{found.block}: no photos.", "verdict open")
     first = found.readings[0]
     score = first.all_days
     if score.agreement is None:
-        text = f"{found.block}: no fruit was measured both ways, so that nothing can be said."
+        text = f"{found.block}: no fruit was measured with both the camera and calipers."
         return element("p", text, "verdict open")
     bias_mm = score.agreement.stated_bias_mm
     text = f"{found.block}: {number_of(score.agreement.n, 'size')} compared"
@@ -86,7 +87,7 @@ def _summary(found: Evaluation) -> Html:
     text += "."
     points = aapd(first.following[0].persist_pct, found.persist_pct) if first.following else None
     if points is not None:
-        text += f" The forecasts by camera and by calipers differ by {points:.1f} points."
+        text += f" The camera and caliper forecasts differ by {points:.1f} points."
     return element("p", text, "verdict open")
 
 
@@ -95,17 +96,17 @@ def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
     rows = [row for each in found for row in _size_rows(each)]
     yield section(
         "Sizes",
-        table([*head, "95 % limits"], rows, "<>>>>>>>>"),
+        table([*head, "95% limits"], rows, "<>>>>>>>>"),
         element("p", PAPER_SIZES, "quiet"),
     )
     sets: Sets = {each.block: each.readings[0].pairs for each in found if each.readings}
     if any(p.error_mm is not None for pairs in sets.values() for p in pairs):
         yield section(
             "Distribution of sizes",
-            figure(size_boxes(sets), "Means are crosses, medians bars."),
+            figure(size_boxes(sets), "Crosses are means, and bars are medians."),
             figure(
                 size_cdfs(sets),
-                "Share of fruitlets up to a size; the later the day, the stronger the line.",
+                "Cumulative fraction of fruitlets by size. Later days have stronger lines.",
             ),
         )
         yield section(
@@ -115,9 +116,9 @@ def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
 
 
 def _agreement_figures(name: str, pairs: Sequence[SizePair]) -> Iterator[Html]:
-    caption = f"{name}: dotted, equal sizes; the line is the best straight one."
+    caption = f"{name}: the dotted line is equality, and the solid line is the linear fit."
     yield figure(line_fits(pairs), caption)
-    yield figure(bland_altman(pairs), f"{name}: differences over mean sizes.")
+    yield figure(bland_altman(pairs), f"{name}: Bland-Altman plot of difference against mean size.")
 
 
 def _size_rows(found: Evaluation) -> Iterator[list[str]]:
@@ -145,7 +146,7 @@ def _size_row(visit: str, score: SizingScore) -> list[str]:
 
 
 def _forecast_section(found: Sequence[Evaluation]) -> Html:
-    head = ["Fruitlets followed by", "Stay", "Fall", "AAPD", "Precision", "Recall"]
+    head = ["Association", "Persist", "Abscise", "AAPD", "Precision", "Recall"]
     rows = [row for each in found for row in _forecast_rows(each)]
     return section(
         "Forecast and association",
@@ -161,7 +162,7 @@ def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
         of = f", {each.name}" if len(found.readings) > 1 else ""
         known = aapd(each.known_persist_pct, found.persist_pct)
         yield [
-            f"their names{of}", *_persist(each.known_persist_pct), _number(known, 1), "", "",
+            f"known (by name){of}", *_persist(each.known_persist_pct), _number(known, 1), "", "",
         ]  # fmt: skip
         yield from (_end_to_end_row(found, run, of) for run in each.following)
 
@@ -192,22 +193,22 @@ def _fate_section(found: Sequence[Evaluation]) -> Html:
                     rows += [[f"{each.block}, {readings.name}"], *_fate_rows(run.fates)]
     if not rows:
         return Html("")
-    about = "Of fruitlets that no picture of a visit shows, as far as the calipers tell."
-    head = ["What was said", "Times", "True", "Share"]
+    about = "Fruitlets missing from a visit's photos, checked against the caliper table."
+    head = ["Classified as", "Cases", "Correct", "Accuracy"]
     return section("Fallen or not seen", element("p", about, "quiet"), table(head, rows, "<>>>"))
 
 
 def _fate_rows(fates: FateScore) -> Iterator[list[str]]:
     for said, right, wrong in (
         ("fallen", fates.fallen, fates.fallen_but_hangs),
-        ("not seen, but hanging", fates.not_seen, fates.not_seen_but_fell),
+        ("not seen (still on the tree)", fates.not_seen, fates.not_seen_but_fell),
     ):
         share = stated_share_pct(right, right + wrong)
         yield [said, str(right + wrong), str(right), _number(share, 1, " %")]
 
 
 def _time_section(found: Sequence[Evaluation]) -> Html:
-    head = ["Time for a cluster", "Clusters", "Mean", "Median", "Calipers take"]
+    head = ["Time per cluster", "Clusters", "Mean", "Median", "Calipers take"]
     rows = [
         [
             f"{each.block}: {what}" if len(found) > 1 else what,
@@ -222,8 +223,8 @@ def _time_section(found: Sequence[Evaluation]) -> Html:
     if not rows:
         return Html("")
     about = (
-        f"Calipers take about {CALIPERS_S:g} s for a cluster, as growers say; the paper's pipeline"
-        " is 6 times faster, counting its 4.7 s of computing alone."
+        f"Growers report about {CALIPERS_S:g} s per cluster with calipers. The paper's"
+        " pipeline is 6 times faster, counting only its 4.7 s of computation."
     )
     return section("Speed", table(head, rows, "<>>>>"), element("p", about, "quiet"))
 
@@ -233,19 +234,25 @@ def _unmatched_section(found: Sequence[Evaluation]) -> Html:
     for each in found:
         for readings in each.readings[:1]:
             parts += _unmatched(each.block if len(found) > 1 else "", readings)
-    return section("Measured one way only", *parts)
+    return section("Measured by only one method", *parts)
 
 
 def _unmatched(block: str, readings: ReadingsScore) -> Iterator[Html]:
     sides = (
-        ("by calipers, and in no picture of that day", only_by_calipers(readings.pairs)),
-        ("by camera, and not by calipers on that day", only_by_camera(readings.pairs)),
+        (
+            "measured with calipers but not in any photo from that day",
+            only_by_calipers(readings.pairs),
+        ),
+        (
+            "measured by the camera but not with calipers on that day",
+            only_by_camera(readings.pairs),
+        ),
     )
     of = f"{block}: " if block else ""
     for what, pairs in sides:
         yield element("p", f"{of}{number_of(len(pairs), 'size')} {what}.")
         yield listing(_by_day(pairs))
-    unnamed = f"{of}{number_of(readings.unnamed, 'fruitlet')} in the pictures without a name."
+    unnamed = f"{of}{number_of(readings.unnamed, 'unnamed fruitlet')} in the photos."
     yield element("p", unnamed)
 
 

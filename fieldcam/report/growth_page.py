@@ -51,11 +51,11 @@ ON_PAPER = 6
 """The number of clusters printed, as set by the `first-on-paper` CSS rule."""
 STATES = {
     FruitletState.PERSIST: "stays",
-    FruitletState.ABSCISE: "will fall",
-    FruitletState.FALLEN: "has fallen",
+    FruitletState.ABSCISE: "will drop",
+    FruitletState.FALLEN: "dropped",
     FruitletState.NOT_SEEN: "unsized",
     FruitletState.NEW: "new, not counted",
-    FruitletState.IGNORED: "left out",
+    FruitletState.IGNORED: "excluded",
 }
 MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
 
@@ -86,9 +86,9 @@ def growth_page(
         recommendation_box(growth),
         listing([each.text for each in growth.warnings], "warnings"),
         beside(
-            column(section("The count", _counts(growth)), _trend_section(growth)),
+            column(section("Counts", _counts(growth)), _trend_section(growth)),
             column(
-                section("What would change it", changes),
+                section("Sensitivity", changes),
                 _tree_section(trees),
                 _rate_section(found),
             ),
@@ -105,8 +105,9 @@ def _occasion(growth: Outlook) -> str:
     clusters = len(visits_of(found.block)[0].clusters)
     return (
         f"Growth from {_visit(found.start)} to {_visit(found.end)} ({found.days:g} days),"
-        f" measured by {MEASURED_BY[found.block.source]}; {number_of(clusters, 'cluster')},"
-        f" {number_of(found.counts.initial, 'fruitlet')} on the first visit.{_sprayed(growth)}"
+        f" measured by {MEASURED_BY[found.block.source]}. First visit:"
+        f" {number_of(clusters, 'cluster')},"
+        f" {number_of(found.counts.initial, 'fruitlet')}.{_sprayed(growth)}"
     )
 
 
@@ -131,38 +132,38 @@ def _counts(growth: Outlook) -> Html:
     counts, reference = found.counts, found.reference
     rows = [
         ["Fruitlets on the first visit", str(counts.initial)],
-        ["of these, stay", str(counts.persist)],
-        ["of these, fall", f"{counts.abscise} ({counts.fallen} of them fallen)"],
-        ["of these, without a growth rate, left out", str(counts.not_seen)],
-        ["besides these, without a first size or with an odd one", str(found.ignored)],
+        ["Predicted to set", str(counts.persist)],
+        ["Predicted to drop", f"{counts.abscise} ({counts.fallen} already dropped)"],
+        ["No growth rate (excluded)", str(counts.not_seen)],
+        ["Others with no first size or an outlier (excluded)", str(found.ignored)],
         ["Predicted fruit set", format_set(found)],
-        [f"Reference, the fastest ({reference.n})", f"{reference.rate_mm_per_day:.2f} mm/day"],
+        [f"Reference rate ({reference.n} fastest)", f"{reference.rate_mm_per_day:.2f} mm/day"],
         ["Cutoff", f"{reference.cutoff_mm_per_day:.2f} mm/day"],
-        ["By size order, a cruder way", format_percent(growth.by_size_order.set_pct)],
+        ["Simpler method: size order", format_percent(growth.by_size_order.set_pct)],
     ]
     if growth.by_sizes is not None:
-        rows.append(["By sizes alone, a cruder way", format_set(growth.by_sizes.found)])
+        rows.append(["Simpler method: size distribution", format_set(growth.by_sizes.found)])
     if growth.crop is not None:
         plan = growth.crop.plan
-        rows.append(["Flower clusters of a tree", f"{plan.bloom_clusters:g}"])
+        rows.append(["Flower clusters per tree", f"{plan.bloom_clusters:g}"])
     return table(["", ""], rows, "<>")
 
 
 def _trend_section(growth: Outlook) -> Html:
     if len(growth.trend) < 2:
-        text = "There is one forecast so far; another visit will show whether it holds."
-        return section("From visit to visit", element("p", text))
+        text = "There is only one forecast so far. Another visit will show whether it holds."
+        return section("Trend", element("p", text))
     plan = None if growth.crop is None else growth.crop.plan
     days = [spray.sprayed_on for spray in growth.sprays]
     drawn = trend_plot(growth.trend, days, plan)
-    caption = "Each visit's forecast with its 90 % interval for all trees like the tagged ones."
-    return section("From visit to visit", figure(drawn, caption))
+    caption = "The forecast at each visit, with its 90% confidence interval for the whole block."
+    return section("Trend", figure(drawn, caption))
 
 
 def _rate_section(found: Forecast) -> Html:
     caption = (
-        f"Who grows more than the cutoff stays. Without a rate: {found.counts.fallen} fallen and"
-        f" {found.counts.not_seen} left out."
+        "Fruitlets growing faster than the cutoff will set. Not shown:"
+        f" {found.counts.fallen} dropped and {found.counts.not_seen} without a growth rate."
     )
     return section("Growth rates", figure(rate_histogram(found), caption))
 
@@ -173,8 +174,8 @@ def _tree_section(trees: Sequence[TreeForecast]) -> Html:
         return Html("")
     caption = "Predicted fruit per tree. A tree often has too few clusters for a recommendation."
     if unplaced := [tree.label for tree in trees if tree.place is None]:
-        caption += f" Without a known place: {', '.join(unplaced)}."
-    return section("Tree by tree", figure(drawn, caption))
+        caption += f" Location unknown: {', '.join(unplaced)}."
+    return section("By tree", figure(drawn, caption))
 
 
 def _match_section(found: Forecast) -> Html:
@@ -185,8 +186,10 @@ def _match_section(found: Forecast) -> Html:
     ]
     if not told:
         return Html("")
-    about = "Tag and number of fruitlets that may be others than before, the least certain first."
-    return section("Doubtful matches", element("p", about, "quiet"), listing(told, "columns"))
+    about = (
+        "Fruitlets that may be mismatched between visits, by tag and number, least certain first."
+    )
+    return section("Uncertain matches", element("p", about, "quiet"), listing(told, "columns"))
 
 
 def _cluster_section(growth: Outlook, thumbnails: Mapping[int, bytes]) -> Html:
@@ -195,15 +198,15 @@ def _cluster_section(growth: Outlook, thumbnails: Mapping[int, bytes]) -> Html:
         _cluster_row(each, by_tag[each.tag_id], growth.found, thumbnails)
         for each in growth.clusters
     ]
-    head = ["Cluster", "Fruitlets", "Stay", "Fall", "Unsized", "Points"]
+    head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized", "Points"]
     about = (
-        "Those that count most first. Points: by how much the block's set is higher with the"
-        " cluster than without it."
+        "The most influential clusters come first. Points is the block's fruit set with"
+        " the cluster minus that without it."
     )
     columns = "<<>>>>"
     if thumbnails:
         head, columns = ["", *head], f"<{columns}"
-    more = "On paper stand the first ones; on a screen this page has them all."
+    more = "Only the first clusters are printed. View this page on a screen to see them all."
     rest = element("p", more, "paper") if len(rows) > ON_PAPER else ""
     listed = Html(f'<div class="first-on-paper">{table(head, rows, columns)}</div>')
     return section("Clusters", element("p", about, "quiet"), rest, listed)
@@ -236,7 +239,7 @@ def _fruitlet(each: FruitletForecast, found: Forecast) -> str:
     later = began is not None and began[0] not in found.start.days
     since = f" ({began[0]:%d %b})" if began is not None and later else ""
     grown = f"{_size(began)}{since} \N{RIGHTWARDS ARROW} {_size(ended)}"
-    doubtful = f" (doubtful: {_doubts(each, found, began, ended)})" if each.doubts else ""
+    doubtful = f" (check: {_doubts(each, found, began, ended)})" if each.doubts else ""
     return f"{each.fruitlet.fruitlet}: {grown} {_fate(each, ended)}{doubtful}"
 
 
@@ -268,33 +271,35 @@ def _size(known: Measured | None) -> str:
 
 def _method(found: Forecast) -> Iterator[str]:
     yield (
-        "Fruitlet growth model (Greene et al. 2013): a fruitlet stays when it grows faster than"
-        f" {PERSISTS_ABOVE:.0%} of the mean of the {FASTEST} fastest of the block."
+        "Fruitlet Growth Model (Greene et al. 2013): a fruitlet is predicted to set if it"
+        f" grows faster than {PERSISTS_ABOVE:.0%} of the mean rate of the block's {FASTEST}"
+        " fastest fruitlets."
     )
     yield _counted(found)
     yield (
-        "The confidence interval is for the whole block. It includes measurement error and the"
-        " chance of which clusters were tagged."
+        "The confidence interval is for the whole block. It includes measurement error and"
+        " the sampling error from the choice of clusters."
     )
     if any(Doubt.MATCH in each.doubts for each in found.fruitlets):
-        yield f"Matches that are less than {SURE * 100:.0f} % sure are no part of the reference."
+        yield (
+            f"Matches with less than {SURE * 100:.0f}% confidence are excluded from the"
+            " reference rate."
+        )
     measured, used = found.reference.measured_mm_per_day, found.reference.rate_mm_per_day
     if measured != used:
         yield (
-            f"As measured, the fastest grew {measured:.2f} mm/day; the reference of {used:.2f}"
-            " mm/day allows for measuring errors and for fruitlets that were not sized."
+            f"The fastest fruitlets grew {measured:.2f} mm/day as measured. The reference"
+            f" rate of {used:.2f} mm/day is corrected for measurement error and unsized"
+            " fruitlets."
         )
 
 
 def _counted(found: Forecast) -> str:
-    late = (
-        ", also those that a later picture of their cluster shows first, since they were small or"
-        " hidden"
-    )
+    late = ", including those first seen in a later photo because they were small or hidden"
     return (
-        "The set is counted of all fruitlets that hung on the block's first visit"
-        f"{late if found.block.source is SizeSource.CAMERA else ''}: those that have fallen stay in"
-        " it, those without a growth rate are left out of both counts."
+        "Fruit set is based on all fruitlets present on the block's first"
+        f" visit{late if found.block.source is SizeSource.CAMERA else ''}. Dropped"
+        " fruitlets stay in the total, and those without a growth rate are excluded."
     )
 
 

@@ -25,7 +25,7 @@ MIN_TICK_SHARE = 0.1
 """The minimum distance between date labels, as a fraction of the axis."""
 _BARS = {
     "stays": ((FruitletState.PERSIST,), GOOD, ""),
-    "will fall": ((FruitletState.ABSCISE,), BAD, "///"),
+    "will drop": ((FruitletState.ABSCISE,), BAD, "///"),
     "not counted": ((FruitletState.NEW, FruitletState.IGNORED), QUIET, "..."),
 }
 """The states, color and grayscale hatch pattern for each legend label."""
@@ -55,7 +55,7 @@ def trend_plot(
             axes.annotate(
                 f"{value:.0f}", (place, value), (7, 5), textcoords="offset points", fontsize=9
             )
-        axes.set_ylabel("set (% of first fruitlets)" if plan is None else "fruit per tree")
+        axes.set_ylabel("fruit set (%)" if plan is None else "fruit/tree")
         _mark_sprays(axes, sprays)
         _mark_target(axes, plan)
         first = visits_of(trend[0].block)[0].first

@@ -91,7 +91,7 @@ def row_map(trees: Sequence[TreeForecast]) -> Html | None:
         _draw_north(axes, turned)
         axes.legend(loc="upper center", bbox_to_anchor=(0.5, 0.0), ncols=3, columnspacing=1.2)
 
-    return drawn((WIDTH_IN, height_in), draw, "The trees of the block in their places")
+    return drawn((WIDTH_IN, height_in), draw, "Map of the block's trees")
 
 
 def _axes(spots: Sequence[_Spot]) -> tuple[list[float], list[float]]:

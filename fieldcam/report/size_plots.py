@@ -71,7 +71,7 @@ def line_fits(pairs: Sequence[SizePair]) -> Html:
             axes.set_title(_day(day))
 
     rows = -(-len(days) // MAX_PANELS) or 1
-    return drawn((PAGE_IN, 2.5 * rows), draw, "Camera over calipers by day")
+    return drawn((PAGE_IN, 2.5 * rows), draw, "Camera against caliper sizes by day")
 
 
 def bland_altman(pairs: Sequence[SizePair]) -> Html:
@@ -81,7 +81,7 @@ def bland_altman(pairs: Sequence[SizePair]) -> Html:
         axes = figure.subplots()
         found = agreement(*(sizes.tolist() for sizes in compared(pairs)))
         if found is None:
-            empty(axes, "nothing was measured both ways")
+            empty(axes, "no paired measurements")
             return
         for mark, day in zip(cycle(_MARKS), _days(pairs), strict=False):
             camera, calipers = compared([p for p in pairs if p.day == day])
@@ -94,17 +94,17 @@ def bland_altman(pairs: Sequence[SizePair]) -> Html:
             title = f"bias {signed(found.bias_mm)} mm"
         if found.limits_mm is not None:
             low, high = found.limits_mm
-            title += f", 95 % from {signed(low)} mm to {signed(high)} mm"
+            title += f", 95% limits {signed(low)} to {signed(high)} mm"
             for at in found.limits_mm:
                 axes.axhline(at, color=QUIET, linestyle="--", linewidth=1.2)
         middle, reach = np.mean(axes.get_ylim()), np.ptp(axes.get_ylim()) / 2
         axes.set_ylim(*(middle + max(float(reach), MIN_REACH_MM) * np.array([-1, 1])))
         axes.set_title(title, loc="right")
         axes.set_xlabel("mean of camera and calipers (mm)")
-        axes.set_ylabel("camera less calipers (mm)")
+        axes.set_ylabel("camera minus calipers (mm)")
         figure.legend(loc="outside lower center", ncols=len(_MARKS))
 
-    return drawn((PAGE_IN, 3.2), draw, "Differences of camera and calipers over their mean")
+    return drawn((PAGE_IN, 3.2), draw, "Camera minus caliper size against their mean")
 
 
 def _panels(figure: Figure, count: int) -> list[Axes]:
@@ -158,13 +158,13 @@ def _cdfs(axes: Axes, pairs: Sequence[SizePair]) -> None:
                 )
     axes.set_ylim(0, 1.02)
     axes.set_xlabel("diameter (mm)")
-    axes.set_ylabel("share of fruitlets")
+    axes.set_ylabel("fraction of fruitlets")
 
 
 def _fit(axes: Axes, pairs: Sequence[SizePair]) -> None:
     camera, calipers = compared(pairs)
     if not len(camera):
-        empty(axes, "nothing was\nmeasured both ways")
+        empty(axes, "no paired\nmeasurements")
         return
     low = float(min(camera.min(), calipers.min())) - 0.5
     high = float(max(camera.max(), calipers.max())) + 0.5

@@ -106,7 +106,7 @@ def tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperSheet,
     if layout.tag_size_mm < MIN_TAG_MM or not layout.per_page:
         raise BadInput(
             f"Tags of {layout.tag_size_mm:g} mm cannot be printed on {layout.paper.name.lower()}.",
-            f"Choose a size from {MIN_TAG_MM:g} mm to what the paper is wide enough for.",
+            f"Choose a size of at least {MIN_TAG_MM:g} mm that fits the paper's width.",
         )
     ids = range(first, first + count)
     steps = range(0, count, layout.per_page)
@@ -178,8 +178,8 @@ def ruler_texts() -> Iterator[Text]:
 
 def _title(ids: range, layout: SheetLayout) -> Text:
     text = (
-        f"tag36h11 {ids[0]} to {ids[-1]}, black square {layout.tag_size_mm:g} mm."
-        " Print at 100 %: this ruler must be 100 mm long."
+        f"tag36h11 {ids[0]} to {ids[-1]}, black square {layout.tag_size_mm:g} mm. Print at"
+        " 100%: this ruler must be 100 mm long."
     )
     return Text(MARGIN_MM, MARGIN_MM - 1.5, 3.0, text)
 

@@ -19,26 +19,28 @@ if TYPE_CHECKING:
 SIZE_IN = (5.4, 2.8)
 BIN_MM = 1.0
 METHOD = (
-    "After the Fruitlet Size Distribution model of Michigan State University: each walk measures"
-    " other clusters, and fruitlets that lag behind the large ones will fall.",
-    "The first walk's sizes say what those that stayed small and those that grew on look like on"
-    " the second; which group is how large makes the second walk's sizes most likely.",
-    "The interval holds the chance of which clusters were met.",
+    "Based on Michigan State University's Fruitlet Size Distribution model: each walk"
+    " measures different clusters, and fruitlets that lag behind the large ones will"
+    " drop.",
+    "The first walk's sizes predict the size distributions of stalled and growing"
+    " fruitlets on the second walk. The proportions of the two groups are fitted by"
+    " maximum likelihood.",
+    "The confidence interval includes the sampling error from the choice of clusters.",
 )
 
 
 def untagged_page(growth: SizeOutlook, notes: Sequence[str] = (), simulated: bool = False) -> str:
     """Render the report of an untagged block. `notes` lists any assumptions."""
     found, title = growth.found, f"Fruit set of {growth.block}"
-    occasion = f"Sizes of {found.before.day} and of {found.after.day}, without tags."
+    occasion = f"Sizes on {found.before.day} and {found.after.day}, without tags."
     shares = "The size distribution of the fruitlets on each walk."
     parts = [
         element("h1", title),
         element("p", occasion, "quiet"),
         recommendation_box(growth),
         listing([each.text for each in growth.warnings], "warnings"),
-        section("Sizes of the two walks", figure(_histogram(found), shares)),
-        section("The walks", _walks(found)),
+        section("Sizes on the two walks", figure(_histogram(found), shares)),
+        section("Walks", _walks(found)),
         section("Method", listing([*METHOD, *notes])),
     ]
     return page(title, parts, simulated)
@@ -67,7 +69,7 @@ def _histogram(found: SizeForecast) -> Html:
             shares = 100.0 * np.histogram(sizes, edges)[0] / sizes.size
             axes.stairs(shares, edges, color=colour, linestyle=dash, linewidth=2, label=str(day))
         axes.set_xlabel("diameter (mm)", color=INK)
-        axes.set_ylabel("% of the fruitlets")
+        axes.set_ylabel("% of fruitlets")
         axes.legend()
 
-    return drawn(SIZE_IN, draw, "Sizes of the fruitlets on both walks")
+    return drawn(SIZE_IN, draw, "Fruitlet sizes on both walks")

@@ -111,12 +111,13 @@ def size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
     """
     days = (after.day - before.day).days
     if days <= 0:
-        raise BadInput(f"The walk of {after.day} is not after that of {before.day}.")
+        raise BadInput(f"The walk on {after.day} is not later than the walk on {before.day}.")
     for sample in (before, after):
         if sample.sized < MIN_CLUSTERS:
             raise BadInput(
-                f"The walk of {sample.day} has sizes of {number_of(sample.sized, 'cluster')};"
-                f" without tags a forecast needs {MIN_CLUSTERS}, and better {ENOUGH_CLUSTERS}."
+                f"The walk on {sample.day} has sizes for"
+                f" {number_of(sample.sized, 'cluster')}. A forecast without tags needs at"
+                f" least {MIN_CLUSTERS}, and {ENOUGH_CLUSTERS} are recommended."
             )
     rng = np.random.default_rng(_SEED)
     weights = _weights(rng, before, after)

@@ -95,38 +95,38 @@ def warnings_by_sizes(found: SizeForecast) -> Iterator[Warning]:
         counts = " and ".join(f"{each.sized} on {each.day}" for each in few)
         yield Warning(
             "few_clusters_by_sizes",
-            f"By sizes alone a forecast needs about {ENOUGH_CLUSTERS} clusters on each walk: there"
-            f" were {counts}.",
+            f"A forecast from sizes alone needs about {ENOUGH_CLUSTERS} clusters per walk,"
+            f" but there were {counts}.",
         )
     if found.days < ENOUGH_DAYS:
         yield Warning(
             "less_than_a_week",
-            f"The two walks are {number_of(found.days, 'day')} apart: before a week has gone by,"
-            " sizes do not tell who stays.",
+            f"The two walks are {number_of(found.days, 'day')} apart. Sizes alone cannot"
+            " predict fruit set in less than a week.",
         )
     start_mm = float(found.before.diameters_mm.mean())
     if start_mm < MIN_START_MM:
         yield Warning(
             "small_at_first_walk",
-            f"The fruitlets measured {start_mm:.1f} mm on average on the first walk; below"
-            f" {MIN_START_MM:.0f} mm it is too early.",
+            f"The fruitlets averaged {start_mm:.1f} mm on the first walk. The method needs"
+            f" at least {MIN_START_MM:.0f} mm.",
         )
     if found.slow_share > 1 - MIN_GROUP_SHARE:
         yield Warning(
             "no_fast_group",
-            "Hardly any fruitlet grew: nearly all will fall, or the days were too cold to tell.",
+            "Almost no fruitlets grew. Either nearly all will drop, or it was too cold to tell.",
         )
     elif found.slow_share < MIN_GROUP_SHARE:
         yield Warning(
             "no_slow_group",
-            "No group of fruitlets that have stopped growing is seen: none will fall, or it is too"
-            " early to see which.",
+            "No group of fruitlets has stopped growing. Either none will drop, or it is"
+            " too early to tell.",
         )
     elif found.undecided and found.days >= ENOUGH_DAYS:
         yield Warning(
             "groups_not_apart",
-            "Those that grow and those that have stopped are not apart yet: walk the block again"
-            " in some days.",
+            "The growing and stalled fruitlets cannot be told apart yet. Walk the block"
+            " again in a few days.",
         )
 
 
@@ -137,13 +137,14 @@ def _chosen(
     start, end = (None if day is None else _walk_of(block, walks, day) for day in between)
     if len(walks) < 2:
         raise BadInput(
-            f"Block {block} has {number_of(len(walks), 'walk')} with sizes; a forecast needs two.",
+            f"Block {block} has {number_of(len(walks), 'walk')} with sizes, but a forecast"
+            " needs two.",
             "Walk it again after about a week." if walks else "Walk it twice, about a week apart.",
         )
     after = end or walks[-1]
     earlier = [each for each in walks if each.day < after.day]
     if not earlier:
-        raise BadInput(f"Block {block} has no walk before that of {after.day}.")
+        raise BadInput(f"Block {block} has no walk before {after.day}.")
     long_ago = [each for each in earlier if (after.day - each.day).days >= ENOUGH_DAYS]
     return start or (long_ago or earlier[:1])[-1], after
 
@@ -152,5 +153,5 @@ def _walk_of(block: str, walks: Sequence[SizeSample], day: date) -> SizeSample:
     found = next((each for each in walks if each.day == day), None)
     if found is None:
         days = ", ".join(str(each.day) for each in walks) or "never"
-        raise BadInput(f"Block {block} was not measured on {day}.", f"Its walks: {days}.")
+        raise BadInput(f"Block {block} was not measured on {day}.", f"Walks: {days}.")
     return found

@@ -17,19 +17,19 @@ NEXT_DAYS = 3
 def refused_sizes(score: SizingScore) -> Iterator[str]:
     """Yield a note for each overall sizing statistic that is withheld for lack of data."""
     n = 0 if score.agreement is None else score.agreement.n
-    shared = f"camera and calipers share {number_of(n, 'size')}"
+    shared = f"the camera and calipers have {number_of(n, 'size')} in common"
     if n < MIN_CASES:
-        yield f"No errors and no bias are stated: {shared}, and {MIN_CASES} are needed."
+        yield f"Errors and bias are not reported: {shared}, and {MIN_CASES} are needed."
     if n < ENOUGH:
-        yield f"No 95 % limits are stated: {shared}, and {ENOUGH} are needed."
+        yield f"The 95% limits of agreement are not reported: {shared}, and {ENOUGH} are needed."
 
 
 def refused_forecasts(clusters: int) -> Iterator[str]:
     """Yield a note if the camera and calipers share too few clusters to compare forecasts."""
     if clusters < MIN_CLUSTERS:
         yield (
-            f"The forecasts by camera and by calipers are not compared: they share"
-            f" {number_of(clusters, 'cluster')}, and {MIN_CLUSTERS} are needed."
+            "The camera and caliper forecasts are not compared: they have"
+            f" {number_of(clusters, 'cluster')} in common, and {MIN_CLUSTERS} are needed."
         )
 
 
@@ -39,6 +39,6 @@ def refused_days(by_calipers: Collection[date], photographed: Collection[date]) 
         near = min(photographed, key=lambda other: abs(other - day), default=day)
         if 0 < abs((near - day).days) <= NEXT_DAYS:
             yield (
-                f"The calipers of {day} are not compared with the pictures of {near}: fruitlets"
-                " grow from day to day."
+                f"The caliper sizes from {day} are not compared with the photos from"
+                f" {near}, because fruitlets grow from day to day."
             )

@@ -55,21 +55,21 @@ def _early(found: Forecast) -> Iterator[Warning]:
     if found.days < MIN_DAYS:
         yield Warning(
             "short_interval",
-            f"The two visits are {number_of(round(found.days), 'day')} apart; growth over less than"
-            f" {MIN_DAYS} days lies inside the measuring errors.",
+            f"The two visits are {number_of(round(found.days), 'day')} apart. Growth over"
+            f" less than {MIN_DAYS} days is within measurement error.",
         )
     start_mm = found.mean_start_mm
     if start_mm < MIN_START_MM:
         yield Warning(
             "small_fruitlets",
-            f"The fruitlets measured {start_mm:.1f} mm on average at the first of the two visits;"
-            f" below {MIN_START_MM:.0f} mm it is too early.",
+            f"The fruitlets averaged {start_mm:.1f} mm on the earlier visit. The model"
+            f" needs at least {MIN_START_MM:.0f} mm.",
         )
     if found.start.first == visits_of(found.block)[0].first:
         yield Warning(
             "first_interval",
-            "This is the block's first interval, and early growth can mislead: measure once more"
-            " before you decide.",
+            "This is the block's first interval, and early growth can be misleading."
+            " Measure once more before deciding.",
         )
 
 
@@ -84,16 +84,16 @@ def _few(found: Forecast) -> Iterator[Warning]:
     if found.reference.n < FASTEST:
         yield Warning(
             "few_fruitlets",
-            f"A growth rate is known of only {number_of(found.reference.n, 'fruitlet')}: the"
-            f" reference is the mean of all, not of the {FASTEST} fastest, so the cutoff is too"
-            " low.",
+            f"A growth rate is known for only {number_of(found.reference.n, 'fruitlet')}."
+            f" The reference is the mean of all instead of the {FASTEST} fastest, so the"
+            " cutoff is too low.",
         )
     if counts.not_seen > MAX_NOT_SEEN * counts.initial:
         yield Warning(
             "many_not_seen",
-            f"Left out for want of a size on one of the two visits: {counts.not_seen} of"
-            f" {number_of(counts.initial, 'fruitlet')}; more than {MAX_NOT_SEEN:.0%} make the"
-            " forecast doubtful.",
+            f"Excluded for lack of a size on one of the two visits: {counts.not_seen} of"
+            f" {number_of(counts.initial, 'fruitlet')}. More than {MAX_NOT_SEEN:.0%} makes"
+            " the forecast unreliable.",
         )
 
 
@@ -107,16 +107,17 @@ def _not_measured(found: Forecast) -> Iterator[Warning]:
     if missed:
         yield Warning(
             "clusters_missed",
-            f"Of the {number_of(len(everywhere), 'cluster')} of the first visit some have no sizes:"
-            f" {', '.join(missed)}; their fruitlets count as not seen.",
+            f"Of the {number_of(len(everywhere), 'cluster')} from the first visit, some"
+            f" were not measured ({', '.join(missed)}). Their fruitlets count as not seen.",
         )
     yield from picture_warnings(found.block)
     if found.block.read_otherwise:
         yield Warning(
             "read_otherwise",
-            "Not all pictures were read by the same networks and method: sizes may differ by more"
-            f" than fruitlets grew ({number_of(found.block.read_otherwise, 'picture')}). `fieldcam"
-            " reprocess --use` reads all of them alike.",
+            "A different network or method was used for"
+            f" {number_of(found.block.read_otherwise, 'photo')}, so sizes may differ by"
+            " more than the fruitlets grew. Run `fieldcam reprocess --use` to analyze all"
+            " photos the same way.",
         )
 
 
@@ -135,8 +136,8 @@ def _not_counted(found: Forecast) -> Iterator[Warning]:
     if added:
         yield Warning(
             "clusters_added",
-            f"Measured since, but not on the first visit: {number_of(len(added), 'cluster')}, whose"
-            " fruitlets count as new and are left out.",
+            f"Added after the first visit: {number_of(len(added), 'cluster')}, whose"
+            " fruitlets count as new and are excluded.",
         )
     late = [
         _name(each.fruitlet)
@@ -146,7 +147,7 @@ def _not_counted(found: Forecast) -> Iterator[Warning]:
     if late and found.block.source is SizeSource.CALIPERS:
         yield Warning(
             "no_first_size",
-            f"Without a size on the first visit ({first}), and so not counted:"
+            f"Excluded for lack of a size on the first visit ({first}):"
             f" {number_of(len(late), 'fruitlet')} ({named(late)}).",
         )
 
@@ -157,25 +158,25 @@ def _odd_rates(found: Forecast) -> Iterator[Warning]:
     if not low <= rate <= high:
         yield Warning(
             "odd_reference",
-            f"The fastest fruitlets grew {rate:.2f} mm/day; {low} to {high} is usual. Are the sizes"
-            " in mm, and the dates right?",
+            f"The fastest fruitlets grew {rate:.2f} mm/day, but {low}–{high} is typical."
+            " Check that the sizes are in mm and the dates are right.",
         )
 
 
 def _odd_fruitlets(found: Forecast) -> Iterator[Warning]:
     sentences = [
-        f"{number_of(len(odd), 'fruitlet')} {did}, which no fruitlet does; {counted}:"
+        f"{number_of(len(odd), 'fruitlet')} {did}, which is implausible ({counted}):"
         f" {named(list(map(_name, odd)))}."
         for odd, did, counted in (
             (
                 _doubted(found, Doubt.GROWTH, FruitletState.IGNORED),
                 f"grew more than {MAX_MM_PER_DAY} mm/day",
-                "left out, since a size must be wrong",
+                "excluded because a size must be wrong",
             ),
             (
                 _doubted(found, Doubt.SHRUNK, FruitletState.ABSCISE),
-                "shrank by more than measuring errors",
-                "counted as falling, though a size or the match may be wrong",
+                "shrank by more than the measurement error",
+                "counted as dropping, but a size or the match may be wrong",
             ),
         )
         if odd
@@ -185,9 +186,10 @@ def _odd_fruitlets(found: Forecast) -> Iterator[Warning]:
     if doubtful := _doubted(found, Doubt.MATCH):
         yield Warning(
             "doubtful_matches",
-            f"The match of {number_of(len(doubtful), 'fruitlet')} is less than {SURE * 100:.0f} %"
-            f" sure: {named(list(map(_name, doubtful)))}. The reference is made without them; where"
-            " they would change the verdict, settle them on Two days.",
+            f"The match confidence is below {SURE * 100:.0f}% for"
+            f" {number_of(len(doubtful), 'fruitlet')}: {named(list(map(_name, doubtful)))}."
+            " Uncertain matches are excluded from the reference. If they affect the"
+            " recommendation, review them on the Two days screen.",
         )
 
 
@@ -213,15 +215,15 @@ def spray_warnings(end: BlockVisit, sprays: Sequence[SprayRecord]) -> Iterator[W
     if days is not None and days < SPRAY_ACTS_AFTER_DAYS:
         yield Warning(
             "soon_after_spray",
-            f"The last spray was {number_of(days, 'day')} before the visit of {end}; its effect"
-            f" shows after about {SPRAY_ACTS_AFTER_DAYS} days.",
+            f"The last spray was {number_of(days, 'day')} before the visit on {end}. Its"
+            f" effect takes about {SPRAY_ACTS_AFTER_DAYS} days to show.",
         )
     since = sorted({each.sprayed_on for each in sprays if each.sprayed_on > end.days[-1]})
     if since:
         yield Warning(
             "sprayed_since",
-            f"The block was sprayed on {', '.join(map(str, since))}, after the visit of {end}, so"
-            " the forecast does not include that spray. Is the date right?",
+            f"The block was sprayed on {', '.join(map(str, since))}, after the visit on"
+            f" {end}, so the forecast does not include that spray. Is the date right?",
         )
 
 
@@ -232,9 +234,9 @@ def _apart(found: Forecast, other: Forecast) -> Iterator[Warning]:
     if apart > MAX_APART_POINTS:
         yield Warning(
             "size_order_differs",
-            f"By size order {other.set_pct:.0f} % would stay, {apart:.0f} points away. That way"
-            " errs where fruitlets fell or were hidden; the forecast errs where they were followed"
-            " wrongly.",
+            f"Matching by size order predicts {other.set_pct:.0f}% fruit set, a difference"
+            f" of {apart:.0f} points. Size order is wrong where fruitlets dropped or were"
+            " hidden, and the forecast is wrong where they were mismatched.",
         )
 
 

@@ -22,19 +22,22 @@ def doubtful_dates(days: Sequence[date], today: date | None = None) -> Iterator[
     if later:
         yield Warning(
             "future_dates",
-            f"{_listed(later)} {_lie(later)} after today, which is {today} by this machine's"
-            " clock. Is the year right?",
+            f"{_listed(later)} {'is' if len(later) == 1 else 'are'} in the future (this"
+            f" computer's date is {today}). Is the year right?",
         )
     early = [day for day in days if day.year < EARLIEST_YEAR]
     if early:
-        text = f"{_listed(early)} {_lie(early)} long ago. Is the year right?"
+        text = (
+            f"{_listed(early)} {'is' if len(early) == 1 else 'are'} far in the past. Is the"
+            " year right?"
+        )
         yield Warning("odd_year", text)
     for before, after in pairwise(days):
         if after - before > MAX_SEASON:
-            text = f"{_gap(before, after)}: a block is one season. Is a year wrong?"
+            text = f"{_gap(before, after)}, but a block covers one season. Is a year wrong?"
             yield Warning("two_seasons", text)
         elif after - before > MAX_INTERVAL:
-            text = f"{_gap(before, after)}, and fruitlets fall within weeks. Is a date wrong?"
+            text = f"{_gap(before, after)}, but fruitlets drop within weeks. Is a date wrong?"
             yield Warning("long_interval", text)
 
 
@@ -48,13 +51,14 @@ def other_year(days: Set[date], others: Set[date]) -> str:
         return ""
     years = sorted({day.year for day in others})
     return (
-        f"But for the year {_listed(shared)} would be of the pictures ({years[-1]}): is it right?"
+        f"Except for the year, {_listed(shared)} would match the photos ({years[-1]}). Is"
+        " the year right?"
     )
 
 
 def _gap(before: date, after: date) -> str:
     between = number_of((after - before).days, "day")
-    return f"From the visit of {before} to that of {after} there are {between}"
+    return f"The visits on {before} and {after} are {between} apart"
 
 
 def _listed(days: Sequence[date]) -> str:

@@ -60,7 +60,7 @@ def doubts_told(
         if seen.diameter_mm is None:
             continue
         if is_doubtful(seen):
-            yield f"{seen.confidence * 100:.0f} % sure on {day}"
+            yield f"{seen.confidence * 100:.0f}% sure on {day}"
         growth = growth_of(before, (day, seen))
         if growth is not None and (told := _told(growth, day, NOISE[source])):
             yield told
@@ -70,8 +70,8 @@ def doubts_told(
 def _told(growth: Growth, day: date, noise: SizingNoise) -> str:
     match growth_doubt(growth, noise):
         case Doubt.GROWTH:
-            return f"{growth.rate_mm_per_day:.1f} mm/day to {day}, which no fruitlet grows"
+            return f"implausible {growth.rate_mm_per_day:.1f} mm/day up to {day}"
         case Doubt.SHRUNK:
-            return f"{-growth.grown_mm:.1f} mm less on {day}, which no fruitlet shrinks"
+            return f"implausibly shrank {-growth.grown_mm:.1f} mm by {day}"
         case _:
             return ""

@@ -30,32 +30,32 @@ def tag_warnings(found: Forecast) -> Iterator[Warning]:
     if odd:
         yield Warning(
             "mixed_up_clusters",
-            f"Fruitlets of {number_of(len(odd), 'cluster')} shrank by more than any measuring"
-            f" error: was a tag moved or swapped? See tag {named(odd)}.",
+            f"Fruitlets in {number_of(len(odd), 'cluster')} shrank by more than any"
+            f" measurement error. Was a tag moved or swapped? See tag {named(odd)}.",
         )
     emptied = _emptied(found)
     if emptied:
         by_hand = found.block.source is SizeSource.CALIPERS
-        asked = "were they measured" if by_hand else "was the right cluster photographed"
+        asked = "Were they measured" if by_hand else "Was the right cluster photographed"
         yield Warning(
             "emptied_clusters",
-            f"All fruitlets of {number_of(len(emptied), 'cluster')} count as fallen since"
-            f" {found.start}: {asked} on {found.end}? See tag {named(emptied)}.",
+            f"All fruitlets in {number_of(len(emptied), 'cluster')} count as dropped since"
+            f" {found.start}. {asked} on {found.end}? See tag {named(emptied)}.",
         )
     if strange := _strange_pictures(found):
         yield Warning(
             "other_clusters",
-            "Nearly no fruitlet matches those of the cluster's other visits: were pictures of"
-            f" another cluster stored under tag {named(strange)}?",
+            "Almost no fruitlets match the cluster's other visits. Were photos of another"
+            f" cluster stored under tag {named(strange)}?",
         )
     ended = sorted({*emptied, *(found.start.clusters - found.end.clusters)})
     begun = sorted(found.end.clusters - found.start.clusters)
     if ended and begun:
         yield Warning(
             "tags_changed",
-            f"Tag {named(begun)} was first measured on {found.end}, when tag {named(ended)} had"
-            " nothing any more: did a cluster get another tag? Then its fruit counts as fallen or"
-            " not seen, and wrongly so.",
+            f"Tag {named(begun)} was first measured on {found.end}, when tag {named(ended)}"
+            " had no fruitlets left. If a cluster was retagged, its fruit is wrongly"
+            " counted as dropped or not seen.",
         )
 
 
