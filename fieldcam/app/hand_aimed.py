@@ -17,19 +17,19 @@ from fieldcam.values.state import WalkState
 from fieldcam.values.status import Setup
 
 TRICKS = {
-    Mishap.UNPLUGGED: ("unplug it", "The camera is unplugged.", "Gone until it is plugged in"),
-    Mishap.SLOW: ("be slow", "The next picture comes too late.", "Misses the next picture"),
-    Mishap.DARK: ("no flash", "The next picture is dark.", "The next one is too dark"),
-    Mishap.BLURRED: ("shake it", "The next picture is blurred.", "The next one is blurred"),
+    Mishap.UNPLUGGED: ("unplug it", "The camera is unplugged.", "Stays off until plugged in"),
+    Mishap.SLOW: ("time out", "The next photo will time out.", "Misses the next photo"),
+    Mishap.DARK: ("no flash", "The next photo will be dark.", "The next photo is too dark"),
+    Mishap.BLURRED: ("shake it", "The next photo will be blurred.", "The next photo is blurred"),
     Mishap.MISPAIRED: (
-        "mix up pairs",
-        "The next picture has eyes of two moments.",
-        "The next one has eyes of two moments",
+        "desynchronize",
+        "The next photo's images will be out of sync.",
+        "Left and right are out of sync",
     ),
     Mishap.SWAPPED_EYES: (
-        "swap its eyes",
-        "The next picture has its eyes swapped.",
-        "The next one has left and right exchanged",
+        "swap left and right",
+        "The next photo's images will be swapped.",
+        "Left and right are swapped",
     ),
 }
 """The name, confirmation message and description of each simulated fault."""
@@ -38,7 +38,9 @@ TRICKS = {
 def unused_receiver(environ: Mapping[str, str]) -> Iterator[str]:
     """Yield a notice if a GPS receiver is configured, because it is ignored here."""
     if environ.get(VARIABLE, "").strip().lower() not in ("", "none"):
-        yield f"{VARIABLE} is not used here: no picture is taken where the receiver is."
+        yield (
+            f"{VARIABLE} is ignored because these photos are not taken at the receiver's position."
+        )
 
 
 def start_walk(
@@ -70,10 +72,10 @@ def _stands_before(state: WalkState, tag_ids: Sequence[int]) -> int | None:
 
 def tricks(camera: AimedCamera, mishaps: Iterable[Mishap]) -> tuple[Trick, ...]:
     """Return the command palette entries that control the virtual camera."""
-    press = "Takes the picture, as a button on the camera does"
+    press = "Takes a photo, like the button on the camera"
     return (
         *(_trick(camera, mishap) for mishap in mishaps),
-        Trick("Camera: plug it in", "It is found in a moment", partial(_plug_in, camera)),
+        Trick("Camera: plug it in", "Reconnects in a moment", partial(_plug_in, camera)),
         Trick("Camera: press its shutter", press, partial(_press, camera)),
     )
 
@@ -90,9 +92,9 @@ def _misbehave(camera: AimedCamera, mishap: Mishap) -> str:
 
 def _plug_in(camera: AimedCamera) -> str:
     camera.misbehave(None)
-    return "The camera is plugged in; it is found in a moment."
+    return "The camera is plugged in and will reconnect in a moment."
 
 
 def _press(camera: AimedCamera) -> str:
     camera.press()
-    return "The camera's own shutter was pressed."
+    return "The camera's shutter button was pressed."

@@ -137,7 +137,7 @@ class _Day:
         while not saved or self._awaited:
             event = self.heard.get()
             saved = saved or isinstance(event, Saved)
-            yield from self._hear(event, " It is tried again at the end.")
+            yield from self._hear(event, " It will be retried at the end.")
 
     def read_again(self) -> Iterator[RowReading]:
         """Retry the failed captures once, since the machine may have been busy."""

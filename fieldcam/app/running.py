@@ -76,7 +76,7 @@ def run(
             app.manager.tell(Word.STOPPING)
             if app.walk is not None:
                 if app.state is not None and app.state.camera is CameraState.EXPOSING:
-                    say("Finishing the picture that is being taken …")
+                    say("Finishing the current photo …")
                 app.walk.close()
     app.raise_defect()
 

@@ -35,8 +35,8 @@ def keep_season(path: Path) -> None:
     if database_in(path).exists():
         return
     if path.exists() and any(path.iterdir()):
-        raise BadInput(f"{path} is not empty.", "Name a new folder with --data.")
-    say("Making up a season of 50 clusters, which takes some seconds …")
+        raise BadInput(f"{path} is not empty.", "Choose a new folder with --data.")
+    say("Generating a season of 50 clusters, which takes a few seconds …")
     making = part_of(path)
     try:
         _write_beside(making)

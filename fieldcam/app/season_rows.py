@@ -50,8 +50,8 @@ SPRAYS = (("ATS", "1.5 %"), ("6-BA", "150 ppm"))
 """The product and rate for each spray day."""
 CHECKED = (2, 11, 23, 34)
 """The clusters that were also measured by caliper on the first and last visits."""
-LOST_NOTE = "its card was lost, and this one hung in its place"
-FROST_NOTE = "Brown inside: frost in the night to 26 May."
+LOST_NOTE = "the tag was lost and replaced by this one"
+FROST_NOTE = "Brown inside: frost on the night before May 26."
 
 
 @dataclass(slots=True)

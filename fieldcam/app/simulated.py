@@ -29,9 +29,9 @@ from fieldcam.values.events import Changed, Listener, LiveEvent
 from fieldcam.values.status import Setup
 from fieldcam.words import number_of
 
-RENDERING = "The demo renders its first picture, which takes some seconds …"
-PATIENCE = "The demo is rendering it; a real camera needs no such time."
-NEXT_DAY = "Started again, the demo goes on with its next day."
+RENDERING = "Rendering the first demo photo, which takes a few seconds …"
+PATIENCE = "The demo is rendering the photo. A real camera is faster."
+NEXT_DAY = "Restart the demo to continue with its next day."
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,8 +97,8 @@ def walk_orchard(
 
 def _last_day(path: Path, days: Sequence[int]) -> str:
     return (
-        f"The demo ends after {number_of(len(days), 'day')}: to begin anew remove {path},"
-        " or name another folder with --data."
+        f"The demo ends after {number_of(len(days), 'day')}. To start over, delete {path}"
+        " or choose another folder with --data."
     )
 
 

@@ -20,8 +20,8 @@ def listen(host: str, port: int) -> socket.socket:
         return socket.create_server((host, port), family=family)
     except OSError as error:
         raise BadInput(
-            f"Nothing can listen at {host}, port {port}: {error.strerror}.",
-            "Choose another --port, or an address of this machine as --host.",
+            f"Cannot listen on {host}, port {port}: {error.strerror}.",
+            "Choose another --port, or set --host to an address of this machine.",
         ) from error
 
 

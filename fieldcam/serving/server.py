@@ -63,16 +63,16 @@ class PhoneServer:
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         if not is_own_name(request.host):
-            return _refusal("Open this page by the address that the laptop shows.")
+            return _refusal("Open this page at the address shown on the laptop.")
         if request.path in ("/ws", "/code") and not is_own_origin(request):
-            return _refusal("Another page asked for this.")
+            return _refusal("Requests from other sites are not allowed.")
         if request.path not in ("/", "/code") and not self._may_look(request):
-            return _refusal("The laptop shows a code: type it on the first page.")
+            return _refusal("Enter the code shown on the laptop on the start page.")
         try:
             response = await handler(request)
         except (ValueError, LookupError, OSError):
             # The request may be malformed, or the browser may be gone.
-            return _refusal("That cannot be answered.", status=400)
+            return _refusal("Invalid request.", status=400)
         if not response.prepared:
             response.headers.update(HEADERS)
         return response
@@ -97,7 +97,7 @@ class PhoneServer:
         if self.gate is not None and typed:
             given = await self.gate.admit(typed[0], request.remote or "")
         if given is None:
-            wrong = _read("code.html").replace("<!-- said -->", "That is not the code.")
+            wrong = _read("code.html").replace("<!-- said -->", "Wrong code.")
             return web.Response(text=wrong, content_type="text/html", status=403)
         answer = web.Response(status=303, headers={"Location": "/"})
         answer.set_cookie(PASS, given, max_age=A_DAY_S, httponly=True, samesite="Strict")
@@ -105,7 +105,7 @@ class PhoneServer:
 
     async def _screen(self, request: web.Request) -> web.StreamResponse:
         if len(self._open) >= MAX_SCREENS:
-            return web.Response(status=503, text="Too many browsers are open.")
+            return web.Response(status=503, text="Too many browsers are connected.")
         socket = web.WebSocketResponse(heartbeat=ALIVE_S, max_msg_size=MAX_MESSAGE_BYTES)
         await socket.prepare(request)
 

@@ -44,8 +44,8 @@ from fieldcam.values import EntryId, events
 from fieldcam.values.commands import RestartAnalysis, Walk
 from fieldcam.values.state import WalkState
 
-HOW_TO_END = "Q ends the walk, Ctrl+Q from anywhere; started again, it goes on here."
-END = "End the walk? Started again, it goes on here."
+HOW_TO_END = "Q quits (Ctrl+Q from anywhere). The walk resumes here on the next start."
+END = "Quit the walk? It resumes here on the next start."
 OF_THE_WALK = (
     "route",
     "aim",
@@ -72,24 +72,22 @@ class FieldcamApp(OpeningApp):
     BINDINGS: ClassVar[list[BindingType]] = [
         *movable(
             Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
-            Binding("v", "cluster", "Cluster", tooltip="Cluster: pictures of all days"),
-            Binding("b", "block", "Block", tooltip="Block: sizes, what is missing"),
+            Binding("v", "cluster", "Cluster", tooltip="Cluster: photos of all days"),
+            Binding("b", "block", "Block", tooltip="Block: sizes, missing clusters"),
             Binding("i", "device", "Device", tooltip="Device: camera, disk, networks"),
             Binding("e", "set_up", "Set-up", show=False, tooltip="Set-up: block, route, sprays"),
-            Binding("l", "log", "Log", show=False, tooltip="Log: what happened"),
-            Binding(
-                "d", "switch_theme", "Theme", show=False, tooltip="Theme: day or night colours"
-            ),
+            Binding("l", "log", "Log", show=False, tooltip="Log: events of this walk"),
+            Binding("d", "switch_theme", "Theme", show=False, tooltip="Theme: day or night colors"),
             Binding(
                 "question_mark",
                 "help",
                 "Help",
                 key_display="?",
-                tooltip="Help: the keys of this screen",
+                tooltip="Help: keys on this screen",
             ),
         ),
-        Binding("q", "end", "Quit", show=False, tooltip="Quit; it resumes here"),
-        Binding("ctrl+q", "quit", "Quit", show=False, tooltip="Quit at once", priority=True),
+        Binding("q", "end", "Quit", show=False, tooltip="Quit and resume later"),
+        Binding("ctrl+q", "quit", "Quit", show=False, tooltip="Quit immediately", priority=True),
     ]
 
     def __init__(
@@ -187,7 +185,7 @@ class FieldcamApp(OpeningApp):
         if setup is None or self._days is None:
             self.back_to_walk()
         elif setup.block is None:
-            self._tell(News("Choose a block first, or make one.", bad=True))
+            self._tell(News("Choose or create a block first.", bad=True))
         elif setup.visit is None:
             self._days.before_a_visit()
         elif setup.walked != self._walked:
@@ -302,7 +300,7 @@ class FieldcamApp(OpeningApp):
     def _learned(self, key: str | None) -> None:
         if key is not None:
             self.update_keymap({"capture": self._shutter_keys(key)})
-            self._tell(News(f"{key} takes the picture now. {VARIABLE}={key} keeps it."))
+            self._tell(News(f"{key} now takes the photo. Set {VARIABLE}={key} to keep it."))
 
     def _shutter_keys(self, learned: str = "") -> str:
         return shutter_keys(self.own_keymap.get("capture", ""), learned)
@@ -333,7 +331,7 @@ class FieldcamApp(OpeningApp):
 
 OF_TEXTUAL = (
     Binding(FieldcamApp.COMMAND_PALETTE_BINDING, "command_palette", "Search for commands"),
-    Binding("ctrl+c", "help_quit", "How to end"),
+    Binding("ctrl+c", "help_quit", "How to quit"),
 )
 TOGETHER = tuple(
     [

@@ -107,7 +107,7 @@ class EndableApp(KeysInTurn[Result], Generic[Result]):
         if self.return_code:
             error = self._exception
             cause = error.error if isinstance(error, WorkerFailed) else error
-            raise RuntimeError("The screen ended in the middle.") from cause
+            raise RuntimeError("The user interface crashed.") from cause
 
     def _fatal_error(self) -> None:
         """Exit without printing a traceback. `raise_if_crashed` passes it on to the log."""

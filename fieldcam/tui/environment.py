@@ -17,4 +17,6 @@ def not_followed(environ: Mapping[str, str]) -> Iterator[str]:
     for variable, choices in CHOICES.items():
         named = environ.get(variable, "")
         if named and named not in choices:
-            yield f"{variable} is {named!a}, which is not known: it may be {', '.join(choices)}."
+            yield (
+                f"{variable} has the unknown value {named!a}. Valid values: {', '.join(choices)}."
+            )

@@ -27,7 +27,7 @@ class FollowApp(EndableApp[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("a", "other_screen", "Aim or Walk"),
         Binding("d", "switch_theme", "Day/night"),
-        Binding("q", "quit", "End"),
+        Binding("q", "quit", "Quit"),
     ]
 
     def __init__(self, start: Callable[[Callable[[Sight], None]], Callable[[], None]]) -> None:

@@ -16,11 +16,13 @@ from textual.dom import DOMNode
 from textual.screen import Screen
 
 CHOOSE = (
-    Binding("up", "choose(-1)", "Fruitlet above", show=False, tooltip="Choose the fruitlet above"),
-    Binding("down", "choose(1)", "Fruitlet below", show=False, tooltip="Choose the fruitlet below"),
+    Binding(
+        "up", "choose(-1)", "Previous fruitlet", show=False, tooltip="Select the previous fruitlet"
+    ),
+    Binding("down", "choose(1)", "Next fruitlet", show=False, tooltip="Select the next fruitlet"),
 )
 """The bindings shared by all screens that list fruitlets."""
-WAYS_OUT = {"escape": "Back", "q": "Quit", "ctrl+q": "Quit", "ctrl+c": "How to end"}
+WAYS_OUT = {"escape": "Back", "q": "Quit", "ctrl+q": "Quit", "ctrl+c": "How to quit"}
 """The reserved keys, with their function on every screen."""
 _NAMES = {
     "space": "Space",

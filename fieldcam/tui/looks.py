@@ -90,7 +90,7 @@ def _load() -> None:
     """Import the image library, which queries the cell size and so must precede the app."""
     if find_spec(LIBRARY) is None:
         raise ExtraMissing(
-            "Pictures in pixels need the extra `pictures`.",
-            f"Install it with: pip install 'fieldcam[pictures]', or unset {VARIABLE}.",
+            "Pixel graphics require the `pictures` extra.",
+            f"Install it with `pip install 'fieldcam[pictures]'`, or unset {VARIABLE}.",
         )
     import_module(f"{LIBRARY}.widget")

@@ -57,25 +57,25 @@ def read_keys(path: Path, screens: Screens) -> OwnKeys:
     except FileNotFoundError:
         return OwnKeys()
     except (OSError, UnicodeDecodeError):
-        return OwnKeys(problems=(f"{path} cannot be read as text: all keys stay as usual.",))
+        return OwnKeys(problems=(f"Cannot read {path} as text. The default keys are used.",))
     wanted: dict[str, tuple[str, ...]] = {}
     problems = []
     for number, line in enumerate(lines, start=1):
         try:
             for name, value in _statement(line, number).items():
                 if (command := _command(name, screens)) in wanted:
-                    raise BadInput(f"{name} has a key already, so line {number} is not followed.")
+                    raise BadInput(f"{name} already has a key, so line {number} is ignored.")
                 wanted[command] = tuple(_keys(name, value))
         except BadInput as error:
             problems.append(f"{path.name}: {error}")
     while (taken := next(_taken_twice(wanted, screens), None)) is not None:
         name, key, other = taken
         del wanted[name]
-        told = f"{name} keeps its usual key, since {key_name(key)} is {other}"
+        told = f"{name} keeps its default key because {key_name(key)} is used for {other}"
         problems.append(f"{path.name}: {told}.")
     if len(problems) > MAX_TOLD:
         more = number_of(len(problems) - MAX_TOLD, "more line")
-        problems[MAX_TOLD:] = [f"{path.name}: {more} cannot be followed."]
+        problems[MAX_TOLD:] = [f"{path.name}: {more} ignored."]
     return OwnKeys({name: ",".join(keys) for name, keys in wanted.items()}, tuple(problems))
 
 
@@ -86,7 +86,7 @@ def _statement(line: str, number: int) -> dict[str, object]:
     except tomllib.TOMLDecodeError:
         found = {line: {}}
     if any(isinstance(value, dict) for value in found.values()):
-        raise BadInput(f'Line {number} is not written as in accept = "f5".')
+        raise BadInput(f'Line {number} must look like accept = "f5".')
     return found
 
 
@@ -99,7 +99,7 @@ def _command(name: str, screens: Screens) -> str:
     if (found := _named(name)) in known:
         return found
     near = get_close_matches(found, known, 1)
-    meant = f"Is {near[0]} meant?" if near else f"There are {', '.join(known)}."
+    meant = f"Did you mean {near[0]}?" if near else f"The commands are {', '.join(known)}."
     raise BadInput(f"There is no command {name!r}.", meant)
 
 
@@ -112,7 +112,7 @@ def _keys(name: str, value: object) -> Iterator[str]:
         key = word.strip().lower() if isinstance(word, str) else ""
         key = _SPELLED.get(key, key)
         if len(key) != 1 and key not in _KNOWN and not _names_a_sign(key):
-            raise BadInput(f"{name} keeps its usual key, since there is no key {word!r}.")
+            raise BadInput(f"{name} keeps its default key because there is no key {word!r}.")
         yield from (each.key for each in Binding.make_bindings([Binding(key, "nothing")]))
 
 

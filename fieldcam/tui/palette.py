@@ -11,21 +11,21 @@ from fieldcam.tui.trick import Trick
 
 CAMERA = (
     ("Route", "Trees and clusters; go to any", "route"),
-    ("Aim", "What the camera sees", "aim"),
-    ("Learn a remote's key", "A button of yours takes the picture", "learn_key"),
+    ("Aim", "Live view from the camera", "aim"),
+    ("Learn a remote key", "Use your own button as the shutter", "learn_key"),
 )
 """The name, description and action of the commands listed before the camera's own."""
 OTHERS = (
-    ("Cluster", "Pictures and sizes of all days", "cluster"),
-    ("Two days", "Which fruitlet is which on another day", "two_days"),
-    ("Block", "Sizes by day, what is missing", "block"),
-    ("Growth", "How many fruitlets of the block will stay", "growth"),
+    ("Cluster", "Photos and sizes of all days", "cluster"),
+    ("Two days", "Match fruitlets between days", "two_days"),
+    ("Block", "Sizes by day, missing clusters", "block"),
+    ("Growth", "Predicted fruit set of the block", "growth"),
     ("Device", "Camera, networks, disk, battery, analysis", "device"),
     ("Set-up", "Operator, block, trees, sprays, route", "set_up"),
-    ("Log", "What happened on this walk", "log"),
-    ("Help", "The keys of this screen", "help"),
-    ("Theme: day or night", "The other colours", "switch_theme"),
-    ("Start the analysis again", "After it was given up", "restart_analysis"),
+    ("Log", "Events of this walk", "log"),
+    ("Help", "Keys on this screen", "help"),
+    ("Theme: day or night", "Switch colors", "switch_theme"),
+    ("Restart the analysis", "Use this after it has stopped", "restart_analysis"),
 )
 
 
@@ -43,7 +43,7 @@ def palette_commands(
     for trick in tricks:
         yield SystemCommand(trick.name, trick.does, partial(play, trick))
     yield from _offered(app, OTHERS)
-    yield SystemCommand("Quit", "End the walk; it resumes here", app.exit)
+    yield SystemCommand("Quit", "Quit the walk and resume later", app.exit)
 
 
 def _offered(app: App[None], commands: Sequence[tuple[str, str, str]]) -> Iterator[SystemCommand]:

@@ -24,14 +24,14 @@ class ReadyList(Enum):
             "Insect damage",
             "Leaf tied over the cluster",
             "Wood or wire in the way",
-            "Card hangs at another spur",
-            "Tree is sick",
+            "Tag is on the wrong spur",
+            "Tree is diseased",
         ),
     )
     SKIPS = (
         "skips.txt",
         (
-            "Card is gone",
+            "Tag is missing",
             "Cluster not found",
             "Branch is broken",
             "Out of reach",
@@ -64,11 +64,11 @@ def read_words(path: Path, usual: tuple[str, ...]) -> ReadyWords:
     except FileNotFoundError:
         return ReadyWords(usual)
     except (OSError, UnicodeDecodeError):
-        return ReadyWords(usual, f"{path} cannot be read: the usual ones are offered.")
+        return ReadyWords(usual, f"Cannot read {path}. The default list is used.")
     lines = tuple(" ".join(line.split()) for line in found if line.strip() and line[0] != "#")
     used = tuple(n for n in lines if len(n) <= MAX_CHARS and n.isprintable())[: len(KEYS)]
     if used == lines:
         return ReadyWords(lines)
     left_out = number_of(len(lines) - len(used), "line")
-    room = f"there is room for {len(KEYS)}, of {MAX_CHARS} letters each"
-    return ReadyWords(used, f"{path.name}: {left_out} left out, since {room}.")
+    room = f"the limit is {len(KEYS)} lines of {MAX_CHARS} characters"
+    return ReadyWords(used, f"{path.name}: {left_out} ignored because {room}.")

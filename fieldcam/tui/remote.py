@@ -10,7 +10,7 @@ VARIABLE = "FIELDCAM_SHUTTER_KEYS"
 """Holds additional shutter keys, separated by commas, named as in `Learn a remote key`."""
 COMMON = "space,pageup,pagedown,raise_volume,lower_volume"
 SHOOT = Binding(
-    COMMON, "shoot", "Capture", show=False, priority=True, id="capture", tooltip="Take the picture"
+    COMMON, "shoot", "Capture", show=False, priority=True, id="capture", tooltip="Take the photo"
 )
 
 

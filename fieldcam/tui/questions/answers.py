@@ -19,7 +19,7 @@ def name(text: str, what: str) -> str:
     if not is_name(found):
         raise BadInput(f"{what} needs a name.")
     if len(found) > MAX_NAME_CHARS:
-        raise BadInput(f"{what}: at most {MAX_NAME_CHARS} letters.")
+        raise BadInput(f"{what}: at most {MAX_NAME_CHARS} characters.")
     return found
 
 
@@ -33,11 +33,11 @@ def count(text: str, least: int = 0, most: int = 1_000_000) -> int:
     written = text.strip()
     digits = written.removeprefix("-")
     if not (digits.isascii() and digits.isdigit()):
-        raise BadInput(f"{written or 'Nothing'} is no whole number.")
+        raise BadInput(f"{written or 'An empty value'} is not a whole number.")
     # Python refuses to convert very long numbers, and they are out of range anyway.
     found = int(written) if len(digits) <= len(str(most)) else most + 1
     if not least <= found <= most:
-        raise BadInput(f"It must be between {least} and {most}.")
+        raise BadInput(f"The value must be between {least} and {most}.")
     return found
 
 
@@ -45,7 +45,7 @@ def number(text: str, most: int = 1_000_000) -> float:
     """Parse a number between 0 and `most`."""
     found = decimal(text)
     if not 0 <= found <= most:
-        raise BadInput(f"It must be between 0 and {most}.")
+        raise BadInput(f"The value must be between 0 and {most}.")
     return found
 
 
@@ -53,7 +53,7 @@ def above_zero(text: str) -> float:
     """Parse a positive number, such as a count, target or price."""
     found = number(text)
     if not found:
-        raise BadInput("It must be more than 0; leave it empty where it is not known.")
+        raise BadInput("The value must be greater than 0. Leave it empty if it is unknown.")
     return found
 
 
@@ -61,7 +61,9 @@ def tag_size_mm(text: str) -> float:
     """Parse the measured side length of a tag's black square."""
     found = number(text)
     if not TAG_SIZES_MM[0] <= found <= TAG_SIZES_MM[1]:
-        raise BadInput("A tag's black square has sides of {:g} to {:g} mm.".format(*TAG_SIZES_MM))
+        raise BadInput(
+            "The side of a tag's black square must be {:g} to {:g} mm.".format(*TAG_SIZES_MM)
+        )
     return found
 
 
@@ -75,11 +77,11 @@ def day(text: str) -> date:
     try:
         return date.fromisoformat(text.strip())
     except ValueError as error:
-        raise BadInput("Write the day as year-month-day, such as 2026-05-19.") from error
+        raise BadInput("Enter the date as year-month-day, such as 2026-05-19.") from error
 
 
 def file(text: str) -> Path:
     """Parse a file path, expanding `~`."""
     if not text.strip():
-        raise BadInput("Give the name of a file.")
+        raise BadInput("Enter a file name.")
     return expanded(Path(text.strip()))

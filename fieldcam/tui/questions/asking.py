@@ -58,7 +58,7 @@ class Notice(Tell):
         """Yield the messages."""
         for sentence in self._sentences:
             yield Words(sentence)
-        yield Words("Any key: go on")
+        yield Words("Press any key to continue")
 
 
 class AskText(Ask[str]):
@@ -75,7 +75,7 @@ class AskText(Ask[str]):
         field = Input(type=self._kind, max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
         yield field
-        yield Words("Enter: take it      Escape: back")
+        yield Words("Enter: OK      Escape: back")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         if event.validation_result is None or event.validation_result.is_valid:
@@ -88,7 +88,7 @@ class AskWords(AskText):
     def __init__(self, question: str, ready: ReadyWords) -> None:
         self._lines = dict(zip(KEYS, ready.lines, strict=False))
         lines = [f"{key}  {line}" for key, line in self._lines.items()]
-        own = "Or your own; where it begins with a number, a space first:"
+        own = "Or type your own (begin with a space if it starts with a digit):"
         super().__init__("\n".join(filter(None, (question, *lines, ready.problem, own))))
 
     def kept_by(self, app: App[object]) -> "AskWords":
@@ -112,7 +112,7 @@ class LearnKey(Dialog[str | None]):
 
     def body(self) -> ComposeResult:
         """Yield the instruction."""
-        yield Words("Press the remote's button.      Escape: back")
+        yield Words("Press the button on the remote.      Escape: back")
 
     def on_key(self, event: Key) -> None:
         event.stop()

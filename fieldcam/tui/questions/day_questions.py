@@ -15,20 +15,20 @@ from fieldcam.tui.questions.forms import AskForm, Field
 from fieldcam.tui.text.news import News
 from fieldcam.values.events import AnotherDay
 
-DAY = Field("Day, such as 2026-05-19")
+DAY = Field("Date, such as 2026-05-19")
 
 
 def day_question(day: AnotherDay) -> str:
     """Return the question to ask when the date changes during a visit."""
     of_visit, now = told(day.of_visit), told(day.now)
     return (
-        f"This walk is of {of_visit}, and the clock says {now} now. Begin a visit of"
-        f" {now}? N goes on with that of {of_visit}."
+        f"This walk is dated {of_visit}, but today is {now}. Start a new visit for {now}? N"
+        f" continues the visit of {of_visit}."
     )
 
 
 def _corrected() -> str:
-    return f"Set-up ({key('E')}) corrects the days of visits."
+    return f"You can correct visit dates in Set-up ({key('E')})."
 
 
 class DayQuestions:
@@ -53,7 +53,7 @@ class DayQuestions:
             if yes:
                 self._before_a_day()
             else:
-                self._tell(News("Choose the block of this season, or make one.", bad=True))
+                self._tell(News("Choose or create a block for this season.", bad=True))
 
         if (doubt := self._setup.season_doubt()) is None:
             self._before_a_day()
@@ -87,10 +87,12 @@ class DayQuestions:
             if yes:
                 self._open_visit(today, None)
             else:
-                self._app.push_screen(AskForm("Which day is it?", [DAY], answers.day), given)
+                self._app.push_screen(AskForm("What is today's date?", [DAY], answers.day), given)
 
         def given(day: date | None) -> None:
-            clocks = News(f"The visit is of {today}, as the clock says. {_corrected()}", bad=True)
+            clocks = News(
+                f"The visit is dated {today}, according to the clock. {_corrected()}", bad=True
+            )
             self._open_visit(day or today, clocks if day is None else None)
 
         if (doubt := self._setup.doubt()) is None:

@@ -30,9 +30,9 @@ class Doubts:
             if yes:
                 doubt.insist()
             elif yes is None:
-                self._tell(News("Nothing was done: there is news of the picture."))
+                self._tell(News("Canceled because the photo's status changed."))
             else:
-                self._tell(News("Nothing was done."))
+                self._tell(News("Canceled."))
 
         question = AskYes(doubt.sentence)
         self._open = question, _subject(state)

@@ -25,7 +25,7 @@ class Folders(DirectoryTree):
     ICON_NODE, ICON_NODE_EXPANDED, ICON_FILE = "+ ", "- ", "  "
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("right", "toggle_node", "Open", show=False),
-        Binding("left", "cursor_parent", "To its folder", show=False),
+        Binding("left", "cursor_parent", "Parent folder", show=False),
     ]
 
     def __init__(self, path: Path, suffixes: Sequence[str]) -> None:
@@ -42,10 +42,10 @@ class AskFile(Ask[Answer]):
     """A file dialog in which Enter selects a file or opens a folder."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("backspace", "up", "Folder above"),
+        Binding("backspace", "up", "Parent folder"),
         Binding("down", "app.focus_next", "To the folders", show=False),
     ]
-    keys = "Down, arrows, Enter: choose      Backspace: folder above"
+    keys = "Down, arrows, Enter: choose      Backspace: parent folder"
 
     def __init__(
         self,
@@ -66,7 +66,7 @@ class AskFile(Ask[Answer]):
     def body(self) -> ComposeResult:
         """Yield the question, input field and folder tree."""
         yield Words(self._question)
-        field = Input(placeholder="Type its name, or choose it below", max_length=MAX_NOTE_CHARS)
+        field = Input(placeholder="Type a path, or choose below", max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
         yield field
         yield Folders(self._start, self._suffixes)
@@ -108,7 +108,7 @@ class AskFile(Ask[Answer]):
 class AskFolder(AskFile[Answer]):
     """A folder dialog in which Enter selects a folder and Right expands it."""
 
-    keys = "Down, arrows: choose   Right: look into it   Backspace: folder above"
+    keys = "Down, arrows: choose   Right: expand   Backspace: parent folder"
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         event.prevent_default()

@@ -35,7 +35,7 @@ class AskForm(Ask[Answer]):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("down", "app.focus_next", "Next field", show=False),
-        Binding("up", "app.focus_previous", "Field before", show=False),
+        Binding("up", "app.focus_previous", "Previous field", show=False),
     ]
 
     def __init__(self, question: str, fields: Sequence[Field], make: Callable[..., Answer]) -> None:
@@ -53,7 +53,7 @@ class AskForm(Ask[Answer]):
         yield Words(id="wrong")
         with Horizontal(classes="keys"):
             yield BigButton("NEXT  Enter", id="next", action="app.focus_next")
-            yield BigButton("TAKE IT", id="take", action="screen.take")
+            yield BigButton("SAVE", id="take", action="screen.take")
             yield BigButton("BACK  Esc", action="screen.dismiss")
 
     def on_mount(self) -> None:
@@ -64,7 +64,7 @@ class AskForm(Ask[Answer]):
         """Update the buttons, since Enter submits only from the last field."""
         last = self.focused is self.query(Input).last()
         self.query_one("#next").display = not last
-        self.query_one("#take", BigButton).label = "TAKE IT  Enter" if last else "TAKE IT"
+        self.query_one("#take", BigButton).label = "SAVE  Enter" if last else "SAVE"
 
     def on_input_blurred(self, event: Input.Blurred) -> None:
         """Validate a field before the operator moves on."""

@@ -26,7 +26,7 @@ class Offered(EndableApp[Result], Generic[Result]):
     """A one-key prompt that runs as its own app and returns None on quit."""
 
     CSS_PATH: ClassVar[list[str | PurePath]] = ["../buttons.tcss", "offer.tcss"]
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("q,escape,ctrl+c", "quit", "End")]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("q,escape,ctrl+c", "quit", "Quit")]
     buttons: ClassVar[tuple[tuple[str, str, str], ...]]
     """The label, action and color class of each button."""
     below: ClassVar[str]
@@ -57,9 +57,9 @@ class Offer(Offered[Choice]):
     buttons = (
         ("DEMO  Enter", "choose('demo')", "-good"),
         ("SET UP  E", "choose('set_up')", "-busy"),
-        ("END  Q", "quit", ""),
+        ("QUIT  Q", "quit", ""),
     )
-    below = "The demo walks a simulated orchard in a folder of its own."
+    below = "The demo walks a simulated orchard and uses a separate folder."
 
     def action_choose(self, choice: str) -> None:
         """Exit with a choice."""
@@ -70,7 +70,7 @@ class RecoverOffer(Offered[bool]):
     """The prompt to recover a data folder. Only R changes anything."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "recover", "Recover")]
-    buttons = (("END  Q", "quit", "-good"), ("RECOVER  R", "recover", "-busy"))
+    buttons = (("QUIT  Q", "quit", "-good"), ("RECOVER  R", "recover", "-busy"))
     below = WHAT_RECOVERING_DOES
 
     def action_recover(self) -> None:
@@ -81,9 +81,9 @@ class RecoverOffer(Offered[bool]):
 class HalfThere(Offered[bool]):
     """The prompt to continue although images are missing. Only G continues."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Go on")]
-    buttons = (("END  Q", "quit", "-good"), ("GO ON  G", "go_on", "-busy"))
-    below = "Where the images are lost, go on: sizes that were read are kept."
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Continue")]
+    buttons = (("QUIT  Q", "quit", "-good"), ("GO ON  G", "go_on", "-busy"))
+    below = "If the images are lost, go on. The measured sizes are kept."
 
     def action_go_on(self) -> None:
         """Exit with consent to continue."""

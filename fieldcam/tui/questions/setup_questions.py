@@ -92,12 +92,12 @@ class Questions:
             return partial(self.setup.sign_in, answers.name(name, "The operator"))
 
         def someone_new() -> None:
-            self._form("Who walks?", [Field("Name")], change)
+            self._form("Who is the operator?", [Field("Name")], change)
 
         def known_one(index: int) -> None:
             self.take(change(known[index]))
 
-        self._choose("Who walks?", known, "Someone new", known_one, someone_new)
+        self._choose("Who is the operator?", known, "New operator", known_one, someone_new)
 
     def block(self) -> None:
         """Ask for an existing or new block."""
@@ -112,7 +112,7 @@ class Questions:
             fields = [name, Field("Orchard"), Field("Variety"), season]
             self._form("A block is one variety of one orchard in one season.", fields, self._block)
 
-        self._choose("Which block?", known, "A new block", known_one, another)
+        self._choose("Which block?", known, "New block", known_one, another)
 
     def facts(self) -> None:
         """Ask for the block's orchard, variety and season."""
@@ -122,9 +122,9 @@ class Questions:
             Field("Orchard", block.orchard),
             Field("Variety", block.variety),
             Field("Season (year)", str(block.season or self.state.day.year)),
-            Field("Why, if you like"),
+            Field("Reason (optional)"),
         ]
-        self._form(f"What block {block.name} is:", fields, self._facts)
+        self._form(f"Details of block {block.name}:", fields, self._facts)
 
     def tagged(self) -> None:
         """Ask whether the block has tags."""
@@ -133,8 +133,8 @@ class Questions:
             if index is not None:
                 self.take(partial(self.setup.walk_without_tags, bool(index)))
 
-        lines = ["Yes: the same clusters are found again", "No: about 120 clusters on each walk"]
-        self.app.push_screen(AskChoice("Do tags hang at the block's clusters?", lines), chosen)
+        lines = ["Yes: the same clusters on every walk", "No: about 120 clusters on each walk"]
+        self.app.push_screen(AskChoice("Are the block's clusters tagged?", lines), chosen)
 
     def tags(self) -> None:
         """Ask for the tag size."""
@@ -144,7 +144,7 @@ class Questions:
 
         said = self.state.number(Setting.TAG_SIZE_MM) or TAG_SIZE_MM
         field = Field("Side in mm", f"{said:g}", answers.tag_size_mm)
-        self._form("How long is a side of the black square on the block's cards?", [field], change)
+        self._form("How long is one side of the black square on the block's tags?", [field], change)
 
     def trees(self) -> None:
         """Ask for the number of trees."""
@@ -166,10 +166,10 @@ class Questions:
             self._number(f"Bloom clusters on tree {tree.label}?", BLOOM, known, tree=tree)
 
         def of_every_tree() -> None:
-            self._wanted("Bloom clusters on a tree, counted or estimated?", BLOOM)
+            self._wanted("Bloom clusters per tree, counted or estimated?", BLOOM)
 
         lines = [tree_line(tree) for tree in trees]
-        self._choose("Bloom clusters", lines, "Every tree", of_tree, of_every_tree)
+        self._choose("Bloom clusters", lines, "All trees", of_tree, of_every_tree)
 
     def target(self) -> None:
         """Ask for the target crop load."""
@@ -177,7 +177,7 @@ class Questions:
 
     def trunk(self) -> None:
         """Ask for the trunk girth of one tree or all trees."""
-        trees, how = self.state.trees, "Girth with its unit, as 12.6 cm; or diameter, as d 4 cm."
+        trees, how = self.state.trees, "Girth with unit (12.6 cm) or diameter (d 4 cm)."
 
         def of_tree(index: int) -> None:
             tree = trees[index]
@@ -185,22 +185,22 @@ class Questions:
             self._girth(asked, tree.girth_mm, tree)
 
         def of_every_tree() -> None:
-            self._girth(f"How thick is a usual trunk? {how}", self.state.number(GIRTH))
+            self._girth(f"How thick is a typical trunk? {how}", self.state.number(GIRTH))
 
         lines = [trunk_line(tree) for tree in trees]
-        self._choose("Trunks", lines, "Every tree", of_tree, of_every_tree)
+        self._choose("Trunks", lines, "All trees", of_tree, of_every_tree)
 
     def density(self) -> None:
         """Ask for the target per cm2 TCSA, which applies if there is no target per tree."""
         usual = "" if self.state.block is None else usual_load(self.state.block.variety)
-        asked = f"Apples for each cm\N{SUPERSCRIPT TWO} of trunk?{usual}"
+        asked = f"Apples per cm\N{SUPERSCRIPT TWO} of trunk cross-section (TCSA)?{usual}"
         name = Setting.TARGET_FRUIT_PER_CM2
         known = self.state.number(name)
         self._number(asked, name, known, lambda text: checked_load(answers.above_zero(text)))
 
     def price(self) -> None:
         """Ask for the price per apple."""
-        asked = "What does an apple bring at harvest? The number alone, in your own money."
+        asked = "What is the price of one apple at harvest? Enter a number, in any currency."
         self._wanted(asked, Setting.PRICE_PER_FRUIT)
 
     def sprays(self) -> None:
@@ -209,10 +209,10 @@ class Questions:
 
         def another() -> None:
             today = self.state.day.isoformat() if self.state.day >= EARLIEST_DAY else ""
-            day = Field("Day", today, answers.day)
+            day = Field("Date", today, answers.day)
             product = Field("Product", check=partial(answers.name, what="The product"))
-            fields = [day, product, Field("Rate, with its unit")]
-            self._form("A thinning spray:", fields, self._spray)
+            fields = [day, product, Field("Rate, with unit")]
+            self._form("Thinning spray:", fields, self._spray)
 
         def strike(index: int) -> None:
             spray = known[index]
@@ -221,10 +221,10 @@ class Questions:
                 if yes:
                     self.take(partial(self.setup.strike_spray, spray.id))
 
-            self.app.push_screen(AskYes(f"Strike out {spray_line(spray)}?"), answered)
+            self.app.push_screen(AskYes(f"Remove {spray_line(spray)}?"), answered)
 
-        lines = [f"{spray_line(spray)}   (Enter, then Y, strikes it out)" for spray in known]
-        self._choose("Sprays", lines, "A new spray", strike, another)
+        lines = [f"{spray_line(spray)}   (Enter, then Y, removes it)" for spray in known]
+        self._choose("Sprays", lines, "New spray", strike, another)
 
     def visits(self) -> None:
         """Ask for a visit and its correct date."""
@@ -240,13 +240,13 @@ class Questions:
                 return partial(self.setup.correct_day, visit.id, corrected, answers.words(why))
 
             fields = [
-                Field("Day", visit.day.isoformat(), answers.day),
-                Field("Why, if you like"),
+                Field("Date", visit.day.isoformat(), answers.day),
+                Field("Reason (optional)"),
             ]
-            self._form(f"The visit of {visit.day} was on:", fields, change)
+            self._form(f"Correct date of the visit of {visit.day}:", fields, change)
 
         lines = [visit_line(visit, said.get(visit.id)) for visit in known]
-        self.app.push_screen(AskChoice("Which visit has the wrong day?", lines), chosen)
+        self.app.push_screen(AskChoice("Which visit has the wrong date?", lines), chosen)
 
     def route(self) -> None:
         """Ask for a route file."""
@@ -255,8 +255,9 @@ class Questions:
             return partial(self.setup.plan_route, read_route(answers.file(name)))
 
         question = (
-            "A table (CSV, .xlsx, .ods) with the columns tree and tag, in walking order."
-            " Without one the route is learned by walking: the first picture of a tag adds it."
+            "Choose a table (CSV, .xlsx, .ods) with the columns tree and tag, in walking"
+            " order. Without one, each tag is added to the route when it is first"
+            " photographed."
         )
         self.app.push_screen(AskFile(question, change, TABLES), self._answered)
 

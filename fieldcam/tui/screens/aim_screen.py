@@ -37,11 +37,11 @@ class AimScreen(AtCluster):
 
     CSS_PATH = "aim_screen.tcss"
     TITLE = "Aim"
-    about = "Aim: what the camera sees, and the one thing to do next. READY: take it."
+    about = "Aim: the live view and what to do next. At READY, take the photo."
     DATA_ACTIONS = frozenset({"shoot", "automatic", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         *movable(
-            Binding("g", "automatic", "Automatic", tooltip="Automatic firing on or off"),
+            Binding("g", "automatic", "Automatic", tooltip="Automatic capture on or off"),
             Binding("k", "skip", "Skip", show=False, tooltip="Skip this cluster today"),
             Binding("u", "undo", "Undo", show=False, tooltip="Undo the last decision"),
         ),

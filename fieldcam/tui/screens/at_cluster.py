@@ -27,8 +27,8 @@ class AtCluster(Page):
     BINDINGS: ClassVar[list[BindingType]] = [
         SHOOT,
         *movable(
-            Binding("left", "step(-1)", "Previous tag", show=False, tooltip="The tag before"),
-            Binding("right", "step(1)", "Next tag", show=False, tooltip="The next tag"),
+            Binding("left", "step(-1)", "Previous tag", show=False, tooltip="Previous tag"),
+            Binding("right", "step(1)", "Next tag", show=False, tooltip="Next tag"),
         ),
     ]
 
@@ -60,7 +60,7 @@ class AtCluster(Page):
 
     def action_shoot(self) -> None:
         """Take a capture."""
-        self.ask("Taking the picture …", Shoot())
+        self.ask("Taking the photo …", Shoot())
 
     def action_step(self, by: int) -> None:
         """Move to the previous or next tag."""
@@ -69,16 +69,16 @@ class AtCluster(Page):
     def action_skip(self) -> None:
         """Ask for a reason and skip the cluster."""
         question = (
-            "Skip it today. Why? Enter: no reason.\n"
-            f"All fallen? First a picture, {key('R')}, and {key('F')} for each fruitlet."
+            "Why skip this cluster today? Enter: no reason.\nAll fallen? Take a photo,"
+            f" press {key('R')}, then {key('F')} for each fruitlet."
         )
         asked = AskWords(question, ready_words(ReadyList.SKIPS))
         self.app.push_screen(asked.kept_by(self.app), self._skipped)
 
     def _skipped(self, why: str | None) -> None:
         if why is not None:
-            self.ask("Skip …", SkipCluster(why.strip()))
+            self.ask("Skipping …", SkipCluster(why.strip()))
 
     def action_undo(self) -> None:
         """Undo the last command."""
-        self.ask("Undo …", UndoLast())
+        self.ask("Undoing …", UndoLast())

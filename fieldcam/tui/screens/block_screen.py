@@ -22,7 +22,7 @@ from fieldcam.words import or_dash
 
 CALIPER_S = 30
 """Seconds per cluster by caliper (Freeman et al.)."""
-HEADINGS = ("day", "accepted", "retaken", "skipped", "to read", "duration", "s a cluster")
+HEADINGS = ("day", "accepted", "retaken", "skipped", "pending", "duration", "s/cluster")
 
 
 class SizesByDay(Words):
@@ -37,7 +37,7 @@ class SizesByDay(Words):
 
     def on_resize(self) -> None:
         if self._days is None:
-            self.update("Looking up the sizes.")
+            self.update("Loading sizes.")
             return
         sizes = [(day.day, day.sizes_mm) for day in self._days]
         self.update("\n".join(histogram(sizes, *self.content_size)))
@@ -48,10 +48,10 @@ class BlockScreen(Page):
 
     CSS_PATH = "block_screen.tcss"
     TITLE = "Block"
-    about = "Block: sizes by day, times, what is missing; Enter goes to a missing one."
+    about = "Block: sizes by day, times and missing clusters. Enter goes to one."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,b", "app.pop_screen", "Back", tooltip="Back"),
-        Binding("g", "app.growth", "Growth", tooltip="Growth: how many will stay"),
+        Binding("g", "app.growth", "Growth", tooltip="Growth: predicted fruit set"),
     ]
 
     def body(self) -> ComposeResult:
@@ -77,7 +77,7 @@ class BlockScreen(Page):
 
     def _list_missing(self, missing: Sequence[Stop]) -> None:
         heading = (
-            f"{len(missing)} missing; Enter goes there" if missing else "No cluster is missing."
+            f"{len(missing)} missing; Enter goes there" if missing else "No clusters are missing."
         )
         self.query_one("#missing-heading", Words).update(heading)
         options = self.query_one("#missing", OptionList)
@@ -99,8 +99,8 @@ def count_lines(days: Sequence[BlockDay]) -> list[str]:
         "  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
         for row in table
     ]
-    pauses = f"Pauses of more than {PAUSE_S / 60:.0f} min are left out."
-    return [*lines, f"By caliper a cluster takes about {CALIPER_S} s. {pauses}"]
+    pauses = f"Pauses over {PAUSE_S / 60:.0f} min are excluded."
+    return [*lines, f"Calipers take about {CALIPER_S} s per cluster. {pauses}"]
 
 
 def _missing_line(stop: Stop) -> str:

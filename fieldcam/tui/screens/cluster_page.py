@@ -8,9 +8,9 @@ from fieldcam.tui.text.news import News
 NO_CLUSTERS = "This block has no clusters yet."
 
 ONWARD = (
-    Binding("n", "other_tag(1)", "Tag", key_display="n/p", tooltip="The next tag, the one before"),
-    Binding("p", "other_tag(-1)", "Tag before", show=False),
-    Binding("g", "app.growth", "Growth", show=False, tooltip="Growth: how many will stay"),
+    Binding("n", "other_tag(1)", "Tag", key_display="n/p", tooltip="Next or previous tag"),
+    Binding("p", "other_tag(-1)", "Previous tag", show=False),
+    Binding("g", "app.growth", "Growth", show=False, tooltip="Growth: predicted fruit set"),
 )
 """The bindings shared by the Cluster and Two days screens."""
 

@@ -44,10 +44,10 @@ from fieldcam.values.commands import (
 from fieldcam.values.state import Shown, WalkState
 from fieldcam.words import number_of
 
-NO_PICTURE = "There is no picture of this cluster yet."
-NO_OTHER = "There is no other picture of this cluster."
-DECIDED = "This picture is decided on already."
-NO_FRUITLET = "No fruitlet of this cluster was found in this picture."
+NO_PICTURE = "This cluster has no photo yet."
+NO_OTHER = "This cluster has no other photo."
+DECIDED = "This photo is already decided."
+NO_FRUITLET = "No fruitlets of this cluster were found in this photo."
 
 
 class ClusterScreen(ClusterPage):
@@ -55,24 +55,22 @@ class ClusterScreen(ClusterPage):
 
     CSS_PATH = "cluster_screen.tcss"
     TITLE = "Cluster"
-    about = "Cluster: every picture of one cluster with its sizes, and who said what when."
+    about = "Cluster: all photos of one cluster, with sizes and the history of changes."
     DATA_ACTIONS = frozenset({"king", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,v", "back", "Back", tooltip="Back"),
-        Binding(
-            "left", "browse(-1)", "Picture", key_display="←→", tooltip="Earlier, later picture"
-        ),
-        Binding("right", "browse(1)", "Later picture", show=False),
+        Binding("left", "browse(-1)", "Photo", key_display="←→", tooltip="Previous or next photo"),
+        Binding("right", "browse(1)", "Next photo", show=False),
         *ONWARD,
         *CHOOSE,
-        Binding("enter", "decide", "Decide", show=False, tooltip="Decide on this picture"),
-        Binding("k", "king", "King", show=False, tooltip="King: the chosen one (>)"),
-        Binding("m", "add_by_hand", "Add", show=False, tooltip="Measured by hand: add one"),
-        Binding("c", "caliper", "Size", tooltip="Caliper size of the chosen one"),
-        Binding("t", "app.two_days", "Days", tooltip="Two days: who is who"),
+        Binding("enter", "decide", "Decide", show=False, tooltip="Decide on this photo"),
+        Binding("k", "king", "King", show=False, tooltip="Mark the selected one as king"),
+        Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
+        Binding("c", "caliper", "Size", tooltip="Enter a caliper size"),
+        Binding("t", "app.two_days", "Days", tooltip="Two days: match fruitlets"),
         Binding("u", "undo", "Undo", tooltip="Undo the last size or name"),
-        Binding("pageup", "scroll_words(-1)", "Earlier words", show=False, tooltip="Earlier words"),
-        Binding("pagedown", "scroll_words(1)", "Later words", show=False, tooltip="Later words"),
+        Binding("pageup", "scroll_words(-1)", "Scroll up", show=False, tooltip="Scroll up"),
+        Binding("pagedown", "scroll_words(1)", "Scroll down", show=False, tooltip="Scroll down"),
     ]
 
     def __init__(
@@ -150,8 +148,8 @@ class ClusterScreen(ClusterPage):
                 self.walk.do(AcceptPicture(shown.id))
 
         reasons = () if shown.reading is None else shown.reading.verdict.reasons
-        asked = " ".join(["This picture is of an earlier visit.", *(r.text for r in reasons)])
-        self.app.push_screen(AskYes(f"{asked} Does it count?"), answered)
+        asked = " ".join(["This photo is from an earlier visit.", *(r.text for r in reasons)])
+        self.app.push_screen(AskYes(f"{asked} Accept it?"), answered)
 
     def action_king(self) -> None:
         """Mark the selected fruitlet as the king fruit."""
@@ -169,7 +167,7 @@ class ClusterScreen(ClusterPage):
             if text:
                 self.walk.do(AddByHand(shown.id, float(text)))
 
-        self.app.push_screen(AskText("Its diameter in mm, by caliper:", "number"), measured)
+        self.app.push_screen(AskText("Caliper diameter in mm:", "number"), measured)
 
     def action_caliper(self) -> None:
         """Ask for the selected fruitlet's caliper size and name."""
@@ -184,8 +182,8 @@ class ClusterScreen(ClusterPage):
                 self.walk.do(NameFruit(shown.id, fruitlet, fruit, size_mm))
 
         fields = [
-            Field("Diameter in mm, or empty", check=answers.size_mm),
-            Field("Its number or name", "" if known is None else known.fruit),
+            Field("Diameter in mm (optional)", check=answers.size_mm),
+            Field("Number or name", "" if known is None else known.fruit),
         ]
         question = f"Fruitlet {letter_in(shown, fruitlet)} by caliper:"
         self.app.push_screen(AskForm(question, fields, _measurement), measured)

@@ -34,7 +34,7 @@ from fieldcam.values.state import WalkState
 
 LOCATED_EVERY_S = 2.0
 STICKS = (Path("/run/media"), Path("/media"))
-WHERE = "Where do the pictures go? A folder, as on a stick; or HOST:FOLDER or s3://BUCKET/FOLDER."
+WHERE = "Sync to where? Choose a folder, such as a USB drive, HOST:FOLDER or s3://BUCKET/FOLDER."
 
 
 class DeviceScreen(Page):
@@ -42,12 +42,12 @@ class DeviceScreen(Page):
 
     CSS_PATH = "device_screen.tcss"
     TITLE = "Device"
-    about = "Device: whether camera, calibration, networks, disk and analysis are well."
+    about = "Device: status of the camera, calibration, networks, disk and analysis."
     DATA_ACTIONS = frozenset({"restart", "bring_home"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,i", "app.pop_screen", "Back", tooltip="Back"),
         Binding("r", "restart", "Restart analysis", tooltip="Restart the analysis"),
-        Binding("s", "bring_home", "Sync", tooltip="Bring the pictures home"),
+        Binding("s", "bring_home", "Sync", tooltip="Sync photos to a remote"),
     ]
 
     def __init__(

@@ -44,7 +44,7 @@ from fieldcam.values.state import WalkState
 
 KnownBlocks = dict[EntryId, dict[int, KnownCluster]]
 """The tracked clusters by block and tag."""
-FOLLOWING = "Following clusters from day to day"
+FOLLOWING = "Tracking fruitlets across visits"
 
 
 class GrowthScreen(Page):
@@ -52,22 +52,22 @@ class GrowthScreen(Page):
 
     CSS_PATH = "growth_screen.tcss"
     TITLE = "Growth"
-    about = "Growth: how many fruitlets will stay. Up, down and Enter: a cluster's pictures."
+    about = "Growth: predicted fruit set. Up, Down and Enter show a cluster's photos."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,g", "app.block", "Back", tooltip="Back to the block"),
-        Binding("r", "rates", "Rates", tooltip="Rates, and what-ifs"),
-        Binding("m", "matches", "Matches", tooltip="Matches that are doubtful"),
+        Binding("r", "rates", "Rates", tooltip="Growth rates and what-ifs"),
+        Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
         # These have priority because the focused cluster list would consume them.
         Binding(
             "pageup",
             "scroll(-1)",
-            "Earlier words",
+            "Scroll up",
             show=False,
             priority=True,
-            tooltip="Earlier words",
+            tooltip="Scroll up",
         ),
         Binding(
-            "pagedown", "scroll(1)", "Later words", show=False, priority=True, tooltip="Later words"
+            "pagedown", "scroll(1)", "Scroll down", show=False, priority=True, tooltip="Scroll down"
         ),
     ]
 

@@ -19,7 +19,7 @@ class LogScreen(Page):
 
     CSS_PATH = "log_screen.tcss"
     TITLE = "Log"
-    about = "Log: what happened on this walk, the newest last."
+    about = "Log: events of this walk, newest last."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,l", "app.pop_screen", "Back to the walk", tooltip="Back")
     ]

@@ -114,8 +114,8 @@ class FullScreen(Screen[None]):
         self.set_class(self.too_small, "-small")
         self.refresh_bindings()
         self.query_one("#small", Words).update(
-            f"fieldcam needs a window of {least_columns}x{least_rows};"
-            f" this one is {columns}x{rows}."
+            f"fieldcam needs a window of {least_columns}x{least_rows}, but this one is"
+            f" {columns}x{rows}."
         )
 
 

@@ -8,10 +8,10 @@ from fieldcam.tui.screens.pairs import PairRow, pair_rows
 from fieldcam.tui.widgets.sketch import letter_in
 from fieldcam.values import MatchWord, Place, Presence
 
-ELSEWHERE = "fruitlets of other days were matched anew"
+ELSEWHERE = "fruitlets on other days were rematched"
 COUNTS_AS: dict[Presence | None, str] = {
-    Presence.FALLEN: "counts as fallen now",
-    Presence.NOT_SEEN: "counts as not seen now",
+    Presence.FALLEN: "now counts as fallen",
+    Presence.NOT_SEEN: "now counts as not seen",
 }
 
 
@@ -46,9 +46,9 @@ def _in_pair(
         ]
         named = f"{row.number} ({letters[0]})"
         if old is None and len(shown) == 2 and not said.issuperset(shown):
-            yield f"{named} is matched with {letters[1]} now"
+            yield f"{named} is now matched with {letters[1]}"
         elif old is None and not said.issuperset(shown):
-            yield f"{named} has no match any more"
+            yield f"{named} no longer has a match"
         elif old is not None and len(shown) == 1 and old.presences[1] is not row.presences[1]:
             yield f"{named} {COUNTS_AS.get(row.presences[1], 'counts as seen now')}"
 

@@ -13,9 +13,9 @@ from fieldcam.values import Answer, EntryId, Fruitlet, MatchWord, Place, Presenc
 from fieldcam.values.state import Shown
 from fieldcam.words import give_or_take
 
-IN_ANOTHER = "in another picture"
+IN_ANOTHER = "in another photo"
 NOTHING_TOLD: Mapping[Place, Answer] = {}
-NEITHER = "Neither of the two pictures shows a fruitlet of this cluster."
+NEITHER = "Neither photo shows a fruitlet of this cluster."
 NO_FRUIT = {Doubt.GROWTH: "grows", Doubt.SHRUNK: "shrinks"}
 MIN_WIDTH = 9
 """The minimum width of a size column."""
@@ -134,7 +134,7 @@ def pair_lines(
     days = [f"{shown.record.day:%d %b}" for shown in pair]
     sizes = [_sizes(row, pair) for row in rows]
     width = max([MIN_WIDTH, *(len(size) for of_row in sizes for size in of_row)])
-    yield f"      {days[0]:>{width}}  {days[1]:>{width}}   mm a day"
+    yield f"      {days[0]:>{width}}  {days[1]:>{width}}   mm/day"
     elapsed = _elapsed(pair)
     for row, (one, other) in zip(rows, sizes, strict=True):
         mark = ">" if row.number == chosen else " "
@@ -145,7 +145,7 @@ def pair_lines(
     for day, shown, fruitlets in zip(days, pair, alone, strict=True):
         for fruitlet in fruitlets:
             letter = letter_in(shown, fruitlet.id)
-            yield f"   ?  {letter} on {day} has no depth: it may be any of these"
+            yield f"   ?  {letter} on {day} has no depth and may be any of these"
 
 
 def _row(track: Track, pair: Pair) -> PairRow | None:
@@ -234,7 +234,7 @@ def _said(row: PairRow, first_day: str, growth: Growth | None) -> str:
     if row.one is not None and row.other is not None:
         doubt = None if growth is None else growth_doubt(growth, NOISE[SizeSource.CAMERA])
         if doubt in NO_FRUIT:
-            return f"? no fruit {NO_FRUIT[doubt]} so"
+            return f"? {NO_FRUIT[doubt]} too much"
         if row.by_hand:
             return "by hand"
         return f"? {row.confidence:.0%} sure" if row.doubtful else ""
@@ -245,9 +245,9 @@ def _said(row: PairRow, first_day: str, growth: Growth | None) -> str:
 def _asked(row: PairRow) -> str:
     """Describe a missing fruitlet by the operator's answer, or else by the image."""
     if row.told is not None:
-        return f"{row.told}, told by hand"
+        return f"{row.told}, marked by hand"
     empty = row.presences[1] is Presence.FALLEN
-    looks = "its place looks empty" if empty else "something may hide it"
+    looks = "its spot looks empty" if empty else "it may be hidden"
     return f"missing: {looks}"
 
 

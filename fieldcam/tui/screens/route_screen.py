@@ -46,8 +46,8 @@ SIGNS = {
     ClusterState.SKIPPED: "s",
 }
 """The short labels, used if the full ones do not fit."""
-HINT = "Arrows choose a cluster, Enter goes there."
-LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. reading  s skipped   Enter goes there."
+HINT = "Arrows select a cluster, Enter goes there."
+LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. pending  s skipped   Enter goes there."
 PADDING = 2
 """The total horizontal padding of a cell."""
 IN_A_ROW = 8
@@ -59,7 +59,7 @@ class RouteScreen(Page):
 
     CSS_PATH = "route_screen.tcss"
     TITLE = "Route"
-    about = "Route: all trees and clusters. Arrows choose one, Enter goes there."
+    about = "Route: all trees and clusters. Arrows select one, Enter goes there."
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,o", "app.pop_screen", "Back to the walk", tooltip="Back to the walk"),
@@ -103,7 +103,7 @@ class RouteScreen(Page):
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
         tag_id = self._tags.get(event.coordinate)
         if tag_id is None:
-            self.hear(News("There is no cluster here: arrows choose one."))
+            self.hear(News("There is no cluster here. Select one with the arrows."))
             return
         self.walk.do(GoTo(tag_id))
         self.app.pop_screen()

@@ -17,7 +17,7 @@ from fieldcam.tui.widgets.buttons import BigButton
 from fieldcam.tui.widgets.steady_text import Words
 from fieldcam.values.events import Listener
 
-HINT = "Arrows choose a line, Enter changes it. All but the block may wait."
+HINT = "Arrows select a line, Enter changes it. Only the block is required."
 
 
 class SetUpScreen(FullScreen):

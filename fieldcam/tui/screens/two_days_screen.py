@@ -31,14 +31,14 @@ from fieldcam.values import Answer, Place, cluster_name
 from fieldcam.values.commands import MatchFruit, TellMissing, UndoLast, UndoMatch, Walk
 from fieldcam.values.state import WalkState
 
-LOOKING = "Looking for each fruitlet on the other days."
-TOO_FEW = "There are no two accepted pictures of this cluster to compare yet."
-HINT = "1-9: the chosen one (>) is this one on the other side; 0: it is not there."
-QUESTION = "The chosen one (>): F it has fallen, H it is hidden."
-WITHOUT_ROW = "One without depth is missing, which has no row: F it has fallen, H it is hidden."
-NO_OTHER_DAYS = "This cluster has no pictures of other days."
-NO_OTHER_VIEWS = "There are no other pictures of these days."
-NOTHING = "These two are not one of each picture: a match needs one on either side."
+LOOKING = "Matching fruitlets across days."
+TOO_FEW = "This cluster does not have two accepted photos to compare yet."
+HINT = "1-9: match the selected one (>) to this one on the other side; 0: no match."
+QUESTION = "Selected one (>): F fallen, H hidden."
+WITHOUT_ROW = "An unlisted fruitlet without depth is missing: F fallen, H hidden."
+NO_OTHER_DAYS = "This cluster has no photos from other days."
+NO_OTHER_VIEWS = "There are no other photos from these days."
+NOTHING = "A match needs one fruitlet from each photo."
 TALL = 36
 """The window height in rows from which the table gets more space."""
 
@@ -49,28 +49,28 @@ class TwoDaysScreen(ClusterPage):
     CSS_PATH = "two_days_screen.tcss"
     TITLE = "Two days"
     about = (
-        "Two days: a line joins a fruitlet with itself. In a picture that is not decided,\n"
-        "F or H says of each missing one what became of it."
+        "Two days: lines join matching fruitlets. In an undecided photo,\nF or H marks"
+        " each missing fruitlet as fallen or hidden."
     )
     DATA_ACTIONS = frozenset({"match", "tell", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "back", "Back", tooltip="Back"),
-        Binding("t,v", "app.cluster", "Cluster", show=False, tooltip="The Cluster screen"),
-        Binding("left", "browse(-1)", "Days", key_display="←→", tooltip="The days before, after"),
+        Binding("t,v", "app.cluster", "Cluster", show=False, tooltip="Cluster screen"),
+        Binding("left", "browse(-1)", "Days", key_display="←→", tooltip="Earlier or later days"),
         Binding("right", "browse(1)", "Later days", show=False),
         *ONWARD,
-        Binding("s", "other_views", "Views", tooltip="Other pictures of these days"),
+        Binding("s", "other_views", "Views", tooltip="Other photos of these days"),
         *CHOOSE,
-        Binding("1", "match(1)", "Same", key_display="1-9", tooltip="The chosen (>) is this one"),
+        Binding("1", "match(1)", "Same", key_display="1-9", tooltip="Match the selected (>) to it"),
         *(
             Binding(
-                str(n), f"match({n})", f"Match the chosen fruitlet with fruitlet {n}", show=False
+                str(n), f"match({n})", f"Match the selected fruitlet with fruitlet {n}", show=False
             )
             for n in range(2, 10)
         ),
-        Binding("0", "match(0)", "Not there", tooltip="The chosen one is not there"),
-        Binding("f", "tell('fallen')", "Fallen", show=False, tooltip="Fallen: the chosen one"),
-        Binding("h", "tell('hidden')", "Hidden", show=False, tooltip="Hidden: the chosen one"),
+        Binding("0", "match(0)", "No match", tooltip="The selected has no match"),
+        Binding("f", "tell('fallen')", "Fallen", show=False, tooltip="Mark the selected as fallen"),
+        Binding("h", "tell('hidden')", "Hidden", show=False, tooltip="Mark the selected as hidden"),
         Binding("u", "undo", "Undo", tooltip="Undo the last match or answer"),
         # These do not fit in the footer.
         Binding("o", "app.route", "Route", show=False),
@@ -156,7 +156,7 @@ class TwoDaysScreen(ClusterPage):
         if (pair := self._pictures) is None:
             return
         if number and all(row.number != number for row in self._rows):
-            self.hear(News(f"There is no fruitlet {number} in these two pictures.", bad=True))
+            self.hear(News(f"There is no fruitlet {number} in these two photos.", bad=True))
             return
         word = said_word(self._rows, self._number, number, pair)
         if word is None:
@@ -174,7 +174,7 @@ class TwoDaysScreen(ClusterPage):
             place = None if without_row else row.one
             self.walk.do(TellMissing(pair[1].id, place, Answer(answer)))
         else:
-            self.hear(News(f"{row.number} is not missing: up and down choose one.", bad=True))
+            self.hear(News(f"{row.number} is not missing. Select one with Up and Down.", bad=True))
 
     async def action_back(self) -> None:
         """Return to the previous screen."""
@@ -288,12 +288,12 @@ class TwoDaysScreen(ClusterPage):
             return
         rows, number = self._rows, self._number
         days = " and ".join(f"{shown.record.day:%d %b}" for shown in pair)
-        views = f"   pictures {self._pair + 1}/{len(self._pairs)}" if len(self._pairs) > 1 else ""
+        views = f"   photos {self._pair + 1}/{len(self._pairs)}" if len(self._pairs) > 1 else ""
         asked = pair[1].record.action is None
-        left = f"   {self._left} missing to tell" if self._left else ""
-        undecided = f"   not decided{left}" if asked else ""
+        left = f"   {self._left} missing to mark" if self._left else ""
+        undecided = f"   undecided{left}" if asked else ""
         alone = unplaced(self._followed.tracks, pair)
-        again = f"{QUESTION} {key('R')} on Walk: take it again."
+        again = f"{QUESTION} {key('R')} on Walk: retake."
         asking = again if self._untold else WITHOUT_ROW
         self._fill(
             f"{name}   {days}{views}{undecided}",

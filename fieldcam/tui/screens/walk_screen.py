@@ -66,8 +66,9 @@ class WalkScreen(AtCluster):
     CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
     about = (
-        "Walk: one cluster. Space takes the picture; once it is saved you may walk on.\n"
-        "CONFIRM asks why some are missing: fallen or hidden? Two days compares them."
+        "Walk: one cluster. Space takes the photo, and you can move on once it is"
+        " saved.\nCONFIRM asks whether missing fruitlets fell or are hidden. Two days"
+        " helps."
     )
     DATA_ACTIONS = frozenset(
         {
@@ -85,20 +86,22 @@ class WalkScreen(AtCluster):
     )
     BINDINGS: ClassVar[list[BindingType]] = [
         *movable(
-            Binding("a", "app.aim", "Aim", tooltip="Aim through the camera"),
-            Binding("enter", "accept", "Accept", show=False, tooltip="Accept the picture"),
-            Binding("r,backspace", "retake", "Retake", show=False, tooltip="Retake: take it again"),
-            Binding("s", "second_view", "2nd view", show=False, tooltip="Second view beside it"),
-            Binding("f", "fallen", "Fallen", show=False, tooltip="Fallen: what is missing"),
-            Binding("h", "hidden", "Hidden", show=False, tooltip="Hidden: what is missing"),
-            Binding("2", "two_days", "Two days", show=False, tooltip="Two days: compare, answer"),
-            Binding("t", "correct_tag", "Tag", tooltip="Tag: say which one it is"),
-            Binding("c", "other_target", "Target", show=False, tooltip="Target: another cluster"),
-            Binding("x", "strike", "Strike", show=False, tooltip="Strike out the chosen one (>)"),
-            Binding("n", "note", "Note", tooltip="Note on the picture"),
+            Binding("a", "app.aim", "Aim", tooltip="Aim with the live view"),
+            Binding("enter", "accept", "Accept", show=False, tooltip="Accept the photo"),
+            Binding("r,backspace", "retake", "Retake", show=False, tooltip="Retake the photo"),
+            Binding("s", "second_view", "2nd view", show=False, tooltip="Add a second view"),
+            Binding("f", "fallen", "Fallen", show=False, tooltip="Missing fruitlets fell"),
+            Binding("h", "hidden", "Hidden", show=False, tooltip="Missing fruitlets are hidden"),
+            Binding(
+                "2", "two_days", "Two days", show=False, tooltip="Two days: compare and answer"
+            ),
+            Binding("t", "correct_tag", "Tag", tooltip="Set the photo's tag"),
+            Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
+            Binding("x", "strike", "Strike", show=False, tooltip="Strike out the selected (>)"),
+            Binding("n", "note", "Note", tooltip="Add a note to the photo"),
             Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
             Binding("u", "undo", "Undo", tooltip="Undo the last decision"),
-            Binding("w", "next_tree", "Next tree", show=False, tooltip="On to the next tree"),
+            Binding("w", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
         ),
         *CHOOSE,
     ]
@@ -202,7 +205,7 @@ class WalkScreen(AtCluster):
 
     def action_accept(self) -> None:
         """Accept the capture."""
-        self.ask("Accept …", Accept())
+        self.ask("Accepting …", Accept())
 
     def action_retake(self) -> None:
         """Mark the capture for retake."""
@@ -226,7 +229,7 @@ class WalkScreen(AtCluster):
 
     def action_other_target(self) -> None:
         """Make another cluster in the capture the target."""
-        self.ask("Other target …", OtherTarget())
+        self.ask("Switching target …", OtherTarget())
 
     def action_strike(self) -> None:
         """Mark the selected detection as not being a fruitlet."""
@@ -249,20 +252,20 @@ class WalkScreen(AtCluster):
     def action_note(self) -> None:
         """Ask for a note on the capture or visit."""
         subject = "picture" if self.state and self.state.shown else "visit"
-        asked = AskWords(f"A note on this {subject}:", ready_words(ReadyList.NOTES))
+        asked = AskWords(f"Note on this {subject}:", ready_words(ReadyList.NOTES))
         self.app.push_screen(asked.kept_by(self.app), self._noted)
 
     def action_correct_tag(self) -> None:
         """Ask for the capture's correct tag."""
         if self._has_picture():
-            asked = AskText("Which tag is in this picture?", "integer")
+            asked = AskText("Which tag is in this photo?", "integer")
             self.app.push_screen(asked, self._corrected)
 
     def _has_picture(self) -> bool:
         """Return whether this visit has a capture here, showing a message if it has none."""
         found = self.state is not None and self.state.shown is not None
         if not found:
-            self.hear(News("There is no picture of this cluster yet.", bad=True))
+            self.hear(News("This cluster has no photo yet.", bad=True))
         return found
 
     @property

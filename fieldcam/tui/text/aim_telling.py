@@ -29,10 +29,10 @@ def aim_banner(state: WalkState, cue: Cue | None, automatic: Automatic) -> Banne
         return all_done(state)
     if state.camera is CameraState.EXPOSING:
         return Banner(
-            "TAKING", "dots", Tone.BUSY, f"Taking {cluster_name(state.tag_id)}: hold still."
+            "TAKING", "dots", Tone.BUSY, f"Photographing {cluster_name(state.tag_id)}: hold still."
         )
     if state.camera is CameraState.LOST:
-        usual = "The camera does not answer: check its cable. It is found by itself."
+        usual = "The camera is not responding. Check its cable; it reconnects automatically."
         sentence = state.camera_trouble or usual
         return Banner("CAMERA", "cross", Tone.BAD, sentence)
     if state.route.without_tags:
@@ -71,25 +71,25 @@ def range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
 def automatic_line(state: WalkState, automatic: Automatic) -> str:
     """Describe whether automatic capture applies here."""
     if not automatic.on:
-        return "Automatic off: Space takes it."
+        return "Automatic off: press Space."
     if state.tag_id is None:
         return "Automatic ON, but not for new tags: Space."
     if not automatic.may(state):
-        return "Automatic ON, but this one was taken: Space."
+        return "Automatic ON, but already taken: Space."
     return "Automatic ON: fires when all is good."
 
 
 def _of_cue(cue: Cue) -> Banner | None:
     """Return a banner for the most important unmet condition, if there is one."""
     if cue.problem:
-        return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Space takes the picture.")
+        return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Space takes the photo.")
     if cue.due is None:
         return _of_new_tag(cue) or _of_place(cue)
     if not cue.read:
-        return Banner("NO TAG", "query", Tone.ASK, f"Tag {cue.due} is due: bring it into view.")
+        return Banner("NO TAG", "query", Tone.ASK, f"Bring tag {cue.due} into view.")
     if cue.due not in cue.read:
         seen = ", ".join(str(tag_id) for tag_id in cue.read)
-        return Banner("WRONG", "cross", Tone.BAD, f"Tag {seen} is in view, {cue.due} is due.")
+        return Banner("WRONG", "cross", Tone.BAD, f"Tag {seen} is in view; expected {cue.due}.")
     if not cue.in_view:
         return Banner("WRONG", "cross", Tone.BAD, f"Tag {cue.due} is in view twice.")
     return _of_place(cue)
@@ -98,20 +98,20 @@ def _of_cue(cue: Cue) -> Banner | None:
 def _of_new_tag(cue: Cue) -> Banner | None:
     """Return a banner for a tag problem when a new cluster is being added."""
     if not cue.read:
-        return Banner("NO TAG", "query", Tone.ASK, "Bring a tag into view: it joins the route.")
+        return Banner("NO TAG", "query", Tone.ASK, "Bring a tag into view to add it to the route.")
     if not cue.in_view:
-        return Banner("WHICH", "query", Tone.ASK, "Several tags are in view: show one of them.")
+        return Banner("WHICH", "query", Tone.ASK, "Several tags are in view. Show only one.")
     return None
 
 
 def _of_place(cue: Cue) -> Banner | None:
     if cue.zone is None:
-        sentence = "The range is not known: is the camera calibrated? Space takes the picture."
+        sentence = "The range is unknown. Is the camera calibrated? Space takes the photo."
         return Banner("RANGE", "query", Tone.ASK, sentence)
     if cue.zone is Zone.NEAR:
-        return Banner("NEAR", "cross", Tone.ASK, f"{_range(cue)}: go back a little.")
+        return Banner("NEAR", "cross", Tone.ASK, f"{_range(cue)}: move back a little.")
     if cue.zone is Zone.FAR:
-        return Banner("FAR", "cross", Tone.ASK, f"{_range(cue)}: come closer.")
+        return Banner("FAR", "cross", Tone.ASK, f"{_range(cue)}: move closer.")
     if not cue.still:
         return Banner("HOLD", "query", Tone.ASK, "Hold still.")
     if not cue.flash_ready:
@@ -121,14 +121,14 @@ def _of_place(cue: Cue) -> Banner | None:
 
 def _ready(state: WalkState, cue: Cue, automatic: Automatic) -> str:
     if state.tag_id is None:
-        return f"Tag {cue.read[0]}: Space takes the picture, and it joins the route."
+        return f"Tag {cue.read[0]}: Space takes the photo and adds it to the route."
     if automatic.on and automatic.may(state):
-        return f"Tag {state.tag_id}: hold it so, it fires by itself."
-    return f"Tag {state.tag_id}: Space takes the picture."
+        return f"Tag {state.tag_id}: hold still, it fires automatically."
+    return f"Tag {state.tag_id}: Space takes the photo."
 
 
 def _tag_line(cue: Cue) -> CueLine:
-    due = "" if cue.due is None else f", due {cue.due}"
+    due = "" if cue.due is None else f", want {cue.due}"
     if cue.problem:
         return CueLine("tag", f"not read{due}", None)
     seen = " ".join(str(tag_id) for tag_id in cue.read) or "none"

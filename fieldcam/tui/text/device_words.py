@@ -16,10 +16,10 @@ from fieldcam.values.status import AnalysisState, AnalysisStatus
 from fieldcam.words import number_of
 
 CAMERA = {
-    CameraState.OPENING: "is being opened",
+    CameraState.OPENING: "opening",
     CameraState.READY: "ready",
-    CameraState.EXPOSING: "takes a picture",
-    CameraState.LOST: "does not answer: check its cable, then press Space on the walk",
+    CameraState.EXPOSING: "taking a photo",
+    CameraState.LOST: "not responding: check its cable, then press Space on the Walk screen",
 }
 HASH = 12
 """The number of hash digits shown, as in the rest of the app."""
@@ -41,14 +41,14 @@ def camera_facts(
     yield Fact("camera", CAMERA[state], state is CameraState.LOST)
     yield from (Fact("", note) for note in notes)
     if last is not None:
-        eyes = f"left eye {last.left_serial}, right eye {last.right_serial}"
+        eyes = f"left {last.left_serial}, right {last.right_serial}"
         yield Fact("", f"{last.taken_at:%d %b %H:%M}: {eyes}")
 
 
 def model_facts(models: Models | None) -> Iterator[Fact]:
     """Yield the hash, origin and training data of each network."""
     if models is None:
-        yield Fact("networks", "not known here")
+        yield Fact("networks", "unknown")
         return
     for model in models.files:
         yield Fact(model.role, f"{model.sha256[:HASH]}, {model.origin}: {_training(model)}")
@@ -58,7 +58,7 @@ def model_facts(models: Models | None) -> Iterator[Fact]:
 def disk_fact(disk: Disk) -> Fact:
     """Return the free space, reserve and remaining capacity."""
     left = disk.captures_left
-    room = "" if left is None else f", room for {number_of(left, 'picture')}"
+    room = "" if left is None else f", room for {number_of(left, 'photo')}"
     reserve = "no reserve"
     if disk.reserve_bytes:
         reserve = f"{disk.reserve_bytes / 1e6:.0f} MB in reserve"
@@ -68,17 +68,17 @@ def disk_fact(disk: Disk) -> Fact:
 
 def home_lines(home: HomeFacts, sync: Homeward) -> Iterator[Fact]:
     """Yield the numbers of unsynced and confirmed captures, and the last sync."""
-    pictures = f"{home.waiting:,} of {number_of(home.pictures, 'picture')} only on this disk"
-    yield Fact("home", f"{pictures}; an office confirmed {home.confirmed:,}")
+    pictures = f"{home.waiting:,} of {number_of(home.pictures, 'photo')} only on this disk"
+    yield Fact("home", f"{pictures}; {home.confirmed:,} confirmed by an office")
     if sync.running:
-        yield Fact("", f"on the way to {sync.target}: {sync.done:,} of {sync.of:,}")
+        yield Fact("", f"syncing to {sync.target}: {sync.done:,} of {sync.of:,}")
     elif sync.trouble:
         yield Fact("", sync.trouble, bad=True)
     if home.reached_at is None:
-        yield Fact("", "nothing was synced yet: S asks where to")
+        yield Fact("", "never synced: press S to choose a remote")
     else:
         yield Fact("", f"{home.target}, last reached {home.reached_at.astimezone():%d %b %H:%M}")
-    yield from (Fact("", f"the office left something out: {why}", bad=True) for why in home.refused)
+    yield from (Fact("", f"rejected by the office: {why}", bad=True) for why in home.refused)
 
 
 def position_facts(found: GpsStatus | None) -> Iterator[Fact]:
@@ -86,7 +86,7 @@ def position_facts(found: GpsStatus | None) -> Iterator[Fact]:
     if found is None:
         return
     if found.position is None:
-        yield Fact("position", found.trouble or "is being asked for", bad=bool(found.trouble))
+        yield Fact("position", found.trouble or "waiting for a fix", bad=bool(found.trouble))
     else:
         yield Fact("position", found.position.told)
 
@@ -105,29 +105,29 @@ def calibration_facts(uncalibrated: str, sizes: TagSizes | None) -> Iterator[Fac
         yield Fact("calibration", uncalibrated, bad=True)
         return
     if sizes is None:
-        yield Fact("calibration", "is being checked")
+        yield Fact("calibration", "checking")
         return
     if sizes.measured_mm is None or sizes.drift is None:
-        yield Fact("calibration", f"known after {MIN_PICTURES} pictures with a tag")
+        yield Fact("calibration", f"checked after {MIN_PICTURES} photos with a tag")
         return
     measured = f"tag printed {sizes.printed_mm:g} mm, measured {sizes.measured_mm:.2f} mm"
     pictures = number_of(len(sizes.errors), "picture")
     yield Fact("calibration", f"{measured} in {pictures}", sizes.drifted)
     if sizes.drifted:
         text = (
-            f"DRIFT: sizes are off by about {sizes.drift:+.1%}; run `fieldcam calibrate`, unless"
-            " the tags have another size (Set-up)"
+            f"DRIFT: sizes are off by about {sizes.drift:+.1%}; check the tag size in"
+            " Set-up, then run `fieldcam calibrate`"
         )
         yield Fact("", text, bad=True)
     else:
         off = sizes.drift + TAG_SIZE_BIAS
-        usual = f"{TAG_SIZE_BIAS:+.1%} is usual, as white grows into black"
-        yield Fact("", f"fits: {off:+.1%} off; {usual}")
+        usual = f"{TAG_SIZE_BIAS:+.1%} is normal because white bleeds into black"
+        yield Fact("", f"OK: {off:+.1%} off; {usual}")
 
 
 def analysis_facts(status: AnalysisStatus) -> Iterator[Fact]:
     """Yield the worker's state and last error."""
-    restarts = f"restarts {status.restarts}, waiting {status.pending}"
+    restarts = f"restarts {status.restarts}, pending {status.pending}"
     off = status.state is AnalysisState.STOPPED
     yield Fact("analysis", f"{status.state}, {restarts}{'; R starts it again' if off else ''}", off)
     yield Fact("", f"last error: {status.last_error}" if status.last_error else "no error")
@@ -137,5 +137,5 @@ def _training(model: ModelFile) -> str:
     """Summarize a network's training data in one line. The manifest has the details."""
     data = model.facts.get("data")
     if not isinstance(data, str):
-        return "trained on data unknown here"
+        return "training data unknown"
     return shorten(f"trained on {data.partition(' (')[0]}", 150, placeholder=" ...")

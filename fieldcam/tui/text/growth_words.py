@@ -16,8 +16,8 @@ MAX_TREE_CHARS = 6
 """The number of characters of a tree label that fit."""
 CLUSTERS = ("tag", "tree", "first", "stay", "fall", "without")
 MATCHES = ("tag", "tree", "fruit", "", "sure")
-DOUBTFUL = "Who may be another one than before. Enter: both days, to say who is who."
-WITHOUT = "without: what the forecast would be without that tag. Enter: its pictures."
+DOUBTFUL = "Uncertain matches. Enter shows both days, to correct the match."
+WITHOUT = "without: the forecast without that tag. Enter shows its photos."
 
 
 def heading(growth: Outlook) -> str:
@@ -52,7 +52,7 @@ def told_lines(growth: Outlook) -> Iterator[str]:
         yield from (f"  {line}" for line in trend)
     yield from (f"! {each.text}" for each in growth.warnings)
     if growth.by_sizes is not None and growth.by_sizes.warnings:
-        yield "Of the sizes alone"
+        yield "From sizes alone"
         yield from (f"! {each.text}" for each in growth.by_sizes.warnings)
 
 

@@ -12,7 +12,7 @@ from fieldcam.session.over_days.days import ClusterDay
 from fieldcam.values import CaptureRecord, EntryId, MarkKind, StandingWord
 from fieldcam.words import number_of, span
 
-UNDECIDED = "not decided: Enter goes to Walk"
+UNDECIDED = "undecided: Enter goes to Walk"
 
 
 def picture_line(record: CaptureRecord, place: int, count: int) -> str:
@@ -20,7 +20,7 @@ def picture_line(record: CaptureRecord, place: int, count: int) -> str:
     verdict = "no sizes" if record.result is None else record.result.status.upper()
     # The important parts come first because a small terminal clips the end.
     decided = UNDECIDED if record.action is None else record.action.done
-    parts = [f"Picture {place}/{count}", verdict, decided, _when(record)]
+    parts = [f"Photo {place}/{count}", verdict, decided, _when(record)]
     if record.retake_of is not None:
         parts.append("retake")
     if record.view > 1:
@@ -44,7 +44,7 @@ def picture_heading(record: CaptureRecord) -> str:
 def day_lines(days: Sequence[ClusterDay]) -> Iterator[str]:
     """Yield each day's count, mean size and growth, followed by its sizes and marks."""
     if days:
-        yield "Mean by day (~: of unlike counts)"
+        yield "Mean by day (~: counts differ)"
     before: ClusterDay | None = None
     for day in days:
         growth = "" if before is None else _growth(before, day)
@@ -60,14 +60,14 @@ def word_line(word: StandingWord, places: Mapping[EntryId, int]) -> str:
     """Format an annotation. `numbers` holds each capture's number, counted from 1."""
     who = f" {word.who}" if word.who else ""
     place = places.get(word.capture or "")
-    picture = "" if place is None else f", picture {place}"
+    picture = "" if place is None else f", photo {place}"
     why = f" ({word.why})" if word.why else ""
     return f"{word.at:%d %b %H:%M}{who}{picture}: {word.text}{why}"
 
 
 def _counted(day: ClusterDay) -> str:
     if not day.counted:
-        return "no accepted picture"
+        return "no accepted photo"
     sizes = day.sizes_mm
     return f"{day.fruitlets}: {mean(sizes):.2f} mm" if sizes else f"{day.fruitlets}: no sizes"
 
@@ -79,8 +79,8 @@ def _growth(before: ClusterDay, day: ClusterDay) -> str:
         return ""
     roughly = "" if len(day.sizes_mm) == len(before.sizes_mm) else "~"
     rate = (mean(day.sizes_mm) - mean(before.sizes_mm)) / elapsed
-    odd = " (no fruit grows so)" if rate > MAX_MM_PER_DAY else ""
-    return f", {roughly}{rate:+.2f} a day{odd}"
+    odd = " (implausibly fast)" if rate > MAX_MM_PER_DAY else ""
+    return f", {roughly}{rate:+.2f}/day{odd}"
 
 
 def _sizes(day: ClusterDay) -> list[str]:
@@ -109,7 +109,7 @@ def agreement_line(found: Agreement | None) -> str:
     """Format the block's camera-minus-caliper bias, or an empty string without paired data."""
     if found is None:
         return ""
-    told = f"Camera less caliper, {number_of(found.n, 'fruitlet')}: {found.bias_mm:+.2f} mm"
+    told = f"Camera minus caliper, {number_of(found.n, 'fruitlet')}: {found.bias_mm:+.2f} mm"
     if found.limits_mm is None:
-        return f"{told}; measure {ENOUGH - found.n} more to judge by it"
-    return f"{told}, spread {found.sd_mm:.2f}, 95 % {span(found.limits_mm, '+.2f')}"
+        return f"{told}; needs {ENOUGH - found.n} more to be reliable"
+    return f"{told}, SD {found.sd_mm:.2f}, 95% {span(found.limits_mm, '+.2f')}"

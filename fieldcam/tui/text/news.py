@@ -52,12 +52,12 @@ def news(event: events.LiveEvent, state: WalkState | None = None) -> News | None
             newer = shown is not None and shown.record.tag_id == tag_id and shown.id != capture.key
             name = _name(tag_id)
             if newer:
-                name = f"An earlier picture of {name.lower()}"
+                name = f"An earlier photo of {name.lower()}"
             return News(f"{name}: {status.upper()} ({took}).", tune=TUNES[status], late=True)
         case events.AnalysisTrouble(_, tag_id, error):
             return News(f"{_name(tag_id)}: {error}", bad=True, tune=Tune.BAD)
         case events.CameraReady(missed, notes):
-            last = (f"The last picture was not taken: {missed}",) if missed else ()
+            last = (f"The last photo was not taken: {missed}",) if missed else ()
             return News(" ".join(("The camera is ready.", *last, *notes)))
         case events.CameraTrouble(error) | events.TaskFailed(error):
             return News(str(error), bad=True, tune=Tune.BAD)
@@ -91,13 +91,13 @@ def refusal(sentence: str, instead: Instead | None) -> str:
 def _helps(instead: Instead) -> str:
     return {
         Instead.ANSWER_OR_RETAKE: f"{key('F')} fallen, {key('H')} hidden, or {key('R')} retake",
-        Instead.MARK_UNSEEN: f"{key('F')} and {key('H')} are for those that no picture shows",
-        Instead.COMPARE_DAYS: "T compares the days, F or H there answers",
-        Instead.SAY_TAG_OR_RETAKE: f"{key('T')} says it, {key('R')} retakes",
-        Instead.RETAKE_OR_SAY_TAG: f"{key('R')} retakes, {key('T')} says which it is",
-        Instead.UNDO_ANSWER: f"{key('U')} on Walk takes the last answer back",
-        Instead.UNDO_DECISION: f"{key('U')} on Walk takes that back",
-        Instead.GIVE_TREES: f"Set-up ({key('E')}, Route) takes it from a CSV file",
+        Instead.MARK_UNSEEN: f"{key('F')} and {key('H')} are for fruitlets that no photo shows",
+        Instead.COMPARE_DAYS: "T compares the days, then press F or H",
+        Instead.SAY_TAG_OR_RETAKE: f"{key('T')} sets it, {key('R')} retakes",
+        Instead.RETAKE_OR_SAY_TAG: f"{key('R')} retakes, {key('T')} sets the tag",
+        Instead.UNDO_ANSWER: f"{key('U')} on Walk undoes the last answer",
+        Instead.UNDO_DECISION: f"{key('U')} on Walk undoes that",
+        Instead.GIVE_TREES: f"import a CSV file in Set-up ({key('E')}, Route)",
     }[instead]
 
 

@@ -21,7 +21,7 @@ def rate_lines(growth: Outlook, columns: int, rows: int) -> Iterator[str]:
     counts = growth.found.counts
     yield f"Without a rate: {counts.fallen} fallen, {counts.not_seen} unsized"
     if changes := [*sensitivity_lines(growth.found)]:
-        yield "What would change it"
+        yield "Sensitivity"
         yield from (f"  {sentence}" for sentence in changes)
 
 
@@ -39,7 +39,7 @@ def _bars(found: Forecast, columns: int, rows: int) -> Iterator[str]:
     # Rounded, so that a rate exactly at the cutoff counts as abscising.
     bars = Counter(math.ceil(round((rate - cutoff) / step, 6)) - 1 for rate in rates)
     most = max(bars.values())
-    yield "mm a day"
+    yield "mm/day"
     for place in range(max(*bars, 0), min(*bars, -1) - 1, -1):
         count = bars[place]
         wide = round(count / most * (columns - LABEL - len(f" {most}")))
@@ -47,7 +47,7 @@ def _bars(found: Forecast, columns: int, rows: int) -> Iterator[str]:
         low = round(cutoff + place * step, 2) + 0.0  # Adding 0.0 avoids -0.
         yield f"{low:{LABEL - 2}.2f}  {bar}".rstrip()
         if place == 0:
-            yield f"-- {cutoff:.2f}: what grows faster stays --"
+            yield f"-- {cutoff:.2f}: faster fruit will set --"
 
 
 def _step(rates: Sequence[float], cutoff: float, rows: int) -> float:

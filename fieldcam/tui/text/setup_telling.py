@@ -17,9 +17,9 @@ from fieldcam.words import number_of
 
 WIDTH = 28
 """The width of the label column."""
-UNKNOWN = "not known"
+UNKNOWN = "unknown"
 WITH_TAGS = "yes"
-WITHOUT_TAGS = "none: any clusters, a forecast by sizes alone"
+WITHOUT_TAGS = "no: any clusters, forecast from sizes alone"
 
 
 class Subject(StrEnum):
@@ -28,16 +28,16 @@ class Subject(StrEnum):
     OPERATOR = "Operator"
     BLOCK = "Block"
     FACTS = "Orchard, variety, season"
-    TAGGED = "Tags at its clusters"
-    TAGS = "Side of a tag's square, mm"
+    TAGGED = "Clusters are tagged"
+    TAGS = "Tag size, mm"
     TREES = "Trees"
-    BLOOM = "Bloom clusters on a tree"
-    TARGET = "Apples a tree should carry"
-    TRUNK = "Girth of a trunk"
-    DENSITY = "Apples per cm\N{SUPERSCRIPT TWO} of trunk"
-    PRICE = "Price of an apple"
+    BLOOM = "Bloom clusters per tree"
+    TARGET = "Target apples per tree"
+    TRUNK = "Trunk girth"
+    DENSITY = "Apples per cm\N{SUPERSCRIPT TWO} TCSA"
+    PRICE = "Price per apple"
     SPRAYS = "Sprays"
-    VISITS = "Days of its visits"
+    VISITS = "Visit dates"
     ROUTE = "Route"
 
 
@@ -112,7 +112,7 @@ def _density(state: SetUpState) -> str:
     density = state.number(Setting.TARGET_FRUIT_PER_CM2)
     if density is None or state.number(Setting.TARGET_FRUIT_PER_TREE) is None:
         return _number(density)
-    return f"{_number(density)}, not used: the target per tree goes first"
+    return f"{_number(density)}, unused: the target per tree applies"
 
 
 def _girth(girth_mm: float | None) -> str:
@@ -126,7 +126,7 @@ def _number(value: float | None) -> str:
 def _bloom(state: SetUpState) -> str:
     common = state.number(Setting.BLOOM_CLUSTERS_PER_TREE)
     own = sum(tree.bloom_clusters not in (None, common) for tree in state.trees)
-    return f"{_number(common)}   {own} counted by themselves" if own else _number(common)
+    return f"{_number(common)}   {own} counted individually" if own else _number(common)
 
 
 def _trunk(state: SetUpState) -> str:
@@ -145,7 +145,7 @@ def _sprays(state: SetUpState) -> str:
 def _tags(state: SetUpState) -> str:
     """Format the tag size, which is the default unless it was set."""
     said = state.number(Setting.TAG_SIZE_MM)
-    return f"{TAG_SIZE_MM:g}, the usual ones" if said is None else f"{said:g}"
+    return f"{TAG_SIZE_MM:g} (default)" if said is None else f"{said:g}"
 
 
 def _alive(state: SetUpState, subject: Subject) -> bool:

@@ -82,7 +82,7 @@ def second_view_words(last: LastVisit, shown: Shown, cutoff: float | None) -> st
         if each.growth is not None and worth_another_size(each.growth, each.sd_mm, cutoff)
     ]
     open_ = ", ".join(hidden + near)
-    return f"{key('S')}, a second view, may decide: {open_}." if open_ else ""
+    return f"A second view ({key('S')}) may settle: {open_}." if open_ else ""
 
 
 def _grown(growth: Growth) -> str:
@@ -91,6 +91,6 @@ def _grown(growth: Growth) -> str:
 
 def _became(missing: MissingSince) -> str:
     if missing.told is not None:
-        return f"{missing.told}, told by hand"
+        return f"{missing.told}, marked by hand"
     empty = missing.presence is Presence.FALLEN
-    return "its place looks empty" if empty else "something may hide it"
+    return "its spot looks empty" if empty else "it may be hidden"

@@ -64,7 +64,7 @@ def banner(state: WalkState) -> Banner:
     """Return the banner for the most important thing in a state."""
     if state.camera is CameraState.EXPOSING:
         what = _here(state).lower()
-        sentence = f"Taking {what}: hold still. {state.patience}".rstrip()
+        sentence = f"Photographing {what}: hold still. {state.patience}".rstrip()
         return Banner("TAKING", "dots", Tone.BUSY, sentence)
     if state.tag_id is None and state.shown is None and not state.learning:
         return all_done(state)
@@ -74,7 +74,7 @@ def banner(state: WalkState) -> Banner:
         return Banner("DONE", "tick", Tone.GOOD, f"{_here(state)} was accepted.")
     if state.shown.record.action is Action.RETAKE:
         what = "it" if state.tag_id is None else cluster_name(state.tag_id)
-        return Banner("AGAIN", "cross", Tone.BAD, f"Take {what} again: Space.")
+        return Banner("AGAIN", "cross", Tone.BAD, f"Retake {what}: press Space.")
     if state.shown.reading is not None:
         return _verdict(state, state.shown.reading)
     return _without_reading(state, state.shown)
@@ -84,17 +84,21 @@ def all_done(state: WalkState) -> Banner:
     """Return the banner for when no cluster is due, listing any unfinished ones."""
     summary = "" if state.summary is None else summed_up(state.summary)
     if rest := left_over(state.route):
-        parts = f"{rest} {key('O')} goes there.", summary, "Q ends the walk.", state.afterwards
+        parts = f"{rest} {key('O')} goes there.", summary, "Q quits.", state.afterwards
         return Banner("DONE", "query", Tone.ASK, " ".join(filter(None, parts)))
-    needs = "No cluster of this route needs a picture."
+    needs = "No cluster on this route needs a photo."
     following = "" if state.summary is None else what_next(state.summary)
-    told = needs, summary, following, "Q ends the walk.", state.afterwards
+    told = needs, summary, following, "Q quits.", state.afterwards
     return Banner("ALL DONE", "tick", Tone.GOOD, " ".join(filter(None, told)))
 
 
 def summed_up(summary: WalkSummary) -> str:
     """Format the counts of taken, retaken and skipped clusters and of missing fruitlets."""
-    doubtful = f"doubtful: {named_tags(summary.doubtful)}" if summary.doubtful else "doubtful: none"
+    doubtful = (
+        f"kept against the verdict: {named_tags(summary.doubtful)}"
+        if summary.doubtful
+        else "no verdicts overridden"
+    )
     missing = f"missing: {summary.fallen} fallen, {summary.hidden} hidden"
     counts = f"Taken {summary.taken}, retaken {summary.retaken}, skipped {summary.skipped}"
     return f"{counts}; {missing}; {doubtful}."
@@ -103,18 +107,18 @@ def summed_up(summary: WalkSummary) -> str:
 def what_next(summary: WalkSummary) -> str:
     """Return the next step, which depends on whether there are two visits for a forecast."""
     if summary.visited_before:
-        return f"{key('B')}, then G: how many will stay, and whether to thin again."
-    again = "Walk it again in some days, best three or more"
-    return f"{again}: then {key('B')} and G say how many will stay."
+        return f"{key('B')}, then G shows the fruit set and whether to thin again."
+    again = "Walk again in three or more days"
+    return f"{again}. Then {key('B')} and G show the fruit set."
 
 
 def any_cluster(route: WalkRoute) -> str:
     """Return the instructions for an untagged block."""
     left = ENOUGH_CLUSTERS - route.taken
-    more = f"{number_of(left, 'more cluster')}: then" if left > 0 else "Enough for"
+    more = f"{number_of(left, 'more cluster')} needed for" if left > 0 else "Enough for"
     return (
-        f"Any cluster, chosen without looking at its fruit: its middle in the picture, then Space."
-        f" {more} a forecast by sizes."
+        f"Pick any cluster without looking at its fruit, center it and press Space. {more}"
+        " a forecast from sizes."
     )
 
 
@@ -148,15 +152,15 @@ def progress(state: WalkState) -> str:
     parts += _so_far(state)
     if state.waiting:
         off = ", analysis off" if state.analysis.state is AnalysisState.STOPPED else ""
-        parts.append(f"{state.waiting} to read{off}")
+        parts.append(f"{state.waiting} pending{off}")
     if state.failed:
-        parts.append(f"{state.failed} not read")
+        parts.append(f"{state.failed} failed")
     if state.gps is not None and state.gps.trouble:
         parts.append("no position")
     if state.next_tag not in (None, state.tag_id):
         parts.append(f"next {state.next_tag}")
     if state.seconds_per_cluster is not None:
-        parts.append(f"{state.seconds_per_cluster:.0f} s a cluster")
+        parts.append(f"{state.seconds_per_cluster:.0f} s/cluster")
     return "  ".join(parts)
 
 
@@ -202,22 +206,22 @@ def _here(state: WalkState) -> str:
 
 def _before_the_picture(state: WalkState) -> Banner:
     if state.camera is CameraState.LOST:
-        usual = "The camera does not answer: check its cable, then press Space."
+        usual = "The camera is not responding. Check its cable, then press Space."
         sentence = state.camera_trouble or usual
         return Banner("CAMERA", "cross", Tone.BAD, sentence)
     if state.route.without_tags and state.tag_id is None:
         return Banner("AIM", "none", Tone.PLAIN, any_cluster(state.route))
     if state.learning:
         tree = f" of tree {state.tree}" if state.tree else ""
-        known = "No cluster that is known is left. " if state.route.stops else ""
+        known = "No known clusters are left. " if state.route.stops else ""
         known += f"{summed_up(state.summary)} " if state.summary is not None else ""
-        sentence = f"{known}Aim at a tag{tree}, press Space: it joins the route."
+        sentence = f"{known}Aim at a tag{tree} and press Space to add it to the route."
         sentence += f" {key('W')}: next tree."
         return Banner("AIM", "none", Tone.PLAIN, sentence)
     before = ""
     if state.before is not None:
-        before = f" Last visit it had {number_of(state.before, 'fruitlet')}."
-    return Banner("AIM", "none", Tone.PLAIN, f"{_here(state)}: aim, press Space.{before}")
+        before = f" It had {number_of(state.before, 'fruitlet')} on the last visit."
+    return Banner("AIM", "none", Tone.PLAIN, f"{_here(state)}: aim and press Space.{before}")
 
 
 def _verdict(state: WalkState, reading: ClusterReading) -> Banner:
@@ -227,7 +231,7 @@ def _verdict(state: WalkState, reading: ClusterReading) -> Banner:
     sentence = " ".join((*reasons, *state.warnings, *_next_steps(state, reading)))
     shape, tone = VERDICT_STYLES[verdict.status]
     if not sentence and verdict.status is Status.ACCEPT:
-        sentence = f"A good picture: {key('Enter')} accepts it."
+        sentence = f"Good photo. {key('Enter')} accepts it."
     return Banner(verdict.status.upper(), shape, tone, sentence)
 
 
@@ -253,16 +257,16 @@ def _without_reading(state: WalkState, shown: Shown) -> Banner:
             "NO SIZES",
             "query",
             Tone.ASK,
-            f"Not read: {shown.record.failure} {key('I')} then R reads it again.",
+            f"Analysis failed: {shown.record.failure} {key('I')} then R tries again.",
         )
     if state.uncalibrated:
         return Banner("SAVED", "dots", Tone.ASK, state.uncalibrated)
     if state.analysis.state is AnalysisState.STOPPED:
         sentence = (
-            f"The analysis is off: {key('I')} then R starts it again. {state.analysis.last_error}"
+            f"The analysis has stopped. {key('I')} then R restarts it. {state.analysis.last_error}"
         )
         return Banner("SAVED", "dots", Tone.ASK, sentence.rstrip())
     if state.analysis.state is AnalysisState.RESTARTING:
-        sentence = "Saved. The analysis starts again and then reads it; you may walk on."
+        sentence = "Saved. It will be analyzed after a restart. You can move on."
         return Banner("SAVED", "dots", Tone.BUSY, sentence)
-    return Banner("SAVED", "dots", Tone.BUSY, "Saved. It is being read; you may walk on.")
+    return Banner("SAVED", "dots", Tone.BUSY, "Saved and being analyzed. You can move on.")

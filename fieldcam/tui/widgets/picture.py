@@ -14,7 +14,7 @@ from fieldcam.session.decoding import stored_image
 from fieldcam.values import ClusterReading, Ellipse, Floats, ImageU8, PixelFormat
 from fieldcam.values.state import Shown
 
-RESTORE = "Copy it back from a backup of the data folder; its sizes are kept."
+RESTORE = "Restore it from a backup of the data folder. Its sizes are kept."
 _Places = TypeVar("_Places", float, Floats)
 Colour = tuple[int, int, int]
 Box = tuple[float, float, float, float]
@@ -63,10 +63,10 @@ def not_there(error: OSError | ImageUnreadable) -> str:
     if isinstance(error, ImageElsewhere):
         return str(error)
     if isinstance(error, FileNotFoundError):
-        return f"The file of this picture is missing. {RESTORE}"
+        return f"This photo's file is missing. {RESTORE}"
     if isinstance(error, OSError):
-        return f"The file of this picture cannot be read: {error.strerror}."
-    return f"The file of this picture is damaged. {RESTORE}"
+        return f"Cannot read this photo's file: {error.strerror}."
+    return f"This photo's file is corrupted. {RESTORE}"
 
 
 @dataclass(frozen=True, slots=True)
