@@ -17,11 +17,11 @@ def decimal(text: str) -> float:
     written = text.strip()
     if _THOUSANDS.fullmatch(written):
         without = written.replace(",", "")
-        raise BadInput(f"{written} may be {without} or a decimal: write it without the comma.")
+        raise BadInput(f"{written} could mean {without} or a decimal. Write it without the comma.")
     try:
         found = float(written.replace(",", "."))
     except ValueError:
         found = math.nan
     if math.isnan(found):
-        raise BadInput(f"{written or 'Nothing'} is no number.")
+        raise BadInput(f"{written or 'An empty value'} is not a number.")
     return found

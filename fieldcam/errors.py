@@ -20,12 +20,12 @@ class ExitCode(IntEnum):
         code._value_, code.meaning = status, meaning
         return code
 
-    OK = 0, "The asked-for result was printed, whatever the verdict."
-    BAD_INPUT = 2, "The command was called wrongly, or a file given to it cannot be used."
-    DEVICE = 3, "The camera, or another device, did not do what it was asked to."
-    STORAGE = 4, "The data folder cannot be read or written, or is not what was written."
-    REMOTE = 5, "The other end of a transfer cannot be reached or refused."
-    DEFECT = 70, "A defect of fieldcam itself."
+    OK = 0, "The command succeeded, whatever the verdict."
+    BAD_INPUT = 2, "The arguments or an input file are invalid."
+    DEVICE = 3, "The camera or another device failed."
+    STORAGE = 4, "The data folder cannot be read or written, or is corrupted."
+    REMOTE = 5, "The remote is unreachable or refused the transfer."
+    DEFECT = 70, "An internal error occurred in fieldcam."
 
 
 OF_SIGNALS = 128
@@ -180,8 +180,8 @@ class StorageBusy(StorageError):
 
 
 WHAT_RECOVERING_DOES = (
-    "Recovering keeps the database as it is under another name, takes over what can be read of"
-    " it, and makes rows of the pictures. Until then nothing is written."
+    "Recovery keeps the current database under another name, copies everything that is"
+    " readable, and rebuilds records from the photos. Nothing is written until then."
 )
 """The explanation shown when the operator is asked whether to recover."""
 

@@ -24,9 +24,9 @@ MANIFEST_SCHEMA = 1
 SHIPPED_FOLDER = Path(__file__).parent / "models_onnx"
 PRECISION_VARIABLE = "FIELDCAM_PRECISION"
 SHIPPED_NETWORKS = (
-    "The shipped networks learnt from photographs by day; masks and flash light were rendered."
+    "The bundled networks were trained on daylight photos with synthetic masks and flash."
 )
-OWN_NETWORKS = "Sizes come from networks that were added by the user."
+OWN_NETWORKS = "Sizes come from custom networks."
 
 
 class NetworkRole(StrEnum):
@@ -169,7 +169,8 @@ def find_models(
     for role in NetworkRole:
         if role not in entries:
             raise ModelMissing(
-                f"No {role} network is installed.", "Reinstall fieldcam, or use `models add`."
+                f"No {role} network is installed.",
+                "Reinstall fieldcam, or run `fieldcam models add`.",
             )
     return Models(
         _segmentation(entries[NetworkRole.SEGMENTATION]),
@@ -181,8 +182,7 @@ def verify_model(model: ModelFile) -> None:
     """Raise ModelError unless the file's SHA-256 matches its manifest."""
     if _sha256(model.path) != model.sha256:
         raise ModelMissing(
-            f"{model.path} is not the {model.role} network that its manifest names "
-            f"(its SHA-256 differs).",
+            f"The SHA-256 of {model.path} does not match the {model.role} network in its manifest.",
             "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
         )
 
@@ -210,7 +210,7 @@ def described(
 ) -> SegmentationModel | StereoModel:
     """Return the entry that `add_model` would create, without writing anything."""
     if not _read(source):
-        raise BadInput(f"{source} is empty.", "Give an ONNX file.")
+        raise BadInput(f"{source} is empty.", "Specify an ONNX file.")
     digest = _sha256(source)
     target = models_folder(data) / f"{role}-{digest[:12]}.onnx"
     facts = _sidecar(source) or _settings_of_replaced(role, data, shipped)
@@ -239,9 +239,9 @@ def _sidecar(source: Path) -> dict[str, Any] | None:
     try:
         facts = json.loads(path.read_bytes())
     except (OSError, ValueError) as error:
-        raise BadInput(f"{path} is not readable as JSON: {error}.") from error
+        raise BadInput(f"Cannot read {path} as JSON: {error}.") from error
     if not isinstance(facts, dict):
-        raise BadInput(f"{path} must hold one JSON object.")
+        raise BadInput(f"{path} must contain one JSON object.")
     return facts
 
 
@@ -251,8 +251,9 @@ def _named_entries(folder: Path) -> dict[NetworkRole, ModelFile]:
     found = _entries(folder, origin) if (folder / MANIFEST_NAME).is_file() else {}
     if not found:
         raise BadInput(
-            f"{folder} holds no networks: a folder of networks has a {MANIFEST_NAME}.",
-            "`fieldcam --data NEW models add` makes one, NEW/models.",
+            f"{folder} contains no networks: a model folder needs a {MANIFEST_NAME} that"
+            " lists them.",
+            "`fieldcam --data NEW models add` creates one in NEW/models.",
         )
     return found
 
@@ -268,10 +269,10 @@ def _entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
 
 def _entry(folder: Path, role: NetworkRole, facts: object, origin: Origin) -> ModelFile:
     if not isinstance(facts, dict):
-        raise ModelMissing(f"The manifest in {folder} has no proper entry for {role}.")
+        raise ModelMissing(f"The manifest in {folder} has no valid entry for {role}.")
     name, digest = facts.get("file"), facts.get("sha256")
     if not isinstance(name, str) or not isinstance(digest, str) or Path(name).name != name:
-        raise ModelMissing(f"The manifest in {folder} does not name the {role} file and its hash.")
+        raise ModelMissing(f"The manifest in {folder} lacks the name or hash of the {role} file.")
     return ModelFile(role, folder / name, digest.lower(), origin, MappingProxyType(facts))
 
 
@@ -281,16 +282,16 @@ def _manifest(folder: Path) -> dict[str, Any]:
         manifest = json.loads(path.read_bytes())
     except OSError as error:
         raise ModelMissing(
-            f"The networks' manifest {path} cannot be read: {error.strerror}.",
+            f"Cannot read the model manifest {path}: {error.strerror}.",
             "Reinstall fieldcam.",
         ) from error
     except ValueError as error:
         raise ModelMissing(
-            f"The networks' manifest {path} is damaged: {error}.",
-            "Reinstall fieldcam; or, for networks of your own, remove that folder and add them.",
+            f"The model manifest {path} is corrupted: {error}.",
+            "Reinstall fieldcam or, for custom networks, remove that folder and add them again.",
         ) from error
     if not isinstance(manifest, dict) or manifest.get("schema") != MANIFEST_SCHEMA:
-        raise ModelMissing(f"The networks' manifest {path} is of a version unknown here.")
+        raise ModelMissing(f"The model manifest {path} has an unsupported version.")
     return manifest
 
 
@@ -311,7 +312,9 @@ def _segmentation(model: ModelFile) -> SegmentationModel:
 def _uncertainty(model: ModelFile) -> Uncertainty:
     parts, known = model.facts.get("uncertainty", {}), [each.name for each in fields(Uncertainty)]
     if not isinstance(parts, dict) or parts.keys() - known:
-        raise ModelMissing(f"The {model.role} network's uncertainty may name {', '.join(known)}.")
+        raise ModelMissing(
+            f"The {model.role} network's uncertainty may only contain {', '.join(known)}."
+        )
     return Uncertainty(**{name: _finite(model, name, value) for name, value in parts.items()})
 
 
@@ -339,7 +342,7 @@ def _number(model: ModelFile, name: str) -> float:
 
 def _finite(model: ModelFile, name: str, value: object) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
-        raise ModelMissing(f"The manifest says no {name} for the {model.role} network.")
+        raise ModelMissing(f"The manifest has no valid {name} for the {model.role} network.")
     return float(value)
 
 
@@ -349,7 +352,7 @@ def _sha256(path: Path) -> str:
             return file_digest(stream, "sha256").hexdigest()
     except OSError as error:
         raise ModelMissing(
-            f"The network's file {path} cannot be read: {error.strerror}.",
+            f"Cannot read the model file {path}: {error.strerror}.",
             "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
         ) from error
 
@@ -358,4 +361,4 @@ def _read(source: Path) -> bytes:
     try:
         return source.read_bytes()
     except OSError as error:
-        raise BadInput(f"{source} cannot be read: {error.strerror}.") from error
+        raise BadInput(f"Cannot read {source}: {error.strerror}.") from error

@@ -40,5 +40,5 @@ def expanded(path: Path) -> Path:
         return path.expanduser()
     except RuntimeError as error:
         raise BadInput(
-            f"No home folder is known for {path.parts[0]}.", "Write out the whole path."
+            f"Cannot find the home directory for {path.parts[0]}.", "Use the full path."
         ) from error

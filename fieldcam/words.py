@@ -36,7 +36,7 @@ def or_dash(value: float | None, form: str, unit: str = "") -> str:
 def span(interval: tuple[float, float], form: str = ".0f") -> str:
     """Format an interval such as "38–49", applying the format spec to both limits."""
     low, high = interval
-    return f"{low:{form}} to {high:{form}}"
+    return f"{low:{form}}{'–' if low >= 0 else ' to '}{high:{form}}"
 
 
 def signed(value: float, digits: int = 2) -> str:

@@ -15,8 +15,8 @@ from fieldcam.models import Models
 from fieldcam.store.folder import data_path, demo_beside
 
 NO_TERMINAL = (
-    "The app needs a terminal that it can draw on, and there is none here.",
-    "`fieldcam demo --headless` walks a simulated row without one, `fieldcam --help` lists more.",
+    "The app needs an interactive terminal.",
+    "Run `fieldcam demo --headless` to walk a simulated row without one, or see `fieldcam --help`.",
 )
 
 

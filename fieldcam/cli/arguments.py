@@ -44,7 +44,7 @@ def add_command(commands: Subparsers[Parser], name: str, summary: str, handler: 
 def folder_name(text: str) -> Path:
     """Parse a folder path. An empty one, as from an unset variable, is rejected."""
     if not text:
-        raise argparse.ArgumentTypeError("the folder's name is empty.")
+        raise argparse.ArgumentTypeError("the folder name is empty.")
     return Path(text)
 
 
@@ -83,7 +83,7 @@ def add_method(parser: Parser) -> None:
         type=Method,
         choices=list(Method),
         default=Method.DEFAULT,
-        help="paper: its recipe",
+        help="paper: the paper's original method",
     )
 
 
@@ -91,14 +91,14 @@ def add_networks(parser: Parser) -> None:
     """Add `--models` and `--precision`, which both set `models` to a folder or None."""
     which = parser.add_mutually_exclusive_group()
     which.add_argument(
-        "--models", type=Path, metavar="DIR", help="a folder of networks (those in use)"
+        "--models", type=Path, metavar="DIR", help="a folder of networks (default: those in use)"
     )
     which.add_argument(
         "--precision",
         type=_shipped_in,
         dest="models",
         metavar="|".join(Precision),
-        help="the shipped networks in this precision (what this processor is fastest with)",
+        help="use the bundled networks in this precision (default: the fastest on this CPU)",
     )
 
 
@@ -124,7 +124,10 @@ def add_stereo(parser: Parser) -> None:
 def add_paper(parser: Parser) -> None:
     """Add `--paper`."""
     parser.add_argument(
-        "--paper", choices=("a4", "letter"), default="a4", help="its format (%(default)s)"
+        "--paper",
+        choices=("a4", "letter"),
+        default="a4",
+        help="the paper size (default: %(default)s)",
     )
 
 
@@ -135,7 +138,7 @@ def positive_number(text: str) -> float:
     except BadInput as error:
         raise argparse.ArgumentTypeError(str(error)) from error
     if not math.isfinite(value) or value <= 0:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number above zero")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number greater than zero")
     return value
 
 
@@ -169,7 +172,7 @@ def port_number(text: str) -> int:
     """Parse a TCP port, where 0 means any free port."""
     found = _whole_number(text, 0)
     if found > HIGHEST_PORT:
-        raise argparse.ArgumentTypeError(f"{text!r} is no port: they end at {HIGHEST_PORT}")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a port: the highest is {HIGHEST_PORT}")
     return found
 
 
@@ -177,7 +180,9 @@ def tag_id(text: str) -> int:
     """Parse a tag36h11 ID."""
     found = _whole_number(text, 0)
     if found > HIGHEST_TAG_ID:
-        raise argparse.ArgumentTypeError(f"{text!r} is no tag36h11: they end at {HIGHEST_TAG_ID}")
+        raise argparse.ArgumentTypeError(
+            f"{text!r} is not a tag36h11 ID: the highest is {HIGHEST_TAG_ID}"
+        )
     return found
 
 
@@ -185,7 +190,7 @@ def name(text: str) -> str:
     """Parse and normalize the name of a block or device (an argparse type)."""
     normalized = normalize_name(text)
     if not is_name(normalized):
-        raise argparse.ArgumentTypeError(f"{text!r} is no name")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid name")
     return normalized
 
 
@@ -194,7 +199,7 @@ def day(text: str) -> date:
     try:
         return date.fromisoformat(text)
     except ValueError as error:
-        raise argparse.ArgumentTypeError(f"{text!r} is no date such as 2026-05-21") from error
+        raise argparse.ArgumentTypeError(f"{text!r} is not a date such as 2026-05-21") from error
 
 
 def _whole_number(text: str, least: int) -> int:

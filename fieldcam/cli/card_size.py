@@ -7,7 +7,7 @@ from fieldcam.cli.arguments import Parser, plausible_number
 from fieldcam.values import TAG_SIZE_MM, Setting
 from fieldcam.values.plausibility import SETTING_RANGES
 
-WHOSE_CARDS = "a stored block, whose cards these are"
+WHOSE_CARDS = "a stored block whose tag size to use"
 
 
 def add_tag_size(parser: Parser) -> None:
@@ -16,7 +16,7 @@ def add_tag_size(parser: Parser) -> None:
         "--tag-size-mm",
         type=plausible_number(SETTING_RANGES[Setting.TAG_SIZE_MM]),
         metavar="MM",
-        help=f"side of the tag's black square (the block's, else {TAG_SIZE_MM})",
+        help=f"side of the tag's black square (default: the block's, or {TAG_SIZE_MM})",
     )
 
 

@@ -16,10 +16,8 @@ _OF_FILES = (Path, folder_name)
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `completion` command."""
-    parser = add_command(
-        commands, "completion", "let a shell complete commands, options and files", _completion
-    )
-    parser.add_argument("shell", choices=SHELLS, help="for which the script is printed")
+    parser = add_command(commands, "completion", "print a shell completion script", _completion)
+    parser.add_argument("shell", choices=SHELLS, help="the shell to print the script for")
 
 
 def _completion(arguments: argparse.Namespace) -> None:

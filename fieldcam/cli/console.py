@@ -44,7 +44,7 @@ def _output() -> Iterator[None]:
     except BrokenPipeError:
         raise
     except OSError as error:
-        raise OutputLost(f"The result could not be written: {error.strerror}.") from error
+        raise OutputLost(f"Cannot write the result: {error.strerror}.") from error
 
 
 def emit_json(document: Mapping[str, Any]) -> None:

@@ -27,11 +27,10 @@ if TYPE_CHECKING:
     from fieldcam.report.scoring import Scored, ScoredCapture
     from fieldcam.simulator import BlockPlan
 
-SIMULATED = "Simulated orchard: every picture here is rendered, none is of a real fruit."
+SIMULATED = "Simulated orchard: all photos are rendered, and none shows real fruit."
 
 NO_SCREEN = (
-    "The row is walked without a screen: standard input or error is no terminal, or TERM names"
-    " one that shows none."
+    "Running without a screen because stdin or stderr is not a terminal, or TERM is not supported."
 )
 
 
@@ -48,23 +47,31 @@ class _Stop:
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `demo` command."""
-    demo = add_command(commands, "demo", "walk a simulated row, sizes beside the truth", _demo)
-    demo.add_argument("--headless", action="store_true", help="without a screen")
-    demo.add_argument("--clusters", type=positive_count, default=4, metavar="N", help="of the row")
+    demo = add_command(
+        commands, "demo", "walk a simulated row and compare with the true sizes", _demo
+    )
+    demo.add_argument("--headless", action="store_true", help="run without a screen")
+    demo.add_argument(
+        "--clusters", type=positive_count, default=4, metavar="N", help="clusters in the row"
+    )
     demo.add_argument("--days", type=_days, default=(0, 2, 4), metavar="0,2,4", help="when")
-    demo.add_argument("--seed", type=count, default=1, metavar="N", help="which orchard")
     demo.add_argument(
-        "--replay", type=Path, metavar="DIR", help="walk a folder of captures in the app instead"
+        "--seed", type=count, default=1, metavar="N", help="the orchard's random seed"
     )
     demo.add_argument(
-        "--season", action="store_true", help="three visits of a made-up block, the last unfinished"
+        "--replay", type=Path, metavar="DIR", help="replay a folder of captures in the app instead"
     )
     demo.add_argument(
-        "--without-tags", action="store_true", help="headless: as if nobody had hung any"
+        "--season",
+        action="store_true",
+        help="use a simulated block with three visits, the last unfinished",
+    )
+    demo.add_argument(
+        "--without-tags", action="store_true", help="ignore the tags (with --headless)"
     )
     demo.epilog = (
-        "Its pictures lie in a data folder of their own: DIR of --data, else the one of"
-        " FIELDCAM_DATA with -demo behind its name, else the user's own fieldcam-demo."
+        "The demo uses a separate data folder: --data if given, else FIELDCAM_DATA with"
+        " -demo appended, else fieldcam-demo in the user's data folder."
     )
     add_json(demo)
 
@@ -76,8 +83,8 @@ def _demo(arguments: argparse.Namespace) -> None:
         _season(arguments)
     elif arguments.without_tags and not (arguments.headless or arguments.json):
         raise BadInput(
-            "--without-tags goes with --headless.",
-            "In the app Set-up (E) says that a block has no tags.",
+            "--without-tags requires --headless.",
+            "In the app, mark a block as untagged in Set-up (E).",
         )
     elif _in_the_app(arguments):
         _row_on_screen(arguments)
@@ -133,7 +140,9 @@ def _replay(arguments: argparse.Namespace) -> None:
 
     read_capture_folder(arguments.replay)
     if not _in_the_app(arguments):
-        raise BadInput("--replay needs a terminal.", "`fieldcam import` reads a folder without.")
+        raise BadInput(
+            "--replay needs a terminal.", "Use `fieldcam import` to analyze a folder without one."
+        )
     checked_models(arguments.data)
     launch(partial(walk_recorded_folder, arguments.data, arguments.replay))
 
@@ -142,14 +151,18 @@ def _season(arguments: argparse.Namespace) -> None:
     from fieldcam.app.season import keep_season, season_folder, walk_season
 
     if arguments.without_tags:
-        raise BadInput("--season and --without-tags do not go together: its clusters have tags.")
+        raise BadInput(
+            "--season cannot be combined with --without-tags, because its clusters are tagged."
+        )
     if _in_the_app(arguments):
         checked_models(arguments.data)
         launch(partial(walk_season, arguments.data))
         return
     path = season_folder(arguments.data)
     keep_season(path)
-    line = f"The season lies in {path}. Its forecast: fieldcam --data {quote(str(path))} growth"
+    line = (
+        f"The season is in {path}. For its forecast, run: fieldcam --data {quote(str(path))} growth"
+    )
     emit_either(arguments.json, {"simulated": True, "data": str(path)}, [line])
 
 
@@ -192,7 +205,7 @@ def _row(scored: Scored) -> list[str]:
         "-" if truth is None else f"{truth.diameter_mm:.2f}",
         or_dash(error, "+.2f"),
         "-" if truth is None else f"{truth.visible_fraction:.0%}",
-        "not of this cluster" if foreign else _note(scored),
+        "not in this cluster" if foreign else _note(scored),
     ]
 
 
@@ -234,13 +247,13 @@ def _summary_lines(figures: Mapping[str, Any]) -> list[str]:
     )
     seen, all_shown = figures["sized_share_well_visible"], figures["sized_share_all"]
     return [
-        f"captures {figures['stored']} stored, {figures['captures']} read,"
-        f" sizes {figures['sizes']}, retakes {figures['retakes']},"
-        f" to decide {figures['undecided']}",
-        f"error: mean {mean}, bias {bias}, 95 % within {or_dash(figures['p95_mm'], '.2f', ' mm')}",
-        f"sized: {or_dash(seen, '.1%')} of the fruitlets at least 60 % visible,"
+        f"captures: {figures['stored']} stored, {figures['captures']} analyzed,"
+        f" {figures['retakes']} to retake, {figures['undecided']} undecided; sizes:"
+        f" {figures['sizes']}",
+        f"error: mean {mean}, bias {bias}, 95% within {or_dash(figures['p95_mm'], '.2f', ' mm')}",
+        f"sized: {or_dash(seen, '.1%')} of the fruitlets at least 60% visible,"
         f" {or_dash(all_shown, '.1%')} of all in view",
-        f"readings that are no fruitlet of the cluster: {or_dash(figures['foreign_share'], '.1%')}",
+        f"false positives: {or_dash(figures['foreign_share'], '.1%')}",
     ]
 
 
@@ -248,5 +261,5 @@ def _days(text: str) -> tuple[int, ...]:
     """Parse a comma-separated list of strictly increasing days."""
     days = tuple(count(day.strip()) for day in text.split(","))
     if list(days) != sorted(set(days)):
-        raise argparse.ArgumentTypeError(f"{text!r}: days must rise")
+        raise argparse.ArgumentTypeError(f"{text!r}: days must increase")
     return days

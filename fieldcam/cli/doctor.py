@@ -100,7 +100,7 @@ def clock_check() -> Check:
 
     day = day_of(now())
     doubt = clock_doubt(day, ())
-    return Check("clock", Health.WARNING if doubt else Health.GOOD, doubt or f"says {day}")
+    return Check("clock", Health.WARNING if doubt else Health.GOOD, doubt or f"today is {day}")
 
 
 def folder_check(data: Path) -> Check:
@@ -116,7 +116,7 @@ def folder_check(data: Path) -> Check:
         check_disk(data)
     except (FieldcamError, OSError) as error:
         return Check("data folder", Health.BAD, str(error))
-    return Check("data folder", Health.GOOD, f"{data} takes a durable file in {took_ms:.0f} ms")
+    return Check("data folder", Health.GOOD, f"{data}: a durable write takes {took_ms:.0f} ms")
 
 
 def _disk(data: Path) -> Check:
@@ -147,9 +147,9 @@ def _self_test(models: Models) -> Check:
         return Check("self-test", Health.BAD, str(error))
     took_s = perf_counter() - started
     if reading.tag is None or reading.tag.id != TAG_ID:
-        return Check("self-test", Health.BAD, "the tag of the drawn pair was not read")
+        return Check("self-test", Health.BAD, "the tag in the synthetic pair was not detected")
     health = Health.GOOD if took_s <= SLOW_S else Health.WARNING
-    return Check("self-test", health, f"a drawn pair took {took_s:.2f} s")
+    return Check("self-test", health, f"a synthetic pair took {took_s:.2f} s")
 
 
 def calibration_check(data: Path) -> Check:
@@ -165,7 +165,7 @@ def calibration_check(data: Path) -> Check:
     except FieldcamError as error:
         return Check("calibration", Health.BAD, str(error))
     camera, of = (
-        (found, ", for pictures that are rectified already")
+        (found, ", for images that are already rectified")
         if isinstance(found, Calibration)
         else (found.rectified, "")
     )
@@ -193,7 +193,7 @@ def camera_checks() -> Iterator[Check]:
         yield Check("camera", Health.WARNING, str(error))
         return
     if not cameras:
-        text = "none is attached; libusb works (`fieldcam camera probe` tells more)"
+        text = "none attached; libusb works (see `fieldcam camera probe` for details)"
         yield Check("camera", Health.WARNING, text)
     yield from map(_camera, cameras)
 
@@ -221,6 +221,6 @@ def receiver_checks() -> Iterator[Check]:
         found = receiver.status()
     receiver.close()
     if found.position is None:
-        yield Check("gps", Health.WARNING, found.trouble or "the receiver has not answered yet")
+        yield Check("gps", Health.WARNING, found.trouble or "the receiver has not responded yet")
     else:
         yield Check("gps", Health.GOOD, found.position.told)

@@ -25,22 +25,23 @@ if TYPE_CHECKING:
     from fieldcam.session.importing import Outcome
 
 HOW_TO_DECIDE = (
-    "The app asks about them on Two days (V, then T). Run again with --accept-confirm, all are"
-    " accepted, and the forecast judges by the pictures what has fallen."
+    "Decide on them in the app's Two days screen (V, then T). Or run again with"
+    " --accept-confirm to accept them all and let the forecast infer from the photos"
+    " which fruitlets fell."
 )
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `import` command."""
-    parser = add_command(commands, "import", "store and analyse a folder of captures", _import)
+    parser = add_command(commands, "import", "store and analyze a folder of captures", _import)
     parser.add_argument("folder", type=Path, metavar="DIR", help="the folder of captures")
-    whose = "whose clusters these are: one variety of one orchard in one season"
+    whose = "the block to import into: one variety of one orchard in one season"
     add_block(parser, whose, required=True)
     parser.add_argument(
         "--accept-confirm",
         action="store_true",
-        help="accept pictures that ask a question too; the forecast then judges by what they"
-        " show which fruitlets have fallen",
+        help="also accept CONFIRM photos; the forecast then infers from the photos which"
+        " fruitlets fell",
     )
     add_tag_size(parser)
     add_json(parser)
@@ -65,10 +66,10 @@ def _import(arguments: argparse.Namespace) -> None:
         }
         emit_json({"block": arguments.block, **counts, **listed})
     else:
-        lines = [*_lines(arguments, counts), *_listed("To be decided on", arguments, questions)]
+        lines = [*_lines(arguments, counts), *_listed("Need a decision", arguments, questions)]
         if questions:
             lines += ["", HOW_TO_DECIDE]
-        lines += _listed("To be taken again", arguments, again)
+        lines += _listed("Need a retake", arguments, again)
         lines += _listed("Problems", arguments, problems)
         emit("\n".join([*lines, "", models.honesty]))
     if counts["skipped"] == counts["pairs"]:
@@ -149,24 +150,27 @@ def _counts(found: CaptureFolder, outcomes: Sequence[Outcome], questions: int) -
 
 def _lines(arguments: argparse.Namespace, counts: dict[str, int]) -> Iterator[str]:
     yield (
-        f"Block {arguments.block}: {number_of(counts['pairs'], 'pair')}; {counts['added']} added,"
-        f" {counts['known']} there before, {counts['skipped']} skipped."
+        f"Block {arguments.block}: {number_of(counts['pairs'], 'pair')}; {counts['added']}"
+        f" added, {counts['known']} already stored, {counts['skipped']} skipped."
     )
     yield (
-        f"Analysed: {counts['analysed']}; {counts['accepted']} accepted,"
-        f" {counts['analysed'] - counts['accepted'] - counts['retakes']} to be decided on,"
-        f" {counts['retakes']} would have to be taken again."
+        f"Analyzed: {counts['analysed']}; {counts['accepted']} accepted,"
+        f" {counts['analysed'] - counts['accepted'] - counts['retakes']} undecided,"
+        f" {counts['retakes']} to retake."
     )
     if counts["unread"]:
         yield (
-            f"Stored and not read, though tried twice: {number_of(counts['unread'], 'pair')}."
-            " Import the folder again when the machine has time for them."
+            "Stored but not analyzed after two attempts:"
+            f" {number_of(counts['unread'], 'pair')}. Import the folder again when the"
+            " machine is less busy."
         )
     if counts["mended"]:
         images = number_of(counts["mended"], "image")
-        yield f"Mended: {images} whose copy in the data folder was damaged."
+        yield f"Repaired {images} whose copy in the data folder was corrupted."
     if counts["unpaired"]:
-        yield f"Left out: {number_of(counts['unpaired'], 'image')} without the other eye's."
+        yield (
+            f"Skipped {number_of(counts['unpaired'], 'image')} without the other half of the pair."
+        )
 
 
 def _listed(

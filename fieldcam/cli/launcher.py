@@ -24,7 +24,7 @@ RESET = (
 )
 _FOR_THE_SCREENS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 _CRASHES = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
-_KEPT = "All that was saved is kept: start again to go on where you stopped."
+_KEPT = "All saved data is safe. Start again to continue where you stopped."
 _launched = False
 """Whether this process was started by a launcher."""
 
@@ -68,8 +68,8 @@ def launch(screens: Callable[[], None]) -> None:
 def _lost(number: int) -> FieldcamError:
     name = signal.strsignal(number)
     if number in _CRASHES:
-        return ScreenCrashed(f"The screens crashed ({name}).", _KEPT)
-    sentence = f"The screens were killed by another program or by the system ({name})."
+        return ScreenCrashed(f"The app crashed ({name}).", _KEPT)
+    sentence = f"The app was killed by another program or by the system ({name})."
     return ScreenLost(sentence, _KEPT, number)
 
 

@@ -12,7 +12,7 @@ from fieldcam.cli.console import narrate
 if TYPE_CHECKING:
     from fieldcam.store.read_only import ReadOnlyStore
 
-READ_AGAIN = "`fieldcam recover` reads their pictures again."
+READ_AGAIN = "Run `fieldcam recover` to analyze their photos again."
 
 
 @contextmanager

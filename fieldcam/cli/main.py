@@ -124,7 +124,7 @@ def build_parser() -> Parser:
     """Build the parser with all commands."""
     parser = Parser(
         prog="fieldcam",
-        description="Sizes tagged apple fruitlet clusters from a flash stereo camera.",
+        description="Measure tagged apple fruitlet clusters with a flash stereo camera.",
     )
     parser.set_defaults(handler=None, whole_parser=parser)
     parser.add_argument("--version", action="version", version=f"fieldcam {__version__}")
@@ -132,7 +132,7 @@ def build_parser() -> Parser:
         "--data",
         type=folder_name,
         metavar="DIR",
-        help="the data folder (else FIELDCAM_DATA, else the user's own)",
+        help="the data folder (default: FIELDCAM_DATA, or the user's data folder)",
     )
     commands = parser.add_subparsers(title="commands", metavar="COMMAND")
     for group in GROUPS:

@@ -24,19 +24,19 @@ from fieldcam.store.folder import data_path, data_path_if_any
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `models` commands."""
-    actions = add_group(commands, "models", "the networks: list, verify or replace them")
+    actions = add_group(commands, "models", "list, verify or replace the networks")
     add_json(add_command(actions, "list", "list the networks in use", _list))
     add_json(
-        add_command(actions, "verify", "check the networks' files against their hashes", _verify)
+        add_command(actions, "verify", "check the network files against their hashes", _verify)
     )
-    add = add_command(actions, "add", "use a network of your own in place of a shipped one", _add)
+    add = add_command(actions, "add", "replace a bundled network with a custom one", _add)
     add.add_argument(
         "role",
         choices=[*map(str, NetworkRole)],
         metavar="segmentation|stereo",
-        help="what the network does",
+        help="the network's task",
     )
-    add.add_argument("file", type=Path, help="an ONNX file, as the export tools make it")
+    add.add_argument("file", type=Path, help="an ONNX file from the export tools")
     add_json(add)
 
 
@@ -69,8 +69,9 @@ def _add(arguments: argparse.Namespace) -> None:
     emit_either(arguments.json, _entry(added), [f"{added.role}: {added.path}"])
     if not (description := description_of(arguments.file)).exists():
         narrate(
-            f"There is no {description.name}, so the settings of the network before were taken;"
-            " sizes are wrong if they do not fit. Add it again with that file beside it."
+            f"{description.name} was not found, so the previous network's settings were"
+            " reused. Sizes will be wrong if they do not apply. Add the network again with"
+            " that file next to it."
         )
 
 

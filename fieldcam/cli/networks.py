@@ -44,8 +44,8 @@ def check_network(model: ModelFile, source: Path) -> None:
         except ModelMissing as error:
             if _works(replace(model, path=source), pair):
                 raise ModelMissing(
-                    f"{source.name} keeps its weights in other files beside it.",
-                    "Export it as one file.",
+                    f"{source.name} stores its weights in separate files.",
+                    "Export it as a single file.",
                 ) from error
             raise
 

@@ -31,7 +31,7 @@ def progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:
 
 def reading(items: Iterable[Item], total: int) -> Iterator[Item]:
     """Show the progress of analyzing captures, announcing the slow start first."""
-    narrate(f"Reading {number_of(total, 'picture')}; the first waits for the networks.")
+    narrate(f"Analyzing {number_of(total, 'photo')}. The first waits for the networks to load.")
     return progress(items, total, "picture")
 
 

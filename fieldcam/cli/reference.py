@@ -26,9 +26,9 @@ def reference() -> str:
 
 
 def _general(parser: Parser) -> Iterator[str]:
-    yield "## For every command\n"
+    yield "## Common options\n"
     yield from _table(action for action in parser._actions if not _is_group(action))
-    yield "`--json` prints one JSON document, where a command has it.\n"
+    yield "`--json` prints one JSON document, for the commands that support it.\n"
 
 
 def _commands(parser: Parser) -> Iterator[str]:

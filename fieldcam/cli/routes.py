@@ -13,12 +13,12 @@ from fieldcam.errors import BadInput
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `route` command."""
-    actions = add_group(commands, "route", "the order in which a block is walked", "command")
-    parser = add_command(actions, "import", "plan a route from a table", _import)
+    actions = add_group(commands, "route", "manage the order in which a block is walked", "command")
+    parser = add_command(actions, "import", "import a planned route from a table", _import)
     parser.add_argument(
         "file", type=Path, help="a table with the columns tree and tag, in walking order"
     )
-    add_block(parser, "made when new", required=True)
+    add_block(parser, "the block, which is created if it is new", required=True)
     parser.add_argument(
         "--replace-trees",
         action="store_true",

@@ -26,7 +26,7 @@ def register(commands: Subparsers[Parser]) -> None:
         "--host",
         default=LOOPBACK,
         metavar="ADDRESS",
-        help="listen at this address, 0.0.0.0 for all; the browser then asks for a code",
+        help="the address to listen on, or 0.0.0.0 for all; browsers then need a code",
     )
     serve.add_argument("--port", type=port_number, default=PORT, metavar="N", help="8000")
 
@@ -34,8 +34,8 @@ def register(commands: Subparsers[Parser]) -> None:
 def _follow(arguments: argparse.Namespace) -> None:
     if not (at_a_terminal() or OTHER_SCREEN in os.environ):
         raise BadInput(
-            "`fieldcam follow` needs a terminal that it can draw on, and there is none here.",
-            "`fieldcam serve` shows the walk in a browser.",
+            "`fieldcam follow` needs an interactive terminal.",
+            "Use `fieldcam serve` to show the walk in a browser.",
         )
     from fieldcam.tui.follow_app import follow
 
@@ -50,11 +50,11 @@ def _serve(arguments: argparse.Namespace) -> None:
         from fieldcam.serving.server import PhoneServer, run
     except ImportError as error:
         raise ExtraMissing(
-            "The phone's screen is not installed.", "pip install 'fieldcam[serve]'"
+            "The web server is not installed.", "Install it with `pip install 'fieldcam[serve]'`."
         ) from error
     data = data_path(arguments.data)
     with listen(arguments.host, arguments.port) as listener:
-        narrate(f"The walk is shown at {page_address(listener)} (Ctrl+C ends this).")
+        narrate(f"Serving the walk at {page_address(listener)} (Ctrl+C stops).")
         _say_what_is_missing(data)
         keep_terminal_quiet(data)
         gate = None if is_for_this_machine_only(listener) else Gate(_show_code)
@@ -69,7 +69,7 @@ def _say_what_is_missing(data: Path) -> None:
     try:
         open_read_only(data).close()
     except FieldcamError as error:
-        narrate(f"There is no walk to show yet, the page waits for one: {error}")
+        narrate(f"There is no walk to show yet, so the page will wait for one. {error}")
 
 
 def _show_code(code: str) -> None:

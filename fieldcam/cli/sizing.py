@@ -30,36 +30,36 @@ from fieldcam.words import or_dash
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `size` command."""
-    size = add_command(commands, "size", "size the fruitlets of one stereo pair", _size)
-    size.add_argument("left", type=Path, help="image of the left eye")
-    size.add_argument("right", type=Path, help="image of the right eye")
+    size = add_command(commands, "size", "measure the fruitlets in one stereo pair", _size)
+    size.add_argument("left", type=Path, help="the left image")
+    size.add_argument("right", type=Path, help="the right image")
     size.add_argument(
         "--calibration",
         type=Path,
         required=True,
         metavar="FILE",
-        help="of this camera; see --rectify",
+        help="the camera's calibration; see --rectify",
     )
-    size.add_argument(
-        "--rectify", action="store_true", help="the images are raw: rectify them first"
-    )
+    size.add_argument("--rectify", action="store_true", help="rectify the images first")
     which = size.add_mutually_exclusive_group()
-    which.add_argument("--tag", type=tag_id, metavar="ID", help="the tag that is expected here")
+    which.add_argument("--tag", type=tag_id, metavar="ID", help="the expected tag")
     which.add_argument(
         "--without-tag",
         action="store_true",
-        help="none hangs here: the cluster in the middle is meant",
+        help="measure the cluster in the center, which has no tag",
     )
     add_tag_size(size)
     add_block(size, WHOSE_CARDS)
     size.add_argument(
-        "--expect", type=count, metavar="N", help="how many fruitlets were counted last visit"
+        "--expect", type=count, metavar="N", help="the number of fruitlets on the last visit"
     )
     add_method(size)
     add_stereo(size)
     add_networks(size)
-    size.add_argument("--whole-image", action="store_true", help="search beyond the tag's region")
-    size.add_argument("--overlay", type=Path, metavar="PNG", help="write a picture of the result")
+    size.add_argument(
+        "--whole-image", action="store_true", help="search the whole image, not only around the tag"
+    )
+    size.add_argument("--overlay", type=Path, metavar="PNG", help="write an image of the result")
     add_json(size)
 
 
@@ -108,7 +108,7 @@ def reading_lines(reading: ClusterReading) -> list[str]:
     if len(others) > lost:
         lines.append(f"{len(others) - lost} more outside the tagged cluster.")
     if lost:
-        lines.append(f"{lost} more without depth: whose they are is not known.")
+        lines.append(f"{lost} more without depth, whose cluster is unknown.")
     return lines
 
 

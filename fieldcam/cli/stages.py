@@ -34,26 +34,28 @@ PIXEL_DIGITS = 2
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `tags`, `segment` and `disparity` commands."""
-    tags = add_command(commands, "tags", "read the AprilTags of an image", _tags)
+    tags = add_command(commands, "tags", "detect the AprilTags in an image", _tags)
     tags.add_argument("image", type=Path, help="8-bit PNG, JPEG, PGM or PPM")
-    tags.add_argument("--calibration", type=Path, metavar="FILE", help="to know their range")
+    tags.add_argument(
+        "--calibration", type=Path, metavar="FILE", help="a calibration, to compute their range"
+    )
     add_tag_size(tags)
     add_block(tags, WHOSE_CARDS)
     add_json(tags)
 
-    segment = add_command(commands, "segment", "find the fruitlets of an image", _segment)
+    segment = add_command(commands, "segment", "segment the fruitlets in an image", _segment)
     segment.add_argument("image", type=Path, help="8-bit PNG, JPEG, PGM or PPM")
     add_json(segment)
 
     disparity = add_command(
-        commands, "disparity", "match a rectified pair and write the disparity", _disparity
+        commands, "disparity", "compute the disparity of a rectified pair", _disparity
     )
-    disparity.add_argument("left", type=Path, help="image of the left eye, rectified")
-    disparity.add_argument("right", type=Path, help="image of the right eye, rectified")
+    disparity.add_argument("left", type=Path, help="the rectified left image")
+    disparity.add_argument("right", type=Path, help="the rectified right image")
     disparity.add_argument("out", type=Path, metavar="OUT.npy", help="float32, NaN where unknown")
     add_stereo(disparity)
     disparity.add_argument(
-        "--max-disparity", type=positive_count, metavar="N", help="bound of the search, pixels"
+        "--max-disparity", type=positive_count, metavar="N", help="the search limit in pixels"
     )
     add_json(disparity)
 
@@ -71,9 +73,10 @@ def _tags(arguments: argparse.Namespace) -> None:
         return
     other = "" if tags else other_family(image)
     narrate(
-        f"{number_of(len(tags), 'tag')} found." + (f" One of {other} is seen." if other else "")
+        f"{number_of(len(tags), 'tag')} found."
+        + (f" The image has a tag of the family {other}." if other else "")
     )
-    rows = [["tag", "centre x", "centre y", "range mm"]]
+    rows = [["tag", "center x", "center y", "range mm"]]
     rows += [
         [str(t.id), *(f"{v:.1f}" for v in t.center_px), or_dash(t.range_mm, ".1f")] for t in tags
     ]
@@ -108,7 +111,7 @@ def _disparity(arguments: argparse.Namespace) -> None:
     width_px = pair.size_px[0]
     bound = arguments.max_disparity or default_max_disparity(width_px)
     if bound > max(width_px, default_max_disparity(width_px)):
-        raise BadInput(f"--max-disparity {bound} is more than the images' width of {width_px} px.")
+        raise BadInput(f"--max-disparity {bound} exceeds the image width of {width_px} px.")
     matcher = _open_matcher(arguments)
     disparity = match_whole(pair, matcher, bound).disparity_px
     _save(arguments.out, disparity)

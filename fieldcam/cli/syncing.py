@@ -22,23 +22,23 @@ if TYPE_CHECKING:
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `sync` command."""
-    about = "bring the pictures home, or take those of others"
+    about = "push captures to a remote, or pull from one"
     parser = add_command(commands, "sync", about, _sync)
     add_json(parser)
     parser.add_argument(
         "target",
         nargs="?",
         metavar="TARGET",
-        help="a folder or stick, HOST:DIR by ssh, or s3://BUCKET/DIR (else all that were used)",
+        help="a folder, HOST:DIR over SSH, or s3://BUCKET/DIR (default: all known remotes)",
     )
     parser.add_argument(
-        "--status", action="store_true", help="say what waits and what is confirmed; send nothing"
+        "--status", action="store_true", help="show the sync status without syncing"
     )
     parser.add_argument(
-        "--pull", action="store_true", help="take what other laptops and the office sent there"
+        "--pull", action="store_true", help="pull what other laptops and the office pushed there"
     )
     parser.add_argument(
-        "--forget", action="store_true", help="sync to TARGET no more; what lies there stays"
+        "--forget", action="store_true", help="stop syncing to TARGET; its files are kept"
     )
 
 
@@ -67,14 +67,14 @@ def _forget(data: Path, target: str | None) -> None:
     from fieldcam.sync.memory import forget, known_targets
     from fieldcam.sync.targets import full_name
 
-    known = "`fieldcam sync --status` lists the known ones."
+    known = "Run `fieldcam sync --status` to list the known remotes."
     if target is None:
-        raise BadInput("Which target is to be forgotten?", known)
+        raise BadInput("--forget needs a TARGET.", known)
     name = target if target in known_targets(data) else full_name(target)
     if name not in known_targets(data):
-        raise BadInput(f"Nothing was synced to {name} from here.", known)
+        raise BadInput(f"{name} is not a known remote.", known)
     forget(data, name)
-    narrate(f"{name} is forgotten here; nothing was deleted there.")
+    narrate(f"Forgot {name}. Nothing was deleted there.")
 
 
 def _with_each_known(exchange: Callable[[Path, str], None], data: Path) -> None:
@@ -83,7 +83,7 @@ def _with_each_known(exchange: Callable[[Path, str], None], data: Path) -> None:
 
     targets = known_targets(data)
     if not targets:
-        narrate("Nothing was synced from here yet; `fieldcam sync TARGET` says where to.")
+        narrate("No remote is set up yet. Run `fieldcam sync TARGET` first.")
     failures = []
     for target in targets:
         try:
@@ -91,7 +91,7 @@ def _with_each_known(exchange: Callable[[Path, str], None], data: Path) -> None:
         except RemoteUnreachable as error:
             narrate(f"{target.removesuffix(':')}: {error}")
         except FieldcamError as error:
-            narrate(f"{target} could not be brought up to date.")
+            narrate(f"Syncing with {target} failed.")
             failures.append(error)
     for other in failures[1:]:
         narrate(str(other))
@@ -109,12 +109,12 @@ def _send(data: Path, target: str) -> None:
     with open_store(data) as store:
         sent = follow(send(store.folder, store.database, transport, target), "picture")
     lacks = memory_of(data, target, transport).lacking
-    which = "the pictures that are whole here" if lacks else "all pictures"
+    which = "all photos that are intact here" if lacks else "all photos"
     place = target.removesuffix(":")
-    narrate(f"{place} has {which}, by name and size; {sent:,} more than before.")
+    narrate(f"{place} has {which} (checked by name and size); {sent:,} new.")
     if Path(target).is_dir():
-        narrate("What came there now was read back: a stick may be unplugged.")
-        narrate(f"`fieldcam backup {target}` reads back all that lies there.")
+        narrate("The new files were verified. It is safe to unplug the drive.")
+        narrate(f"Run `fieldcam backup {target}` to verify all files there.")
 
 
 def _pull(data: Path, target: str) -> None:
@@ -131,8 +131,8 @@ def _pull(data: Path, target: str) -> None:
     kind = kind_of(data) or kind_of_tree(transport) or DataKind.FIELD
     if kind is DataKind.SIMULATED and data == data_path_if_any(None):
         raise BadInput(
-            f"The pictures there are simulated, and {data} is for real ones.",
-            f"Name another folder: `fieldcam --data {demo_beside(data)} sync {target} --pull`.",
+            f"The photos on the remote are simulated, but {data} is for real ones.",
+            f"Use another folder: `fieldcam --data {demo_beside(data)} sync {target} --pull`.",
         )
     with open_store(data, kind) as store:
         found = take(store, transport, lambda device: True)
@@ -154,29 +154,29 @@ def _standing(data: Path) -> HomeStanding:
 def standing_lines(standing: HomeStanding) -> Iterator[str]:
     """Format the overall sync status, followed by each remote's."""
     yield (
-        f"{number_of(standing.pictures, 'picture')}: {standing.confirmed:,} confirmed by an"
-        f" office, {standing.waiting:,} on no other disk."
+        f"{number_of(standing.pictures, 'photo')}: {standing.confirmed:,} confirmed by an"
+        f" office, {standing.waiting:,} only on this disk."
     )
     if standing.absent:
         pictures = number_of(standing.absent, "picture")
-        yield f"{pictures} came without images, and no place is known to have them."
+        yield f"{pictures} arrived without images, and no known remote has them."
     yield f"This machine is device {standing.device[:8]}."
     told = set[str]()
     for each in standing.targets:
-        other = " (another stick)" if each.target in told else ""
+        other = " (another drive)" if each.target in told else ""
         told.add(each.target)
         yield f"{each.target.removesuffix(':')}{other}: {_reached(each)}"
         yield f"  {each.confirmed:,} confirmed, {each.sent:,} sent, {each.waiting:,} waiting"
         if each.shares_disk:
-            yield "  on the same disk as the pictures here, and lost with it"
-        yield from (f"  not taken in: {why}" for why in each.refused)
+            yield "  on the same disk as the data folder, so it is not a backup"
+        yield from (f"  rejected: {why}" for why in each.refused)
         if each.lacking:
             files = number_of(each.lacking, "image file")
-            yield f"  {files} not there, or not whole: the next sync sends what is whole"
-            yield "  here, and `fieldcam verify` names what is not"
+            yield f"  {files} missing or corrupted there: the next sync sends those that are"
+            yield "  intact here, and `fieldcam verify` lists the others"
         if each.let_go:
             files = number_of(each.let_go, "image file")
-            yield f"  {files} not there: kept at the office, and not here any more"
+            yield f"  {files} missing there: stored at the office and no longer here"
 
 
 def _reached(target: TargetStanding) -> str:
@@ -186,23 +186,23 @@ def _reached(target: TargetStanding) -> str:
 
 def taken_lines(found: Taken) -> Iterator[str]:
     """Format the outcome of a pull."""
-    yield f"Took in {number_of(found.new, 'row')} and {number_of(found.files, 'image')}."
+    yield f"Received {number_of(found.new, 'record')} and {number_of(found.files, 'image')}."
     if not found.devices:
-        yield "No rows of any laptop lie there: is it the very folder that they sync to?"
+        yield "No laptop has synced there. Is this the folder that they sync to?"
     if found.contradicting:
         rows = number_of(found.contradicting, "row")
-        yield f"{rows} said something else than known ones, which stay."
+        yield f"Skipped {rows} because of conflicts with existing ones."
     if found.damaged:
         images = number_of(len(found.damaged), "image")
-        yield f"{images} came damaged. Whoever has the picture, laptop or office, writes it anew by"
-        yield "`fieldcam backup` to a folder, or `fieldcam sync` to another place."
+        yield f"{images} arrived corrupted. On a machine that has an intact copy, run"
+        yield "`fieldcam backup` to that folder, or `fieldcam sync` to another remote."
     for (device, why), logs in _together(found.refused).items():
-        rows = f"rows {logs[0].first} to {logs[-1].last}"
-        yield f"Left out, of device {device[:8]}: {rows}; {why}."
+        rows = f"records {logs[0].first} to {logs[-1].last}"
+        yield f"Skipped from device {device[:8]}: {rows}; {why}."
     for log, which in found.partly.items():
-        yield f"Left out, of device {log.device[:8]}: {which}."
+        yield f"Skipped from device {log.device[:8]}: {which}."
     if found.strange:
-        yield f"Left alone: {number_of(len(found.strange), 'file')} of another program."
+        yield f"Ignored {number_of(len(found.strange), 'file')} from another program."
 
 
 def _together(refused: Mapping[LogName, str]) -> dict[tuple[str, str], list[LogName]]:

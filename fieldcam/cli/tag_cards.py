@@ -21,21 +21,33 @@ from fieldcam.cli.console import emit_either, narrate
 from fieldcam.errors import BadInput
 from fieldcam.values import HIGHEST_TAG_ID, TAG_SIZE_MM
 
-HOW_TO_PRINT = "Print at 100 %, not fitted to the page, and measure the ruler below: 100 mm."
+HOW_TO_PRINT = (
+    "Print at 100% without fitting to the page, and check that the ruler measures 100 mm."
+)
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `tags-print` command."""
-    parser = add_command(commands, "tags-print", "a PDF of numbered tags at true size", _print)
+    parser = add_command(
+        commands, "tags-print", "write a PDF of numbered tags at true size", _print
+    )
     parser.add_argument("out", type=Path, metavar="OUT.pdf", help="the file to write")
     parser.add_argument(
-        "--first", type=tag_id, default=0, metavar="N", help="the first number (%(default)s)"
+        "--first",
+        type=tag_id,
+        default=0,
+        metavar="N",
+        help="the first tag number (default: %(default)s)",
     )
     parser.add_argument(
-        "--count", type=positive_count, default=70, metavar="M", help="how many (%(default)s)"
+        "--count",
+        type=positive_count,
+        default=70,
+        metavar="M",
+        help="the number of tags (default: %(default)s)",
     )
     add_tag_size(parser)
-    add_block(parser, "whose cards these are: their size is set up with it")
+    add_block(parser, "the block to use these tags; its tag size is set to match")
     add_paper(parser)
     add_json(parser)
 
@@ -46,7 +58,7 @@ def _print(arguments: argparse.Namespace) -> None:
     check_target(arguments.out, ".pdf", "the tags are written as PDF")
     last = arguments.first + arguments.count - 1
     if last > HIGHEST_TAG_ID:
-        raise BadInput(f"There is no tag {last}: tag36h11 ends at {HIGHEST_TAG_ID}.")
+        raise BadInput(f"There is no tag {last}. The highest tag36h11 ID is {HIGHEST_TAG_ID}.")
     if arguments.block is None:
         _write(arguments, last, arguments.tag_size_mm or TAG_SIZE_MM)
     else:
@@ -86,10 +98,13 @@ def _write(arguments: argparse.Namespace, last: int, size_mm: float) -> None:
         "tags_per_page": layout.per_page,
         **({} if arguments.block is None else {"block": arguments.block}),
     }
-    written = f"{arguments.out}: tags {arguments.first} to {last} on pages: {len(sheets)}."
+    written = (
+        f"Wrote tags {arguments.first}-{last} ({len(sheets)}"
+        f" {'page' if len(sheets) == 1 else 'pages'}) to {arguments.out}."
+    )
     emit_either(arguments.json, document, [written, HOW_TO_PRINT])
     if arguments.block is None and size_mm != TAG_SIZE_MM:
         narrate(
-            f"Tell their block that its tags have {size_mm:g} mm: print with --block NAME, or"
-            " choose it in Set-up (E) of the app."
+            f"Set the block's tag size to {size_mm:g} mm: print with --block NAME, or enter"
+            " it in the app's Set-up (E)."
         )

@@ -36,22 +36,24 @@ Nothing runs by itself yet. What is wanted, each with `sudo systemctl enable --n
   fieldcam-console       the app on the plain console, in place of the kiosk
   fieldcam-sync.timer    pictures that wait go home, four times an hour, on mains power
   fieldcam-verify.timer  every stored picture is checked, once a week"""
-UNSEEN = "Only the rule for the camera is of use so: the units see no home folders, and need"
-ELSEWHERE = "Install fieldcam and its Python elsewhere, such as in /opt, and run this again there."
-STAYS = "The user fieldcam stays, with all pictures, in /var/lib/fieldcam."
+UNSEEN = (
+    "Only the camera's udev rule will work, because the units cannot access home folders but need"
+)
+ELSEWHERE = "Install fieldcam and its Python outside /home, such as in /opt, and run this again."
+STAYS = "The user fieldcam and all photos in /var/lib/fieldcam were kept."
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `systemd` commands."""
-    actions = add_group(commands, "systemd", "let this laptop run fieldcam by itself")
-    install = add_command(actions, "install", "put units and udev rules in place", _install)
-    remove = add_command(actions, "remove", "take away what install put there", _remove)
-    of = "the root folder of a system that does not run"
+    actions = add_group(commands, "systemd", "run fieldcam automatically on this laptop")
+    install = add_command(actions, "install", "install the units and udev rules", _install)
+    remove = add_command(actions, "remove", "remove the installed files", _remove)
+    of = "the root folder of an offline system"
     for command in (install, remove):
         command.add_argument("--root", type=Path, default=SYSTEM, metavar="DIR", help=of)
-    add_command(actions, "print", "print what install would put in place", _print)
-    tell = add_command(actions, "tell", "let the app tell what became of a unit", _tell)
-    tell.add_argument("unit", help="its name; systemd's MONITOR_ variables say the rest")
+    add_command(actions, "print", "print the files that would be installed", _print)
+    tell = add_command(actions, "tell", "pass a unit's outcome to the app", _tell)
+    tell.add_argument("unit", help="the unit's name; systemd's MONITOR_ variables give the outcome")
 
 
 def _install(arguments: argparse.Namespace) -> None:
@@ -63,7 +65,7 @@ def _install(arguments: argparse.Namespace) -> None:
         _run("systemd-tmpfiles", "--create", "fieldcam.conf")
         _reload()
         narrate(NEXT)
-    narrate(f"`{_as_root(root, 'remove', program)}` takes all of it away again.")
+    narrate(f"To remove everything, run `{_as_root(root, 'remove', program)}`.")
     for path in (program, Path(PYTHON[0]).resolve()):
         if any(path.is_relative_to(folder) for folder in HIDDEN):
             narrate(f"{UNSEEN} {path}. {ELSEWHERE}")
@@ -109,7 +111,7 @@ def _check_rights(root: Path, action: str, program: Path) -> None:
         there = next(each for each in (folder, *folder.parents) if each.exists())
         if not os.access(there, os.W_OK):
             raise StorageError(
-                f"{there} belongs to the system.", f"Run: {_as_root(root, action, program)}"
+                f"Writing to {there} requires root.", f"Run: {_as_root(root, action, program)}"
             )
 
 

@@ -32,8 +32,8 @@ class Placing(StrEnum):
     """The outcome for one file."""
 
     WRITTEN = "written"
-    AS_IT_WAS = "as it was"
-    KEPT = "kept, since somebody else wrote or changed it"
+    AS_IT_WAS = "unchanged"
+    KEPT = "kept because someone else wrote or changed it"
     REMOVED = "removed"
 
 

@@ -10,19 +10,19 @@ from fieldcam.errors import ExitCode
 from fieldcam.user_folders import UserFolder, user_folder
 
 STICK = "media-fieldcam-stick.mount"
-_MAY_GO = "The USB stick may be pulled out."
+_MAY_GO = "It is safe to remove the USB drive."
 _DONE = {
-    "fieldcam-sync.service": "Sending pictures to the office",
-    "fieldcam-stick.service": "Copying to the USB stick",
-    "fieldcam-verify.service": "The check of the stored pictures",
+    "fieldcam-sync.service": "Syncing photos to the office",
+    "fieldcam-stick.service": "Copying to the USB drive",
+    "fieldcam-verify.service": "Verifying the stored photos",
     "fieldcam-console.service": "The app",
     "fieldcam-kiosk.service": "The app",
 }
 _WHY = {
-    "oom-kill": "Memory was short.",
-    "start-limit-hit": "It ended again and again.",
-    "timeout": "It took too long.",
-    "watchdog": "It did not answer any more.",
+    "oom-kill": "It ran out of memory.",
+    "start-limit-hit": "It crashed repeatedly.",
+    "timeout": "It timed out.",
+    "watchdog": "It stopped responding.",
 }
 """The explanations by systemd's service result."""
 
@@ -33,14 +33,14 @@ def unit_sentence(unit: str, monitor: Mapping[str, str], at: datetime) -> str:
         return _MAY_GO
     why = _why(monitor.get("MONITOR_SERVICE_RESULT", ""), monitor.get("MONITOR_EXIT_STATUS", ""))
     what = f"{_DONE.get(unit, unit)} failed on {at:%d %b at %H:%M}."
-    return f"{what} {why} `journalctl -u {unit}` says more."
+    return f"{what} {why} Run `journalctl -u {unit}` for details."
 
 
 def _why(result: str, status: str) -> str:
     if result == "exit-code":
         known = {str(code.value): code.meaning for code in ExitCode}
-        return known.get(status, f"Its exit status was {status}.")
-    return _WHY.get(result, f"systemd calls it {result or 'failed'} {status}".strip() + ".")
+        return known.get(status, f"It exited with status {status}.")
+    return _WHY.get(result, f"systemd reports {result or 'failed'} {status}".strip() + ".")
 
 
 def keep_news(unit: str, sentence: str) -> None:

@@ -28,7 +28,9 @@ def take_pairs(folder: Path, board: Board, enough: int, data: Path) -> None:
     with open_camera(data) as camera:
         # Created only now, so that a missing camera leaves no empty folder.
         _make(folder)
-        narrate(f"Pictures go to {folder}. Ctrl+C ends; `fieldcam calibrate {folder}` uses them.")
+        narrate(
+            f"Saving images to {folder}. Ctrl+C stops, and `fieldcam calibrate {folder}` uses them."
+        )
         _take(camera, folder, board, enough)
 
 
@@ -37,7 +39,7 @@ def _check_empty(folder: Path) -> None:
 
     try:
         if folder.exists() and any(folder.iterdir()):
-            raise BadInput(f"{folder} is not empty.", "Name a new folder for the pictures.")
+            raise BadInput(f"{folder} is not empty.", "Choose a new folder for the images.")
     except OSError as error:
         raise storage_error(folder, error) from error
 

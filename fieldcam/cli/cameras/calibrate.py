@@ -33,14 +33,14 @@ if TYPE_CHECKING:
 
 BOARDS = ("checkerboard", "charuco")
 SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
-HOW_TO_MEASURE = "Glue it to something stiff and flat, then measure ten squares and divide."
+HOW_TO_MEASURE = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
 PICTURE_NAME, REPORT_NAME = "coverage.png", "report.json"
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `calibrate` command."""
     parser = add_command(
-        commands, "calibrate", "calibrate the camera by pictures of a board", _calibrate
+        commands, "calibrate", "calibrate the camera from images of a board", _calibrate
     )
     parser.add_argument(
         "folder",
@@ -50,36 +50,46 @@ def register(commands: Subparsers[Parser]) -> None:
         help="pairs <n>_left.png and <n>_right.png, or folders left and right",
     )
     parser.add_argument(
-        "--board", choices=BOARDS, default=BOARDS[0], help="what is printed on it (%(default)s)"
+        "--board",
+        choices=BOARDS,
+        default=BOARDS[0],
+        help="the board's pattern (default: %(default)s)",
     )
     parser.add_argument(
         "--squares",
         type=squares,
         default=(9, 6),
         metavar="CxR",
-        help="columns and rows of squares, not of corners (9x6)",
+        help="columns and rows of squares, not corners (default: 9x6)",
     )
     parser.add_argument(
         "--square-mm",
         type=plausible_number(BOARD_SQUARE_MM),
         default=20.0,
         metavar="MM",
-        help="side of a square as measured on the print (%(default)s)",
+        help="the measured side of a printed square (default: %(default)s)",
     )
     parser.add_argument(
         "--out",
         type=Path,
         metavar="DIR",
-        help="a new folder for the result (else the data folder, and the app uses it)",
+        help="a new folder for the result (default: the data folder, where the app uses it)",
     )
     parser.add_argument(
-        "--camera", action="store_true", help="first take the pairs into DIR with the camera"
+        "--camera", action="store_true", help="first capture the pairs into DIR with the camera"
     )
     parser.add_argument(
-        "--views", type=positive_count, default=20, metavar="N", help="how many (%(default)s)"
+        "--views",
+        type=positive_count,
+        default=20,
+        metavar="N",
+        help="the number of pairs to capture (default: %(default)s)",
     )
     parser.add_argument(
-        "--print-board", type=Path, metavar="OUT.pdf", help="only write the board for a printer"
+        "--print-board",
+        type=Path,
+        metavar="OUT.pdf",
+        help="only write the board as a PDF for printing",
     )
     add_paper(parser)
     add_json(parser)
@@ -89,7 +99,7 @@ def squares(text: str) -> tuple[int, int]:
     """Parse the numbers of columns and rows, such as 9x6."""
     match = SQUARES.fullmatch(text)
     if match is None:
-        raise argparse.ArgumentTypeError(f"{text!r} is no number of squares, such as 9x6")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number of squares such as 9x6")
     return int(match[1]), int(match[2])
 
 
@@ -101,7 +111,7 @@ def _calibrate(arguments: argparse.Namespace) -> None:
     if arguments.print_board is not None:
         _print_board(arguments, board)
     elif arguments.folder is None:
-        raise BadInput("Which folder holds the pairs?", "See `fieldcam calibrate --help`.")
+        raise BadInput("The folder of image pairs is missing.", "See `fieldcam calibrate --help`.")
     else:
         _calibrate_folder(arguments, board)
 
@@ -141,7 +151,7 @@ def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
     result = calibrate(board, look(board, pairs))
     _write(out, result, serials)
     if arguments.out is None:
-        narrate("The app uses it from now on.")
+        narrate("The app will use this calibration from now on.")
     _tell(arguments, result, out)
 
 
@@ -149,8 +159,8 @@ def _check_new(out: Path) -> None:
     """Raise InputError before any work is done if the output folder exists."""
     if out.exists():
         raise BadInput(
-            f"{out} is there already, and no calibration is written over.",
-            "Name a new folder with --out.",
+            f"{out} already exists, and calibrations are never overwritten.",
+            "Choose a new folder with --out.",
         )
 
 
@@ -192,7 +202,7 @@ def _tell(arguments: argparse.Namespace, result: Calibrated, out: Path) -> None:
     from fieldcam.report.documents.calibration_report import calibration_report
 
     document = {"out": str(out), **calibration_report(result)}
-    lines = (*table(_rows(result), "<>>>>><"), "", *_summary(result), f"Written to {out}.")
+    lines = (*table(_rows(result), "<>>>>><"), "", *_summary(result), f"Wrote {out}.")
     emit_either(arguments.json, document, lines)
 
 
@@ -211,10 +221,12 @@ def _rows(result: Calibrated) -> list[list[str]]:
 def _summary(result: Calibrated) -> Iterator[str]:
     camera, (left, right) = result.rig.rectified, (result.camera.left, result.camera.right)
     used, taken = len(result.kept), len(result.views) + len(result.unseen)
-    yield f"{used} of {taken} pairs count; corners are {result.rms_px:.2f} px off (median view)."
     yield (
-        f"Baseline {result.camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px;"
-        f" eyes {left.camera_matrix[0, 0]:.1f} and {right.camera_matrix[0, 0]:.1f} px."
+        f"Used {used} of {taken} pairs. Reprojection error: {result.rms_px:.2f} px (median view)."
     )
-    yield f"Rectified, the eyes' rows are {result.rows_px:.2f} px apart."
+    yield (
+        f"Baseline {result.camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f}"
+        f" px (left {left.camera_matrix[0, 0]:.1f}, right {right.camera_matrix[0, 0]:.1f})."
+    )
+    yield f"Vertical error after rectification: {result.rows_px:.2f} px."
     yield from (f"Warning: {warning}" for warning in result.warnings)

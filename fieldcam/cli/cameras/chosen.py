@@ -10,7 +10,7 @@ from fieldcam.errors import BadInput, CameraUnplugged
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
 
-CHECK_CABLE = "Check its cable at both ends; `fieldcam camera list` shows what is there."
+CHECK_CABLE = "Check both ends of its cable. `fieldcam camera list` shows the attached cameras."
 
 
 def add_serial(options: argparse._ActionsContainer) -> None:
@@ -35,7 +35,7 @@ def choose_cameras(serial: str | None) -> tuple[AttachedCamera, ...]:
         for camera in cameras:
             if camera.trouble is not None:
                 raise camera.trouble
-        raise CameraUnplugged(f"No camera {serial} is attached.", CHECK_CABLE)
+        raise CameraUnplugged(f"Camera {serial} is not attached.", CHECK_CABLE)
     return found
 
 
@@ -46,5 +46,5 @@ def choose_camera(serial: str | None) -> AttachedCamera:
         raise CameraUnplugged("No USB3 Vision camera is attached.", CHECK_CABLE)
     if len(cameras) > 1:
         serials = ", ".join(camera.names.serial or camera.port for camera in cameras)
-        raise BadInput(f"Several cameras are attached: {serials}.", "Name one with --serial.")
+        raise BadInput(f"Several cameras are attached: {serials}.", "Choose one with --serial.")
     return cameras[0]

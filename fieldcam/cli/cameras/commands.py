@@ -18,9 +18,9 @@ NONE = "No USB3 Vision camera is attached."
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `camera` commands."""
-    actions = add_group(commands, "camera", "cameras and what they can be set to")
-    add_json(add_command(actions, "list", "list the USB3 Vision cameras that are attached", _list))
-    add_command(actions, "rule", "print the udev rule that lets you use the camera", _rule)
+    actions = add_group(commands, "camera", "inspect and test cameras")
+    add_json(add_command(actions, "list", "list the attached USB3 Vision cameras", _list))
+    add_command(actions, "rule", "print the udev rule that grants access to the camera", _rule)
     for group in GROUPS:
         group.register(actions)
 
@@ -32,7 +32,7 @@ def _list(arguments: argparse.Namespace) -> None:
     text = "\n\n".join("\n".join(camera_lines(camera)) for camera in cameras) or NONE
     emit_either(arguments.json, {"cameras": [camera_entry(camera) for camera in cameras]}, [text])
     if not cameras:
-        narrate("`fieldcam camera probe` shows other USB devices that could be one.")
+        narrate("Run `fieldcam camera probe` to see other USB devices that may be cameras.")
 
 
 def _rule(arguments: argparse.Namespace) -> None:

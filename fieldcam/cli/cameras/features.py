@@ -16,7 +16,7 @@ from fieldcam.errors import CameraUnsupported, FeatureFileInvalid
 if TYPE_CHECKING:
     from fieldcam.camera.genapi import Entry, FeatureFile
 
-ASK_THE_CAMERA = "(ask the camera)"
+ASK_THE_CAMERA = "(needs the camera)"
 """Shown for values that can only be read from a camera's registers."""
 INDENT = "  "
 MIN_ROOM = 20
@@ -34,7 +34,7 @@ def register(actions: Subparsers[Parser]) -> None:
         "--xml",
         type=Path,
         metavar="FILE",
-        help="a GenICam feature file, plain or zipped; needs no camera",
+        help="read a plain or zipped GenICam XML file instead of a camera",
     )
     add_serial(source)
     add_json(features)
@@ -58,11 +58,12 @@ def _features(arguments: argparse.Namespace) -> None:
     for line in feature_lines(entries, ASK_THE_CAMERA if arguments.xml else "", screen_width()):
         emit(line)
     narrate(
-        f"{printable(f'{document.vendor} {document.model}')}, GenApi {document.schema_version}: "
-        f"{len(entries)} features in the category tree, {len(document.nodes)} nodes in all."
+        f"{printable(f'{document.vendor} {document.model}')}, GenApi"
+        f" {document.schema_version}: {len(entries)} features in the category tree,"
+        f" {len(document.nodes)} nodes in total."
     )
     if arguments.xml is not None:
-        narrate("? behind an access: it depends on the camera's present settings.")
+        narrate("A ? after the access mode means that it depends on the camera's current settings.")
 
 
 def _of_file(path: Path) -> tuple[FeatureFile, list[Entry]]:

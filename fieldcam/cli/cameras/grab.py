@@ -28,30 +28,37 @@ if TYPE_CHECKING:
 
 Entry = dict[str, Any]
 DOUBTS = {
-    ReasonCode.SWAPPED_EYES: "What both eyes see lies further right in the right one: left and"
-    " right are swapped. Name them the other way round as `left` and `right` in camera.toml"
-    " (docs/camera.md).",
-    ReasonCode.MISPAIRED: "Left and right show different things: check `layout` in camera.toml,"
-    " and whether something is right before one eye.",
+    ReasonCode.SWAPPED_EYES: "Objects appear farther right in the right image, so the cameras are swapped."
+    " Exchange `left` and `right` in camera.toml (see docs/camera.md).",
+    ReasonCode.MISPAIRED: "The left and right images show different scenes. Check `layout` in camera.toml, and"
+    " whether something is blocking one lens.",
 }
 """The warnings about the order of the left and right images."""
 
 
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `camera grab` command."""
-    parser = add_command(actions, "grab", "take pairs into a folder of captures", _grab)
-    parser.add_argument("out", type=Path, metavar="OUT_DIR", help="the folder, made if missing")
+    parser = add_command(actions, "grab", "capture stereo pairs into a folder", _grab)
     parser.add_argument(
-        "--count", type=positive_count, default=1, metavar="N", help="how many pairs (%(default)s)"
+        "out", type=Path, metavar="OUT_DIR", help="the folder, created if necessary"
+    )
+    parser.add_argument(
+        "--count",
+        type=positive_count,
+        default=1,
+        metavar="N",
+        help="the number of pairs (default: %(default)s)",
     )
     parser.add_argument(
         "--tag",
         type=tag_id,
         default=0,
         metavar="ID",
-        help="the tag that the files are named by (%(default)s)",
+        help="the tag number to use in file names (default: %(default)s)",
     )
-    parser.add_argument("--serial", metavar="S", help="the serial number of one of its eyes")
+    parser.add_argument(
+        "--serial", metavar="S", help="the serial number of the left or right camera"
+    )
     add_json(parser)
 
 
@@ -72,7 +79,7 @@ def _grab(arguments: argparse.Namespace) -> None:
     else:
         for line in _lines(taken):
             emit(line)
-        narrate(f"`fieldcam import` reads {arguments.out} with a calibration.yml in it.")
+        narrate(f"To use `fieldcam import` on {arguments.out}, add a calibration.yml to it.")
     for eyes in dict.fromkeys(grabbed.eyes for grabbed in taken if grabbed.eyes is not None):
         narrate(DOUBTS[eyes])
     if trouble is not None:
@@ -84,10 +91,10 @@ def _check_folder(folder: Path) -> None:
     try:
         there = next(each for each in (folder, *folder.absolute().parents) if each.exists())
     except OSError as error:
-        raise BadInput(f"{folder} cannot be written: {error.strerror}.") from error
+        raise BadInput(f"Cannot write to {folder}: {error.strerror}.") from error
     if not there.is_dir() or not os.access(there, os.W_OK | os.X_OK):
-        why = "it is no folder" if not there.is_dir() else "it is not yours to write into"
-        raise BadInput(f"{there} cannot be written: {why}.", "Name a folder of your own.")
+        why = "it is not a folder" if not there.is_dir() else "permission denied"
+        raise BadInput(f"Cannot write to {there}: {why}.", "Choose a writable folder.")
 
 
 def _pairs(arguments: argparse.Namespace) -> Iterator[Grabbed]:
@@ -98,7 +105,7 @@ def _pairs(arguments: argparse.Namespace) -> Iterator[Grabbed]:
     from fieldcam.store.folder import data_path_if_any
 
     if (doubt := clock_doubt(day_of(now()), ())) is not None:
-        narrate(f"{doubt} The pairs' folder is named after it.")
+        narrate(f"{doubt} The output folder is named after this date.")
     with open_camera(data_path_if_any(arguments.data)) as camera:
         _check_serial(camera, arguments.serial)
         for note in camera.notes:
@@ -109,7 +116,9 @@ def _pairs(arguments: argparse.Namespace) -> Iterator[Grabbed]:
 def _check_serial(camera: FlashStereoDevice, serial: str | None) -> None:
     if serial is not None and serial not in camera.serials:
         eyes = " and ".join(camera.serials)
-        raise CameraUnplugged(f"The camera here has the eyes {eyes}, not {serial}.", CHECK_CABLE)
+        raise CameraUnplugged(
+            f"The attached camera has the serial numbers {eyes}, not {serial}.", CHECK_CABLE
+        )
 
 
 def _document(taken: Sequence[Grabbed], trouble: DeviceError | StorageError | None) -> Entry:
@@ -146,9 +155,9 @@ def _light(light: EyeLight) -> Entry:
 def _lines(taken: Sequence[Grabbed]) -> Iterator[str]:
     first = taken[0].raw
     height_px, width_px = first.left.shape[:2]
-    eyes = f"left eye {first.left_serial}, right eye {first.right_serial}"
+    eyes = f"left {first.left_serial}, right {first.right_serial}"
     yield f"{eyes}: {width_px} x {height_px} pixels each, {first.pixel_format}"
-    rows = [["left file", "took ms", "saved ms", "mean left", "right", "white left", "right"]]
+    rows = [["left file", "took ms", "saved ms", "mean left", "right", "clipped left", "right"]]
     rows += [_row(grabbed) for grabbed in taken]
     yield from table(rows, "<>>>>>>")
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
 
 SPEEDS = (
-    "not known",
+    "unknown",
     "USB 1, 1.5 Mbit/s",
     "USB 1, 12 Mbit/s",
     "USB 2, 480 Mbit/s",
@@ -49,17 +49,17 @@ def camera_lines(camera: AttachedCamera) -> Iterator[str]:
     """Describe a camera as text."""
     entry = camera_entry(camera)
     title = " ".join(filter(None, (entry["vendor"], entry["model"], entry["serial"])))
-    yield printable(title) or f"A camera that does not tell its name, {entry['usb_id']}"
+    yield printable(title) or f"Unnamed camera {entry['usb_id']}"
     facts = {
         "GUID": entry["guid"],
         "name": entry["user_name"],
         "port": f"{camera.port} (bus {camera.bus}, address {camera.address})",
         "speed": SPEEDS[camera.speed],
-        "power": f"takes up to {camera.power_ma} mA from the port",
+        "power": f"draws up to {camera.power_ma} mA from the port",
         "in use": entry["held_by"] and f"by {entry['held_by']}",
     }
     yield from (f"  {name:<8}{printable(text)}" for name, text in facts.items() if text)
     if not camera.speed.is_usb3:
         yield f"  slow    {SLOW}"
     if camera.trouble is not None:
-        yield f"  trouble {camera.trouble}"
+        yield f"  error   {camera.trouble}"

@@ -13,14 +13,14 @@ from fieldcam.cli.console import emit_either, narrate
 
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `camera probe` command."""
-    summary = "tell all that USB cameras say about themselves, unknown ones too"
+    summary = "report everything that USB cameras expose, including unknown models"
     parser = add_command(actions, "probe", summary, _probe)
     add_serial(parser)
     parser.add_argument(
         "--out",
         type=Path,
         metavar="ZIP",
-        help="write a bundle for somebody who writes a driver; holds serial numbers",
+        help="write a bundle for a driver developer; it contains serial numbers",
     )
     add_json(parser)
 
@@ -36,7 +36,7 @@ def _probe(arguments: argparse.Namespace) -> None:
         from fieldcam.cli.cameras.bundle import bundle
 
         write_target(arguments.out, bundle(findings))
-        narrate(f"{arguments.out} is written; the README.txt in it says what to send with it.")
+        narrate(f"Wrote {arguments.out}. Its README.txt explains what to send with it.")
 
 
 def _look(serial: str | None) -> Findings:
@@ -46,6 +46,6 @@ def _look(serial: str | None) -> Findings:
 
     reports: list[CameraReport] = []
     for camera in choose_cameras(serial):
-        narrate(f"Asking the camera in USB socket {camera.port}.")
+        narrate(f"Querying the camera on USB port {camera.port}.")
         reports.append(probe_camera(camera, cache_folder()))
     return Findings(survey_bus(), tuple(reports))

@@ -65,12 +65,12 @@ def device_lines(device: UsbDevice) -> Iterator[str]:
     """Format a USB device and its descriptors."""
     from fieldcam.camera.usb3vision.descriptor_text import describe_descriptors
 
-    names = printable(" ".join(filter(None, device.names))) or "no names"
+    names = printable(" ".join(filter(None, device.names))) or "unnamed"
     yield f"USB {device.port} (bus {device.bus}, address {device.address}): {names}"
     for line in describe_descriptors(device.descriptors + device.object_store):
         yield f"  {line}"
     if device.trouble is not None:
-        yield f"  trouble: {device.trouble}"
+        yield f"  error: {device.trouble}"
 
 
 def report_lines(report: CameraReport) -> Iterator[str]:
@@ -96,7 +96,9 @@ def register_lines(report: CameraReport) -> list[str]:
 
 def _summary(survey: Survey) -> str:
     found = number_of(len(survey.candidates), "USB device")
-    return f"{found} could be a camera; {survey.left_out} others cannot (hubs, keyboards, disks)."
+    return (
+        f"{found} may be a camera; {survey.left_out} others (hubs, keyboards, disks) were skipped."
+    )
 
 
 def _manifest_line(entry: ManifestEntry) -> str:

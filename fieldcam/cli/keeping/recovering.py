@@ -24,11 +24,9 @@ MAX_SHOWN = 10
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `recover` command."""
-    summary = "mend the data folder: database, rows of pictures, damaged readings"
+    summary = "repair the data folder: database, missing records and corrupted results"
     parser = add_command(commands, "recover", summary, _recover)
-    parser.add_argument(
-        "--yes", action="store_true", help="write without asking; else only a typed yes does"
-    )
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     add_json(parser)
 
 
@@ -39,7 +37,7 @@ def _recover(arguments: argparse.Namespace) -> None:
     path = data_path(arguments.data)
     if not arguments.yes and not _may_recover(path):
         return
-    narrate(f"Looking at every file and row of {path}.")
+    narrate(f"Checking all files and records in {path}.")
     found = recover(path)
     read = _read(path)
     emit_either(arguments.json, _document(found, read), _lines(found, read))
@@ -48,13 +46,13 @@ def _recover(arguments: argparse.Namespace) -> None:
 def _may_recover(path: Path) -> bool:
     """Show the problems and ask for confirmation, since a restore may still be running."""
     if not can_be_asked():
-        raise BadInput("Nothing was written: only a typed yes, or --yes in a script, recovers.")
+        raise BadInput("Nothing was written. Confirm in a terminal, or pass --yes in a script.")
     lines = list(verified_lines(path))
     for line in lines[:MAX_SHOWN]:
         narrate(line)
     if len(lines) > MAX_SHOWN:
-        narrate(f"And {len(lines) - MAX_SHOWN} more lines: `fieldcam verify` prints all.")
-    narrate(f"{WHAT_RECOVERING_DOES} Where files are still being copied here, wait for them first.")
+        narrate(f"{len(lines) - MAX_SHOWN} more lines. Run `fieldcam verify` to see all.")
+    narrate(f"{WHAT_RECOVERING_DOES} If files are still being copied here, wait for them first.")
     return says_yes(f"Recover {path}?")
 
 
@@ -72,8 +70,8 @@ def _read(path: Path) -> tuple[CaughtUp, ...]:
         if not waiting:
             return ()
         for target in known_targets(path)[:1]:
-            narrate(f"Rows that were sent come back sooner by `fieldcam sync {target} --pull`:")
-            narrate("Ctrl+C stops the reading, and what was recovered stays.")
+            narrate(f"It is faster to restore synced results with `fieldcam sync {target} --pull`.")
+            narrate("Ctrl+C stops the analysis and keeps what was recovered.")
         setup = Setup(simulated_camera(store), data=path)
         with start_analysis(setup, path) as analysis:
             return tuple(reading(catch_up(store, analysis), waiting))
@@ -85,10 +83,10 @@ def _lines(found: Recovered, read: tuple[CaughtUp, ...]) -> Iterator[str]:
     yield from recovery_lines(found)
     done = [each for each in read if not each.problem]
     if done:
-        yield f"Read: {number_of(len(done), 'picture')}."
+        yield f"Analyzed {number_of(len(done), 'photo')}."
     for problem in sorted({each.problem for each in read if each.problem}):
         which = sum(each.problem == problem for each in read)
-        yield f"Not read: {number_of(which, 'picture')}. {problem}"
+        yield f"Not analyzed: {number_of(which, 'photo')}. {problem}"
 
 
 def _document(found: Recovered, read: tuple[CaughtUp, ...]) -> dict[str, object]:

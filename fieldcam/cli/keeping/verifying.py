@@ -16,10 +16,10 @@ from fieldcam.words import number_of
 if TYPE_CHECKING:
     from fieldcam.store.recovery.verifying import Verified
 
-SUMMARY = "check every stored file, row and reading; none of them is changed"
+SUMMARY = "check all stored files, records and results without changing them"
 TO_DO = (
-    "Copy the files back from another copy of this data folder; `fieldcam recover` mends its"
-    " database."
+    "Restore the files from a copy of this data folder. Run `fieldcam recover` to repair"
+    " the database."
 )
 
 
@@ -38,7 +38,7 @@ def _verify(arguments: argparse.Namespace) -> None:
     note_suspects(path, found.problems)
     emit_either(arguments.json, _document(found), _lines(found))
     if not found.is_sound:
-        raise StorageDamaged(f"{path} is not as it was written.", TO_DO)
+        raise StorageDamaged(f"Verification of {path} failed.", TO_DO)
 
 
 def verified_lines(path: Path) -> Iterator[str]:
@@ -57,14 +57,14 @@ def _verified(path: Path) -> Verified:
 
 def _lines(found: Verified) -> Iterator[str]:
     for problem in found.problems:
-        yield f"{problem.fault}: {problem.name}, of {problem.belongs_to}"
+        yield f"{problem.fault}: {problem.name} ({problem.belongs_to})"
     yield from found.sentences
     if found.elsewhere:
-        yield f"Kept at the office, and let go here: {number_of(found.elsewhere, 'image')}."
+        yield f"Stored only at the office: {number_of(found.elsewhere, 'image')}."
     checked = number_of(found.files, "file")
     if found.rows:
-        checked += f" and {number_of(found.rows, 'row')}"
-    yield f"Checked: {checked}. {'All are what was written.' if found.is_sound else ''}".rstrip()
+        checked += f" and {number_of(found.rows, 'record')}"
+    yield f"Checked {checked}. {'All are intact.' if found.is_sound else ''}".rstrip()
 
 
 def _document(found: Verified) -> dict[str, object]:

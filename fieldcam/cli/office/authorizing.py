@@ -12,13 +12,17 @@ from fieldcam.cli.console import emit, narrate
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `office authorize` command."""
     parser = add_command(
-        actions, "authorize", "print the line of authorized_keys that admits a laptop", _authorize
+        actions, "authorize", "print the authorized_keys line that admits a laptop", _authorize
     )
     parser.add_argument(
-        "key", type=Path, metavar="KEY", help="its public key, such as id_ed25519.pub"
+        "key", type=Path, metavar="KEY", help="the laptop's public key, such as id_ed25519.pub"
     )
     parser.add_argument(
-        "--inbox", type=Path, required=True, metavar="DIR", help="the only folder that it may use"
+        "--inbox",
+        type=Path,
+        required=True,
+        metavar="DIR",
+        help="the only folder that it may access",
     )
 
 
@@ -26,4 +30,4 @@ def _authorize(arguments: argparse.Namespace) -> None:
     from fieldcam.sync.authorized_key import authorized_line
 
     emit(authorized_line(arguments.key, arguments.inbox))
-    narrate("Append this line to ~/.ssh/authorized_keys of the account that the laptops use.")
+    narrate("Append this line to ~/.ssh/authorized_keys in the account that the laptops use.")

@@ -10,6 +10,6 @@ GROUPS = (ingesting, authorizing, mirroring)
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `office` commands."""
-    actions = add_group(commands, "office", "gather what several laptops bring home")
+    actions = add_group(commands, "office", "collect the data that several laptops sync")
     for group in GROUPS:
         group.register(actions)

@@ -19,14 +19,16 @@ if TYPE_CHECKING:
 
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `office ingest`, `name` and `status` commands."""
-    parser = add_command(actions, "ingest", "take in what the laptops brought", _ingest)
+    parser = add_command(actions, "ingest", "ingest what the laptops have synced", _ingest)
     parser.add_argument("inbox", metavar="INBOX", help="the folder that they sync to")
     add_database(parser)
-    parser = add_command(actions, "name", "admit a device, and say what it is called", _name)
-    parser.add_argument("device", metavar="DEVICE", help="the first letters of its id")
+    parser = add_command(actions, "name", "name a device and admit its data", _name)
+    parser.add_argument("device", metavar="DEVICE", help="the first characters of its ID")
     parser.add_argument("name", type=name, metavar="NAME", help="such as Crew 2")
     add_database(parser)
-    parser = add_command(actions, "status", "what came of each device, and what did not", _status)
+    parser = add_command(
+        actions, "status", "show what arrived from each device and what is missing", _status
+    )
     add_database(parser)
     add_json(parser)
 
@@ -37,7 +39,7 @@ def add_database(parser: Parser) -> None:
         "--db",
         type=Path,
         metavar="PATH",
-        help="the office's database, with the pictures beside it (else that of the data folder)",
+        help="the office's database, next to which photos are stored (default: the data folder's)",
     )
 
 
@@ -57,12 +59,16 @@ def _ingest(arguments: argparse.Namespace) -> None:
     database, inbox = office_database(arguments), open_inbox(existing_name(arguments.inbox))
     with open_office(database, inbox) as store:
         if is_second(store, inbox):
-            narrate(f"Another office answered there before; {database} is a second one.")
+            narrate(
+                f"This inbox has receipts from another office, so {database} is a second office."
+            )
         found = ingest(store, inbox)
     for line in taken_lines(found):
         narrate(line)
     if found.unanswered:
-        narrate(f"No receipt was left there, so the laptops learn of it later: {found.unanswered}")
+        narrate(
+            f"Could not write the receipts, so the laptops will get them later: {found.unanswered}"
+        )
     emit("\n".join(_lines(_standings(database))))
 
 
@@ -72,7 +78,10 @@ def _name(arguments: argparse.Namespace) -> None:
 
     with open_store(office_database(arguments).parent) as store:
         device = name_device(store, arguments.device, arguments.name)
-    emit(f"{device} is {arguments.name}; the next `fieldcam office ingest` takes in what it sent.")
+    emit(
+        f"{device} is now {arguments.name}. The next `fieldcam office ingest` will include its"
+        " data."
+    )
 
 
 def _status(arguments: argparse.Namespace) -> None:
@@ -93,21 +102,21 @@ def _standings(database: Path) -> tuple[DeviceStanding, ...]:
 
 def _lines(found: tuple[DeviceStanding, ...]) -> Iterator[str]:
     if not found:
-        yield "No device brought anything yet."
+        yield "No device has synced yet."
     for each in found:
         if not each.name:
             key = each.device[:8]
-            yield f"{key}: not known here; `fieldcam office name {key} NAME` admits it"
+            yield f"{key}: unknown device; admit it with `fieldcam office name {key} NAME`"
             continue
         seen = "nothing yet"
         if each.rows.last_at is not None:
-            seen = f"{number_of(each.rows.pictures, 'picture')}, the last row of"
+            seen = f"{number_of(each.rows.pictures, 'photo')}, last record on"
             seen += f" {each.rows.last_at.astimezone():%d %b %Y %H:%M}"
         yield f"{each.name} ({each.device[:8]}): {seen}"
-        yield from (f"  missing: rows {first} to {last}" for first, last in each.gaps)
+        yield from (f"  missing: records {first} to {last}" for first, last in each.gaps)
         if each.missing:
             yield f"  missing: {number_of(each.missing, 'image file')}"
-        yield from (f"  left out: {why}" for why in each.refused)
+        yield from (f"  rejected: {why}" for why in each.refused)
 
 
 def _entry(standing: DeviceStanding) -> dict[str, object]:

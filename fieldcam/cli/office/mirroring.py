@@ -13,21 +13,19 @@ from fieldcam.words import number_of
 
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `office mirror` and `office datasette` commands."""
-    parser = add_command(
-        actions, "mirror", "copy all rows to PostgreSQL, and later new ones", _mirror
-    )
+    parser = add_command(actions, "mirror", "copy all new rows to PostgreSQL", _mirror)
     parser.add_argument(
         "address", metavar="ADDRESS", help="such as postgresql://fieldcam@server/orchard"
     )
     parser.add_argument(
         "--documents",
         action="store_true",
-        help="the readings' masks, clouds and disparity too, some 100 KB for each picture",
+        help="also copy masks, point clouds and disparity, about 100 KB per photo",
     )
     add_database(parser)
     add_json(parser)
     parser = add_command(
-        actions, "datasette", "print what datasette needs to show the database", _datasette
+        actions, "datasette", "print Datasette metadata for the database", _datasette
     )
     add_database(parser)
 
@@ -40,7 +38,8 @@ def _mirror(arguments: argparse.Namespace) -> None:
         from fieldcam.store.mirror.sending import SCHEMA, mirror, place_of
     except ImportError as error:
         raise ExtraMissing(
-            "The mirror needs the extra `mirror`.", "Install `fieldcam[mirror]`."
+            "Mirroring requires the `mirror` extra.",
+            "Install it with `pip install 'fieldcam[mirror]'`.",
         ) from error
     # Check this first, so that no other error can print a password.
     place = place_of(arguments.address)
@@ -52,7 +51,7 @@ def _mirror(arguments: argparse.Namespace) -> None:
         emit_json({"rows": found.rows, "new": found.new})
     else:
         emit(f"{place} has {number_of(found.rows, 'row')}, {found.new:,} of them new.")
-        narrate(f"Tables and views lie in the schema {SCHEMA}: SET search_path TO {SCHEMA};")
+        narrate(f"The tables and views are in the schema {SCHEMA}: SET search_path TO {SCHEMA};")
 
 
 def _datasette(arguments: argparse.Namespace) -> None:
@@ -61,6 +60,6 @@ def _datasette(arguments: argparse.Namespace) -> None:
     path = office_database(arguments)
     emit(metadata(path.stem))
     narrate(
-        "Keep it as a file, such as questions.json, and open the database with it:"
-        f" datasette {path} --metadata questions.json --setting sql_time_limit_ms 20000"
+        f"Save this to a file such as questions.json, and run: datasette {path} --metadata"
+        " questions.json --setting sql_time_limit_ms 20000"
     )

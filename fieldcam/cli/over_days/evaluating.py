@@ -22,13 +22,15 @@ if TYPE_CHECKING:
     from fieldcam.growth.evaluation.named import NamedCluster
     from fieldcam.session.over_days.beside_calipers import ReadAgain
 
-WHY_HTML = "the report is a page"
-WHY_CSV = "it is a table for spreadsheets"
+WHY_HTML = "the report is an HTML page"
+WHY_CSV = "the table is written as CSV"
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `evaluate` command."""
-    parser = add_command(commands, "evaluate", "sizes and forecasts against calipers", _evaluate)
+    parser = add_command(
+        commands, "evaluate", "compare sizes and forecasts with calipers", _evaluate
+    )
     add_block(parser, "the block", required=True)
     parser.add_argument(
         "--calipers", type=Path, required=True, metavar="FILE", help="a caliper table or workbook"
@@ -37,11 +39,11 @@ def register(commands: Subparsers[Parser]) -> None:
     parser.add_argument(
         "--sgbm",
         action="store_true",
-        help="also read every picture again with SGBM stereo, a second or so each",
+        help="also reanalyze every photo with SGBM stereo, about 1 s each",
     )
-    parser.add_argument("--csv", type=Path, metavar="FILE", help="write the figures as a table")
+    parser.add_argument("--csv", type=Path, metavar="FILE", help="write the metrics as a table")
     parser.add_argument(
-        "--report", type=Path, metavar="HTML", help="write a page with tables and plots"
+        "--report", type=Path, metavar="HTML", help="write an HTML report with tables and plots"
     )
     add_json(parser)
 
@@ -57,15 +59,14 @@ def _evaluate(arguments: argparse.Namespace) -> None:
     table = read_calipers(arguments.calipers, block=arguments.block, blank=arguments.blank)
     if not table.named:
         raise BadInput(
-            f"{arguments.calipers.name} gives its fruit no names, and camera and calipers are"
+            f"{arguments.calipers.name} has no fruit names. Camera and caliper sizes are"
             " matched by name, never by size.",
-            "Fill in the column fruit.",
+            "Fill in the `fruit` column.",
         )
     if table.record.source is SizeSource.CAMERA:
         raise BadInput(
-            f"{arguments.calipers.name} holds sizes by camera, as `fieldcam export wide` writes"
-            " them.",
-            "Name a table of caliper sizes.",
+            f"{arguments.calipers.name} contains camera sizes from `fieldcam export wide`.",
+            "Specify a table of caliper sizes.",
         )
     with looked_at(arguments.data) as store:
         block = stored_block(store.database, arguments.block)

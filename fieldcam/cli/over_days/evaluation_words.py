@@ -8,14 +8,14 @@ from fieldcam.growth.evaluation.following_scores import FateScore
 from fieldcam.growth.evaluation.sizing import SizingScore, only_by_calipers, only_by_camera
 from fieldcam.words import number_of, or_dash, span
 
-BY_CALIPERS = f"the {CALIPERS_S:.0f} s that the paper gives for calipers"
+BY_CALIPERS = f"the paper's {CALIPERS_S:.0f} s for calipers"
 
 
 def evaluation_lines(found: Evaluation) -> Iterator[str]:
     """Format an evaluation as text."""
-    yield f"Block {found.block}: camera against calipers."
+    yield f"Block {found.block}: camera compared with calipers."
     if found.simulated:
-        yield "The captures are simulated: these figures say nothing of real fruit."
+        yield "The captures are simulated, so these figures do not apply to real fruit."
     for readings in found.readings:
         yield from (
             "",
@@ -27,10 +27,10 @@ def evaluation_lines(found: Evaluation) -> Iterator[str]:
         yield from _missing_lines(readings)
     for what, seconds in found.seconds.items():
         faster = seconds.times_faster
-        beside = "" if faster is None else f"; {BY_CALIPERS} are {faster:.1f} times as long"
+        beside = "" if faster is None else f"; {faster:.1f} times as fast as {BY_CALIPERS}"
         yield (
-            f"Time for a cluster {what}: median {seconds.median_s:.1f} s,"
-            f" mean {seconds.mean_s:.1f} s{beside}."
+            f"Time per cluster {what}: median {seconds.median_s:.1f} s, mean"
+            f" {seconds.mean_s:.1f} s{beside}."
         )
     yield from found.refused
     yield from found.notes
@@ -38,8 +38,8 @@ def evaluation_lines(found: Evaluation) -> Iterator[str]:
 
 def _size_lines(readings: ReadingsScore) -> list[str]:
     rows = [
-        ("visit", "by calipers", "sized %", "outliers", "MAE mm", "MAPE %", "R2 of line",
-         "bias mm", "95 % limits mm"),
+        ("visit", "by calipers", "sized %", "outliers", "MAE mm", "MAPE %", "R2 of fit",
+         "bias mm", "95% limits mm"),
         *(_size_row(str(day), score) for day, score in readings.by_day.items()),
         _size_row("all", readings.all_days),
     ]  # fmt: skip
@@ -65,7 +65,7 @@ def _size_row(visit: str, score: SizingScore) -> tuple[str, ...]:
 def _forecast_lines(found: Evaluation, readings: ReadingsScore) -> list[str]:
     truth_pct, known_pct = found.persist_pct, readings.known_persist_pct
     rows = [
-        ("followed by", "stay %", "fall %", "AAPD", "precision %", "recall %"),
+        ("tracked by", "persist %", "abscise %", "AAPD", "precision %", "recall %"),
         ("calipers", *_forecast(found.persist_pct), "", "", ""),
         ("names", *_forecast(known_pct), or_dash(aapd(known_pct, truth_pct), ".1f"), "", ""),
     ]
@@ -91,7 +91,7 @@ def fates_line(fates: FateScore) -> str:
     """Format how often missing fruitlets were classified correctly."""
     share = "" if fates.right_pct is None else f" ({fates.right_pct:.1f} %)"
     cases = number_of(fates.cases, "case")
-    return f"What was said of missing fruitlets was right in {fates.right} of {cases}{share}."
+    return f"Missing fruitlets were classified correctly in {fates.right} of {cases}{share}."
 
 
 def _missing_lines(readings: ReadingsScore) -> Iterator[str]:
@@ -99,6 +99,6 @@ def _missing_lines(readings: ReadingsScore) -> Iterator[str]:
         if run.fates.cases:
             yield fates_line(run.fates)
     one, other = only_by_calipers(readings.pairs), only_by_camera(readings.pairs)
-    yield f"Measured by calipers, and in no picture of that day: {number_of(len(one), 'size')}."
-    yield f"Measured by camera, and not by calipers: {number_of(len(other), 'size')}."
-    yield f"Without a name in their picture: {number_of(readings.unnamed, 'fruitlet')}."
+    yield f"Measured by caliper but in no photo of that day: {number_of(len(one), 'size')}."
+    yield f"Measured by camera but not by caliper: {number_of(len(other), 'size')}."
+    yield f"Unnamed in their photo: {number_of(readings.unnamed, 'fruitlet')}."

@@ -35,39 +35,46 @@ if TYPE_CHECKING:
 
     Files = Callable[[Iterable[tuple[CheckedPicture, ImageU8]]], Iterator[tuple[str, bytes]]]
 
-WHY_CSV = "it is a table for spreadsheets"
-WHY_MAP = "it is a map as GeoJSON"
-NOTHING = "no accepted picture: there is nothing to export"
+WHY_CSV = "the table is written as CSV"
+WHY_MAP = "the map is written as GeoJSON"
+NOTHING = "no accepted photo, so there is nothing to export"
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `export` commands."""
-    shapes = add_group(commands, "export", "what is stored, for other programs", "shape")
-    table = add_command(shapes, "csv", "all readings: a row for each fruitlet and picture", _csv)
+    shapes = add_group(commands, "export", "export stored data for other programs", "shape")
+    table = add_command(
+        shapes, "csv", "all results, with a row for each fruitlet in each photo", _csv
+    )
     table.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
     table.add_argument(
-        "--words", type=Path, metavar="CSV", help="also what was said: notes, marks, corrections"
+        "--words",
+        type=Path,
+        metavar="CSV",
+        help="also write the annotations: notes, marks and corrections",
     )
     table.add_argument(
-        "--captures", type=Path, metavar="CSV", help="also every picture as it was taken"
+        "--captures", type=Path, metavar="CSV", help="also write a table of all photos"
     )
     table.add_argument(
         "--colours",
         action="store_true",
-        help="red over green of each fruitlet, out of the pictures; no measure of ripeness",
+        help="add each fruitlet's red/green ratio, which does not measure ripeness",
     )
     wide = add_command(shapes, "wide", "a row for each fruitlet, a column for each visit", _wide)
     wide.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
-    trees = add_command(shapes, "geojson", "trees for a task map: set, sizes, verdict", _geojson)
+    trees = add_command(
+        shapes, "geojson", "trees for a task map, with fruit set, sizes and verdict", _geojson
+    )
     trees.add_argument("out", type=Path, metavar="OUT", help="the GeoJSON file to write")
-    coco = add_command(shapes, "coco", "accepted pictures with masks, for labelling", _coco)
-    clouds = add_command(shapes, "ply", "accepted pictures as coloured point clouds", _ply)
+    coco = add_command(shapes, "coco", "accepted photos with masks, for labeling", _coco)
+    clouds = add_command(shapes, "ply", "accepted photos as colored point clouds", _ply)
     for parser in (coco, clouds):
-        parser.add_argument("out", type=Path, metavar="OUT", help="the folder to make")
+        parser.add_argument("out", type=Path, metavar="OUT", help="the folder to create")
     for parser in (table, coco, clouds):
-        add_block(parser, "a stored block (all)")
+        add_block(parser, "a stored block (default: all)")
     for parser in (wide, trees):
-        add_block(parser, "a stored block (the newest with two visits)")
+        add_block(parser, "a stored block (default: the newest with two visits)")
 
 
 def _csv(arguments: argparse.Namespace) -> None:
@@ -96,7 +103,7 @@ def _csv(arguments: argparse.Namespace) -> None:
             if arguments.captures is not None:
                 pictures += picture_rows(store.database, block)
     if not rows:
-        raise BadInput("No picture was taken yet: there is nothing to export.")
+        raise BadInput("No photos have been taken yet, so there is nothing to export.")
     columns = READING_COLUMNS, WORD_COLUMNS, CAPTURE_COLUMNS
     for target, names, written in zip(targets, columns, (rows, words, pictures), strict=True):
         if target is not None:
@@ -112,7 +119,7 @@ def _colours(store: ReadOnlyStore) -> Colours:
         try:
             return fruit_colours(store.database, capture, form)
         except FieldcamError as error:
-            narrate(f"No colours of picture {capture}: {error}")
+            narrate(f"No colors for photo {capture}: {error}")
             return {}
 
     return look
@@ -128,7 +135,7 @@ def _wide(arguments: argparse.Namespace) -> None:
     write_target(arguments.out, wide_table(record).encode())
     narrate(
         f"Wrote {number_of(len(record.fruitlets), 'fruitlet')} of block {record.name} to"
-        f" {arguments.out}; `fieldcam growth --calipers {arguments.out}` reads it."
+        f" {arguments.out}. Read it with `fieldcam growth --calipers {arguments.out}`."
     )
 
 
@@ -152,15 +159,15 @@ def _geojson(arguments: argparse.Namespace) -> None:
     unplaced = [tree.label for tree in trees if tree.place is None]
     if len(unplaced) == len(trees):
         raise BadInput(
-            f"No tree of block {block.name} has a known place: there is no map to write.",
-            "Pictures get a position where a GPS receiver is plugged in.",
+            f"No tree in block {block.name} has a known position, so there is no map to write.",
+            "Photos get a position when a GPS receiver is plugged in.",
         )
     document = task_map(found, trees, simulated)
     write_target(arguments.out, json.dumps(document, indent=1, allow_nan=False).encode())
     placed = number_of(len(trees) - len(unplaced), "tree")
     narrate(f"Wrote {placed} of block {block.name} to {arguments.out}.")
     if unplaced:
-        narrate(f"Left out, since their places are not known: {', '.join(unplaced)}.")
+        narrate(f"Omitted trees without a known position: {', '.join(unplaced)}.")
 
 
 def _followed(database: Database, block: BlockSummary) -> BlockRecord:
@@ -172,8 +179,8 @@ def _followed(database: Database, block: BlockSummary) -> BlockRecord:
 
     if is_without_tags(database, block.id):
         raise BadInput(
-            f"Block {block.name} has no tags, so its fruitlets and trees are not followed.",
-            "`fieldcam export csv` writes its sizes.",
+            f"Block {block.name} has no tags, so its fruitlets and trees are not tracked.",
+            "Use `fieldcam export csv` for its sizes.",
         )
     method = Association.GEOMETRY
     rows = block_rows(database, block.id)
@@ -215,11 +222,11 @@ def _write_folder(arguments: argparse.Namespace, files_of: Files) -> None:
                 write(file_name, content)
                 written += 1
             if len(left_out) == len(records):
-                raise BadInput(f"No picture can be exported: {left_out[0]}")
+                raise BadInput(f"No photo could be exported: {left_out[0]}")
             if not written:
-                raise BadInput("No accepted picture has depth.")
+                raise BadInput("No accepted photo has depth.")
     for each in left_out:
-        narrate(f"Left out: {each}")
+        narrate(f"Skipped {each}")
     narrate(f"Wrote {number_of(written, 'file')} to {arguments.out}.")
 
 

@@ -27,7 +27,7 @@ from fieldcam.growth.places import Association
 from fieldcam.growth.size_rule import SizeRule
 
 _METHOD = Association.GEOMETRY
-WHY_HTML = "the report is a page"
+WHY_HTML = "the report is an HTML page"
 
 
 def register(commands: Subparsers[Parser]) -> None:
@@ -35,56 +35,59 @@ def register(commands: Subparsers[Parser]) -> None:
     parser = add_command(commands, "growth", "growth rates and predicted fruit set", _growth)
     add_block(parser, "a stored block (default: the newest with two visits), or a table's group")
     parser.add_argument(
-        "--calipers", type=Path, metavar="CSV", help="a caliper table or workbook instead"
+        "--calipers", type=Path, metavar="CSV", help="use a caliper table or workbook instead"
     )
     parser.add_argument(
         "--dates",
         type=_days,
         default=(),
         metavar="D1,D2,...",
-        help="of the visits, where the table only numbers them",
+        help="the visit dates, if the table only numbers its visits",
     )
     add_blank(parser)
     parser.add_argument(
         "--associate",
         type=Association,
         choices=list(Association),
-        help=f"how fruitlets are followed from picture to picture ({_METHOD})",
+        help=f"how fruitlets are matched between photos (default: {_METHOD})",
     )
     parser.add_argument(
         "--same-day",
         type=SizeRule,
         choices=list(SizeRule),
-        help="which size counts where two pictures of a day show a fruitlet"
-        f" ({_METHOD.size_rule}; with --associate paper {Association.PAPER.size_rule})",
+        help="which size to use if two photos of one day show a fruitlet (default:"
+        f" {_METHOD.size_rule}, or {Association.PAPER.size_rule} with --associate paper)",
     )
     parser.add_argument(
         "--from", dest="start", type=day, metavar="DATE", help="the earlier of the two visits"
     )
     parser.add_argument(
-        "--to", dest="end", type=day, metavar="DATE", help="the later one (default: the newest)"
+        "--to", dest="end", type=day, metavar="DATE", help="the later visit (default: the newest)"
     )
     _add_crop(parser)
-    parser.add_argument("--report", type=Path, metavar="HTML", help="write a page to print")
+    parser.add_argument("--report", type=Path, metavar="HTML", help="write a printable HTML report")
     add_json(parser)
 
 
 def _add_crop(parser: Parser) -> None:
-    crop = parser.add_argument_group("with --calipers (of a stored block Set-up says these)")
+    crop = parser.add_argument_group("with --calipers (a stored block uses its Set-up values)")
     crop.add_argument(
-        "--bloom-clusters", type=positive_number, metavar="N", help="mean flower clusters of a tree"
+        "--bloom-clusters", type=positive_number, metavar="N", help="mean flower clusters per tree"
     )
     crop.add_argument(
-        "--target", type=positive_number, metavar="N", help="fruit that a tree should carry"
+        "--target", type=positive_number, metavar="N", help="target crop load in fruit/tree"
     )
     crop.add_argument(
-        "--trunk", metavar="GIRTH", help="of the mean tree, as '12.6 cm', or its diameter, 'd 4 cm'"
+        "--trunk", metavar="GIRTH", help="mean trunk girth, as '12.6 cm', or diameter, as 'd 4 cm'"
     )
     crop.add_argument(
-        "--per-cm2", type=positive_number, metavar="N", help="fruit that a cm2 of it should carry"
+        "--per-cm2",
+        type=positive_number,
+        metavar="N",
+        help="target fruit per cm2 of trunk cross-section",
     )
     crop.add_argument(
-        "--price", type=positive_number, metavar="N", help="what an apple brings at harvest"
+        "--price", type=positive_number, metavar="N", help="price per apple at harvest"
     )
     crop.add_argument(
         "--sprayed",
@@ -92,7 +95,7 @@ def _add_crop(parser: Parser) -> None:
         action="append",
         default=[],
         metavar="DATE",
-        help="a day of thinning; may be given again",
+        help="the date of a thinning spray; repeatable",
     )
 
 
@@ -169,8 +172,8 @@ def _refuse_table_options(arguments: argparse.Namespace) -> None:
     for option, value in given.items():
         if value:
             raise BadInput(
-                f"{option} goes with --calipers.",
-                "Of a stored block Set-up (E) in the app says it.",
+                f"{option} requires --calipers.",
+                "For a stored block, enter it in the app's Set-up (E).",
             )
 
 
@@ -179,7 +182,7 @@ def _refuse_picture_options(arguments: argparse.Namespace) -> None:
     given = {"--associate": arguments.associate, "--same-day": arguments.same_day}
     for option, value in given.items():
         if value is not None:
-            raise BadInput(f"{option} goes with stored pictures, not with --calipers.")
+            raise BadInput(f"{option} applies to stored photos and cannot be used with --calipers.")
 
 
 def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:

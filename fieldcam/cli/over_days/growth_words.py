@@ -25,15 +25,15 @@ def growth_lines(growth: Outlook, notes: Sequence[str]) -> Iterator[str]:
     yield from _sentences(basis_lines(growth))
     if growth.days_since_spray is not None:
         since = number_of(growth.days_since_spray, "day")
-        yield f"The visit of {found.end} was {since} after the last spray."
+        yield f"The visit on {found.end} was {since} after the last spray."
     yield from _listed("Warnings", [each.text for each in growth.warnings])
     if growth.by_sizes is not None:
-        yield from _listed("Of the sizes alone", [each.text for each in growth.by_sizes.warnings])
-    yield from _listed("Assumed", notes)
+        yield from _listed("From sizes alone", [each.text for each in growth.by_sizes.warnings])
+    yield from _listed("Assumptions", notes)
     yield from _listed("Visit by visit", [*trend_lines(growth)])
     if not growth.clusters:
         return
-    yield from ("", "Clusters, those that count most first:")
+    yield from ("", "Clusters, most influential first:")
     yield from table(
         [("tag", "tree", "first", "stay", "fall", "fallen", "unsized", "influence")]
         + [_cluster_row(each) for each in growth.clusters],
@@ -49,7 +49,7 @@ def untagged_growth_lines(growth: SizeOutlook, notes: Sequence[str]) -> Iterator
     yield from _sentences(figure_lines(growth))
     yield from _sentences(untagged_lines(growth))
     yield from _listed("Warnings", [each.text for each in growth.warnings])
-    yield from _listed("Assumed", notes)
+    yield from _listed("Assumptions", notes)
 
 
 def _sentences(lines: Iterable[str]) -> Iterator[str]:

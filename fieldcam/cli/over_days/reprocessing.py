@@ -38,25 +38,25 @@ if TYPE_CHECKING:
 
 OPERATOR = "reprocess"
 BESIDE = (
-    "The new readings stand beside those that count: growth and the screens are as before."
-    " The same command with --use lets them count."
+    "The new results are stored but inactive, so growth and the screens are unchanged."
+    " Run the same command with --use to activate them."
 )
 IN_USE = (
-    "The new readings count from now on, for growth and on every screen. The earlier ones are kept:"
-    " `fieldcam reprocess --back` lets them count again. Pictures to come are read by the networks"
-    " in use: `fieldcam models`."
+    "The new results are now active for growth and all screens. The earlier ones are"
+    " kept, and `fieldcam reprocess --back` reactivates them. Future photos are analyzed"
+    " with the networks that `fieldcam models list` shows."
 )
-COUNTING = "These are the readings that count already, for growth and on every screen."
-BACK = "The readings that walks and imports gave count again, for growth and on every screen."
-AS_BEFORE = "The readings that walks and imports gave are those that count already."
+COUNTING = "These results are already active."
+BACK = "The original results from walks and imports are active again."
+AS_BEFORE = "The original results from walks and imports are already active."
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `reprocess` command."""
     parser = add_command(
-        commands, "reprocess", "read stored pictures by other networks or settings", _reprocess
+        commands, "reprocess", "reanalyze stored photos with other networks or settings", _reprocess
     )
-    parser.add_argument("--block", type=name, metavar="NAME", help="a stored block (all)")
+    parser.add_argument("--block", type=name, metavar="NAME", help="a stored block (default: all)")
     add_networks(parser)
     add_method(parser)
     add_stereo(parser)
@@ -64,20 +64,22 @@ def register(commands: Subparsers[Parser]) -> None:
     which.add_argument(
         "--use",
         action="store_true",
-        help="let these readings count, for growth and on every screen; else they stand beside"
-        " those that do",
+        help="activate the new results for growth and all screens; otherwise they are only stored",
     )
     which.add_argument(
         "--back",
         action="store_true",
-        help="read nothing: let the readings count again that walks and imports gave",
+        help="analyze nothing, and reactivate the original results",
     )
     where = parser.add_mutually_exclusive_group()
     where.add_argument(
-        "--workers", type=positive_count, metavar="N", help="processes here (one for each core)"
+        "--workers",
+        type=positive_count,
+        metavar="N",
+        help="the number of local processes (default: one per core)",
     )
     where.add_argument(
-        "--scheduler", metavar="ADDRESS", help="of a Dask cluster, such as tcp://office:8786"
+        "--scheduler", metavar="ADDRESS", help="a Dask scheduler, such as tcp://office:8786"
     )
     add_json(parser)
 
@@ -120,7 +122,7 @@ def _go_back(arguments: argparse.Namespace, store: Store, block: EntryId | None)
     if arguments.json:
         emit_json(_of_choice(chosen))
     else:
-        changed = f"Pictures with another reading than before: {chosen.pictures}."
+        changed = f"Photos whose active result changed: {chosen.pictures}."
         emit("\n".join([BACK, changed, *_words_lines(chosen)] if chosen.pictures else [AS_BEFORE]))
 
 
@@ -184,11 +186,11 @@ def _pool(arguments: argparse.Namespace, setup: Setup, log: Path) -> AbstractCon
 def _lines(done: _Done) -> Iterator[str]:
     known = done.pictures - done.read - len(done.problems)
     yield (
-        f"{number_of(done.pictures, 'picture')}: {done.read} read now, {known} before,"
-        f" {len(done.problems)} not read."
+        f"{number_of(done.pictures, 'photo')}: {done.read} analyzed now, {known} earlier,"
+        f" {len(done.problems)} failed."
     )
     if done.problems:
-        yield "\nNot read; the same command tries them again:"
+        yield "\nFailed (run the same command to retry):"
         yield from (f"  {each.picture.name}: {each.problem}" for each in done.problems)
     if done.pictures == len(done.problems):
         return
@@ -204,20 +206,23 @@ def _lines(done: _Done) -> Iterator[str]:
 
 def _words_lines(chosen: Chosen) -> Iterator[str]:
     if chosen.carried:
-        yield f"Marks, names and matches that went along: {chosen.carried}."
+        yield f"Marks, names and matches transferred: {chosen.carried}."
     if chosen.left:
-        yield "A fruitlet that was marked, named or matched is not in the reading that counts now:"
+        yield (
+            "In these photos, a marked, named or matched fruitlet is missing from the active"
+            " result:"
+        )
         yield from (f"  {each.name}" for each in chosen.left)
 
 
 def _compared(before: ReadingTotals, after: ReadingTotals) -> list[tuple[str, str, str]]:
     return [
-        ("pictures that have both readings", "before", "new"),
+        ("photos with both results", "before", "new"),
         ("ACCEPT", str(before.accept), str(after.accept)),
         ("CONFIRM", str(before.confirm), str(after.confirm)),
         ("RETAKE", str(before.retake), str(after.retake)),
         ("fruitlets sized", str(before.sized), str(after.sized)),
-        ("their mean diameter mm", or_dash(before.mean_mm, ".2f"), or_dash(after.mean_mm, ".2f")),
+        ("mean diameter mm", or_dash(before.mean_mm, ".2f"), or_dash(after.mean_mm, ".2f")),
     ]
 
 
