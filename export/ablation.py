@@ -19,7 +19,7 @@ from export.evaluate import Outcome, figures
 from export.render_orchard import VALIDATION, pairs_in
 from export.rendered import RenderedPair, read_truth
 from fieldcam.models import find_models
-from fieldcam.report.documents.reading_report import reading_report
+from fieldcam.report.documents.reading_report import result_document
 from fieldcam.values import Expectation, Matcher, Method, Settings
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
@@ -51,9 +51,9 @@ class ObservedPipeline(Pipeline):
 
     observed: Sequence[Observation]
 
-    def sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
+    def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
         self.observed = observed
-        return super().sizes(observed, method)
+        return super().compute_sizes(observed, method)
 
 
 def ways(parameters: SizingParameters) -> dict[str, Sizing]:
@@ -95,8 +95,8 @@ def measure(folders: Sequence[Path], settings: Mapping[str, Settings]) -> Rows:
 def analyse(pipeline: Pipeline, folder: Path, settings: Settings) -> Outcome:
     """What the pipeline says about a rendered pair's folder."""
     pair, expectation = RenderedPair.load(folder), Expectation(read_truth(folder)["tag"])
-    reading = pipeline.analyse(pair.eyes, pair.calibration, expectation, settings)
-    return Outcome.of(folder, reading_report(reading))
+    reading = pipeline.analyze(pair.eyes, pair.calibration, expectation, settings)
+    return Outcome.of(folder, result_document(reading))
 
 
 def with_sizes(outcome: Outcome, sizes: Iterable[SizedOutline]) -> Outcome:

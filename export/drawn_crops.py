@@ -57,12 +57,12 @@ class Canvas:
         """Darkens what lies behind a sprite, beside it."""
         soft = cv2.GaussianBlur(np.pad(sprite.alpha, 6), (0, 0), 2.5)
         cast = Sprite(sprite.x - 6 + dx, sprite.y - 6 + dy, np.asarray(soft), sprite.colour)
-        seen = cast.region.overlap(self.region)
+        seen = cast.region.intersect(self.region)
         self.image[seen.slices] *= 1.0 - depth * cast.alpha[seen.slices_in(cast.region)][..., None]
 
     def paint(self, sprite: Sprite, fruit: bool = False) -> None:
         """Lays a sprite over the picture; a fruit gets the next label."""
-        seen = sprite.region.overlap(self.region)
+        seen = sprite.region.intersect(self.region)
         shown = seen.slices_in(sprite.region)
         alpha = sprite.alpha[shown]
         area = self.image[seen.slices]

@@ -16,7 +16,7 @@ import numpy.typing as npt
 from export.render_orchard import VALIDATION, pairs_in
 from export.rendered import PixelTruth, RenderedPair, read_truth
 from fieldcam.models import find_models
-from fieldcam.values import ClusterReading, Expectation, Matcher, Settings
+from fieldcam.values import AnalysisResult, Expectation, Matcher, Settings
 from fieldcam.vision.pipeline import Pipeline
 
 MIN_VISIBLE_PX = 60
@@ -24,19 +24,19 @@ FOUND_IOU = 0.5
 Floats = npt.NDArray[np.float64]
 
 
-def mask_ious(reading: ClusterReading, truth: PixelTruth) -> Iterator[float]:
+def mask_ious(reading: AnalysisResult, truth: PixelTruth) -> Iterator[float]:
     """Best overlap of each true fruitlet with a found one, 0 to 1."""
-    shown = [fruitlet.mask.over(truth.region) for fruitlet in reading.fruitlets]
+    shown = [fruitlet.mask.crop_to(truth.region) for fruitlet in reading.fruitlets]
     for k in range(1, int(truth.fruit.max(initial=0)) + 1):
         true = truth.fruit == k
         if true.sum() >= MIN_VISIBLE_PX:
             yield max((float((s & true).sum() / (s | true).sum()) for s in shown), default=0.0)
 
 
-def disparity_errors(reading: ClusterReading, truth: PixelTruth) -> Floats:
+def disparity_errors(reading: AnalysisResult, truth: PixelTruth) -> Floats:
     """Signed errors in px on fruitlets' pixels that both eyes see; NaN where unknown."""
     assert reading.window is not None
-    found = reading.window.over(truth.region)
+    found = reading.window.crop_to(truth.region)
     chosen = (truth.fruit > 0) & truth.matched
     return np.asarray((found - truth.disparity_px)[chosen], np.float64)
 
@@ -66,7 +66,7 @@ def measure(folders: Sequence[Path]) -> tuple[Floats, dict[Matcher, Floats]]:
         expected = Expectation(read_truth(folder)["tag"])
         for matcher in Matcher:
             settings = Settings(stereo=matcher)
-            reading = pipeline.analyse(pair.eyes, pair.calibration, expected, settings)
+            reading = pipeline.analyze(pair.eyes, pair.calibration, expected, settings)
             if reading.tag is None or reading.window is None:
                 continue
             errors[matcher].append(disparity_errors(reading, truth))

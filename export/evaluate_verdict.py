@@ -23,17 +23,17 @@ import numpy as np
 from export.render_orchard import DAYS, Order, write
 from export.rendered import RenderedPair, read_truth
 from fieldcam.models import find_models
-from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture, Spoiling
+from fieldcam.simulator import BlockPlan, FaultKind, Faults, SimulatedCapture
 from fieldcam.simulator.capture import (
     FRAMING,
-    Sight,
-    calibration_of,
-    develop,
+    StereoViews,
+    develop_capture,
     draw_shot,
-    look,
+    get_calibration,
+    render_views,
 )
 from fieldcam.simulator.scene import CARD_MM, build_scene
-from fieldcam.values import ClusterReading, Expectation, ReasonCode, Status
+from fieldcam.values import AnalysisResult, Expectation, ReasonCode, Status
 from fieldcam.vision.pipeline import Pipeline
 
 CACHE = Path("export/.cache/verdict")
@@ -47,17 +47,17 @@ EXTREMES_FIRST = (1, 5, 3, 2, 4)
 """So that a run that is cut short still spans all severities."""
 
 RIGHT_REASONS = {
-    Spoiling.DARK: {ReasonCode.TOO_DARK},
-    Spoiling.OVEREXPOSED: {ReasonCode.OVEREXPOSED},
-    Spoiling.BLURRED: {ReasonCode.BLURRED},
-    Spoiling.DEFOCUSED: {ReasonCode.BLURRED},
-    Spoiling.TOO_NEAR: {ReasonCode.TOO_NEAR},
-    Spoiling.TOO_FAR: {ReasonCode.TOO_FAR},
-    Spoiling.CUT_BY_BORDER: {ReasonCode.CUT_BY_BORDER},
-    Spoiling.SWAPPED_EYES: {ReasonCode.SWAPPED_EYES},
-    Spoiling.MISPAIRED: {ReasonCode.MISPAIRED},
-    Spoiling.DRIFTED: {ReasonCode.CALIBRATION_DRIFT},
-    Spoiling.TAG_HIDDEN: {ReasonCode.NO_TAG},
+    FaultKind.DARK: {ReasonCode.TOO_DARK},
+    FaultKind.OVEREXPOSED: {ReasonCode.OVEREXPOSED},
+    FaultKind.BLURRED: {ReasonCode.BLURRED},
+    FaultKind.DEFOCUSED: {ReasonCode.BLURRED},
+    FaultKind.TOO_NEAR: {ReasonCode.TOO_NEAR},
+    FaultKind.TOO_FAR: {ReasonCode.TOO_FAR},
+    FaultKind.CUT_BY_BORDER: {ReasonCode.CUT_BY_BORDER},
+    FaultKind.SWAPPED_CAMERAS: {ReasonCode.SWAPPED_CAMERAS},
+    FaultKind.MISPAIRED: {ReasonCode.MISPAIRED},
+    FaultKind.DRIFTED: {ReasonCode.CALIBRATION_DRIFT},
+    FaultKind.TAG_HIDDEN: {ReasonCode.NO_TAG},
 }
 
 
@@ -66,7 +66,7 @@ class Outcome:
     """What the verdict said about one pair, and what it should have said."""
 
     name: str
-    fault: Spoiling
+    fault: FaultKind
     severity: int
     status: Status
     reasons: tuple[ReasonCode, ...]
@@ -90,12 +90,14 @@ class SpoiledOrder(Order):
     def render(self) -> SimulatedCapture:
         if self.faults.kind in FRAMING:
             return super().render()
-        return develop(_good_look(self.seed, self.clusters, self.index, self.day), self.faults)
+        return develop_capture(
+            _good_look(self.seed, self.clusters, self.index, self.day), self.faults
+        )
 
 
 @lru_cache(maxsize=1)
-def _good_look(seed: int, clusters: int, index: int, day: float) -> Sight:
-    return look(BlockPlan.plan(seed, clusters), index, day, 0, Faults())
+def _good_look(seed: int, clusters: int, index: int, day: float) -> StereoViews:
+    return render_views(BlockPlan.plan(seed, clusters), index, day, 0, Faults())
 
 
 def orders(clusters: int, good: int) -> Iterator[Order]:
@@ -119,7 +121,7 @@ def examine(order: Order) -> Outcome:
         (folder / FRAMED).write_text(json.dumps(tag_in_view(order)))
     framed = json.loads((folder / FRAMED).read_text())
     truth, pair = read_truth(folder), RenderedPair.load(folder)
-    reading = _pipeline().analyse(pair.eyes, pair.calibration, Expectation(truth["tag"]))
+    reading = _pipeline().analyze(pair.eyes, pair.calibration, Expectation(truth["tag"]))
     return Outcome(
         order.name,
         order.faults.kind,
@@ -131,10 +133,10 @@ def examine(order: Order) -> Outcome:
     )
 
 
-def right_reasons(fault: Spoiling, framed: bool) -> set[ReasonCode]:
+def right_reasons(fault: FaultKind, framed: bool) -> set[ReasonCode]:
     """What the verdict may say; a tag that the border cuts is also no tag."""
     right = set(RIGHT_REASONS.get(fault, set()))
-    if fault is Spoiling.CUT_BY_BORDER and not framed:
+    if fault is FaultKind.CUT_BY_BORDER and not framed:
         right.add(ReasonCode.NO_TAG)
     return right
 
@@ -142,12 +144,12 @@ def right_reasons(fault: Spoiling, framed: bool) -> set[ReasonCode]:
 def tag_in_view(order: Order) -> bool:
     """Whether both eyes see the whole card."""
     block = BlockPlan.plan(order.seed, order.clusters)
-    plan, calibration = block.clusters[order.index], calibration_of(block)
+    plan, calibration = block.clusters[order.index], get_calibration(block)
     scene = build_scene(plan, order.day)
     shot = draw_shot(plan, scene, order.day, 0, calibration, order.faults)
     tag_mm = shot.pose.apply(scene.tag_center_mm)
     half_px = CARD_MM / 2 * calibration.px_per_mm(float(tag_mm[2]))
-    column, row = (float(v) for v in calibration.places_px(tag_mm))
+    column, row = (float(v) for v in calibration.project(tag_mm))
     left_gap = column - calibration.disparity_px(float(tag_mm[2]))
     right_gap = calibration.width_px - 1 - column
     return min(left_gap, right_gap, row, calibration.height_px - 1 - row) > half_px
@@ -158,7 +160,7 @@ def _pipeline() -> Pipeline:
     return Pipeline.from_models(find_models())
 
 
-def _worst_error_mm(reading: ClusterReading, truth: Sequence[dict[str, Any]]) -> float | None:
+def _worst_error_mm(reading: AnalysisResult, truth: Sequence[dict[str, Any]]) -> float | None:
     errors = []
     for fruitlet in reading.target:
         if fruitlet.diameter_mm is None:
@@ -175,7 +177,7 @@ def summary(outcomes: Iterable[Outcome]) -> list[dict[str, Any]]:
     """One row for each fault and severity, then one for each fault, good pairs first."""
     groups: dict[tuple[str, str], list[Outcome]] = defaultdict(list)
     for outcome in outcomes:
-        if outcome.fault is not Spoiling.NONE:
+        if outcome.fault is not FaultKind.NONE:
             groups[outcome.fault, str(outcome.severity)].append(outcome)
             groups[outcome.fault, "all"].append(outcome)
             groups["every fault", "all"].append(outcome)

@@ -28,7 +28,7 @@ from export.own_weights import run_command
 from export.segmentation.mask_rcnn import FruitletMaskRCNN
 from export.segmentation.state import load_weights
 from fieldcam.vision.onnx_session import OnnxModel
-from fieldcam.vision.segmentation import FAINT_FROM, SIGNATURE
+from fieldcam.vision.segmentation import MIN_FAINT_SCORE, SIGNATURE
 
 OPSET = 17
 SCORE_THRESHOLD = 0.8
@@ -62,7 +62,7 @@ class FruitletGraph(Graph):
         super().__init__()
         self.model = model
         # No masks for what the app would not look at.
-        model.box_heads.score_thresh = FAINT_FROM
+        model.box_heads.score_thresh = MIN_FAINT_SCORE
 
     def forward(self, image: Tensor) -> Outputs:
         """Boxes, scores, mask windows, mask logits and certainty of one image."""

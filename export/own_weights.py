@@ -14,12 +14,12 @@ from typing import Any, TypeVar
 from warnings import catch_warnings, simplefilter
 
 from export.manifest import json_bytes
-from fieldcam.cli.arguments import positive_count
-from fieldcam.cli.console import table
-from fieldcam.disk.durable import storage_error, write_durably
-from fieldcam.errors import BadInput, ExitCode, FieldcamError
-from fieldcam.models import description_of
-from fieldcam.words import or_dash
+from fieldcam.cli.arguments import parse_positive_count
+from fieldcam.cli.console import format_table
+from fieldcam.disk.durable import to_storage_error, write_durably
+from fieldcam.errors import ExitCode, FieldcamError, InputError
+from fieldcam.models import get_sidecar_path
+from fieldcam.words import format_optional
 
 WEIGHTS = Path(__file__).parent / "weights"
 """Of the shipped networks, to begin with."""
@@ -39,7 +39,7 @@ def run_command(command: Callable[[], None]) -> int:
     except FieldcamError as error:
         return _told(error)
     except OSError as error:  # of the temporary folder, where graphs are tried
-        return _told(storage_error(Path(error.filename or gettempdir()), error))
+        return _told(to_storage_error(Path(error.filename or gettempdir()), error))
     return ExitCode.OK
 
 
@@ -55,15 +55,15 @@ def hand_over(built: Path, out: Path, facts: Mapping[str, Any]) -> Path:
     """
     target = out if out.suffix == ".onnx" else out / built.name
     write_durably(target, built.read_bytes())
-    write_durably(description_of(target), json_bytes(facts))
+    write_durably(get_sidecar_path(target), json_bytes(facts))
     return target
 
 
 def add_held_back(group: argparse._ArgumentGroup, noun: str) -> None:
     """Arguments that say what a network is measured on."""
-    group.add_argument("--folds", type=positive_count, default=5, metavar="N",
+    group.add_argument("--folds", type=parse_positive_count, default=5, metavar="N",
                        help=f"one {noun} of so many is held back (%(default)s)")  # fmt: skip
-    group.add_argument("--fold", type=positive_count, default=1, metavar="K",
+    group.add_argument("--fold", type=parse_positive_count, default=1, metavar="K",
                        help="which of these (%(default)s)")  # fmt: skip
 
 
@@ -73,10 +73,10 @@ def in_folds(
     """Those to train on, and every so many-th that is held back, the same each time.
 
     Raises:
-        BadInput: there is no fold of this number, which counts from 1.
+        InputError: there is no fold of this number, which counts from 1.
     """
     if fold > folds:
-        raise BadInput(f"There are {folds} folds, and none of number {fold}.")
+        raise InputError(f"There are {folds} folds, and none of number {fold}.")
     shuffled = sorted(
         items, key=lambda each: (zlib.crc32(Path(name(each)).name.encode()), name(each))
     )
@@ -88,7 +88,7 @@ def keep_to_fold(checkpoint: Path, train: Iterable[str], held_back: Iterable[str
     """Notes beside a run's checkpoint the names that it learns from and is measured on.
 
     Raises:
-        BadInput: the run that is there began with others, and may know those now held back.
+        InputError: the run that is there began with others, and may know those now held back.
     """
     parts = {"train": train, "held_back": held_back}
     names = {part: sorted(Path(name).name for name in each) for part, each in parts.items()}
@@ -96,7 +96,7 @@ def keep_to_fold(checkpoint: Path, train: Iterable[str], held_back: Iterable[str
     if not (checkpoint.exists() and path.exists()):
         write_durably(path, noted)
     elif path.read_bytes() != noted:
-        raise BadInput(
+        raise InputError(
             f"{path.parent} holds a run on other pictures, or with others held back.",
             "Name another folder with --out.",
         )
@@ -108,7 +108,7 @@ def compared(
     """A table of what was known of the network that a run began with, and of what it made."""
     rows = [(f"on held-back {noun}", "before", "after")]
     rows += [
-        (what, or_dash(before.get(what), ".2f"), or_dash(figure, ".2f"))
+        (what, format_optional(before.get(what), ".2f"), format_optional(figure, ".2f"))
         for what, figure in after.items()
     ]
-    return "\n".join(table(rows, "<>>")) + "\n"
+    return "\n".join(format_table(rows, "<>>")) + "\n"

@@ -21,7 +21,7 @@ from export.export_stereo import export_onnx, manifest_entry
 from export.own_weights import hand_over, run_command
 from export.raft import RaftConfig, RaftStereo, found_config
 from export.stereo.data import SEARCH_PX
-from fieldcam.cli.arguments import Parser, count, positive_count
+from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count
 
 LIMIT_PX = 0.05
 """Rounding grows with each iteration."""
@@ -90,10 +90,10 @@ def _parser() -> Parser:
     )
     parser.add_argument("checkpoint", type=Path, help="a .pth file of the authors' format")
     parser.add_argument("out", type=Path, help="an .onnx file, or the folder for stereo.onnx")
-    parser.add_argument("--iterations", type=positive_count, metavar="N",
+    parser.add_argument("--iterations", type=parse_positive_count, metavar="N",
                         help=f"updates of the disparity ({ITERATIONS}, real-time networks "
                         f"{FAST_ITERATIONS}, as their authors run them)")  # fmt: skip
-    parser.add_argument("--disparity-offset", type=count, default=round(SEARCH_PX), metavar="PX",
+    parser.add_argument("--disparity-offset", type=parse_count, default=round(SEARCH_PX), metavar="PX",
                         help="how much larger the app makes all disparities for this network "
                         "(%(default)s): the public ones learnt none below zero")  # fmt: skip
     parser.add_argument("--slow-fast-gru", action=argparse.BooleanOptionalAction,

@@ -17,8 +17,15 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam.calibration.rectified_file import rectified_file
-from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture, Spoiling, TrueFruitlet, capture
+from fieldcam.calibration.rectified_file import format_rectified_calibration
+from fieldcam.simulator import (
+    BlockPlan,
+    FaultKind,
+    Faults,
+    SimulatedCapture,
+    TrueFruitlet,
+    render_capture,
+)
 from fieldcam.values import ImageU8
 
 DAYS = (0.0, 2.0, 4.0)
@@ -42,14 +49,14 @@ class Order:
     def name(self) -> str:
         fault = (
             ""
-            if self.faults.kind is Spoiling.NONE
+            if self.faults.kind is FaultKind.NONE
             else f"_{self.faults.kind}{self.faults.severity}"
         )
         return f"{self.seed}_{self.index:02d}_day{self.day:g}{fault}"
 
     def render(self) -> SimulatedCapture:
         block = BlockPlan.plan(self.seed, self.clusters)
-        return capture(block, self.index, self.day, faults=self.faults)
+        return render_capture(block, self.index, self.day, faults=self.faults)
 
 
 def season(seed: int, blocks: int, clusters: int) -> Iterator[Order]:
@@ -67,7 +74,7 @@ def write(order: Order, folder: Path) -> None:
     done = order.render()
     _write_image(folder / "left.png", done.raw.left)
     _write_image(folder / "right.png", done.raw.right)
-    (folder / "calibration.yml").write_bytes(rectified_file(done.calibration))
+    (folder / "calibration.yml").write_bytes(format_rectified_calibration(done.calibration))
     (folder / "truth.json").write_text(json.dumps(_truth(order, done)))
     window = _target_window(done)
     np.savez_compressed(

@@ -19,14 +19,14 @@ import cv2
 import numpy as np
 
 from export.scenes.wild_scenes import wild_light, wild_plan, wild_scene
-from fieldcam.simulator.capture import RandomExposure, calibration_of, draw_shot, expose
+from fieldcam.simulator.capture import RandomExposure, draw_shot, expose, get_calibration
 from fieldcam.simulator.faults import Faults
 from fieldcam.simulator.mesh import F32
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.simulator.render import EyeView, Renderer
+from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.simulator.scene import SceneFruitlet, build_scene
 from fieldcam.simulator.sensor import Sensor
-from fieldcam.simulator.truth import disparity, matched, true_fruitlets
+from fieldcam.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
 from fieldcam.values import Calibration, Floats, Region
 
 SIDE_PX, CLOSE_SIDE_PX = 448, 208
@@ -42,7 +42,7 @@ def scene_windows(seed: int, wild: bool, framing: Framing) -> Iterator[Arrays]:
     rng = np.random.default_rng([seed, 77])
     block = BlockPlan.plan(seed, 1)
     plan = wild_plan(seed) if wild else block.clusters[0]
-    calibration = calibration_of(block)
+    calibration = get_calibration(block)
     scene = wild_scene(plan, rng) if wild else build_scene(plan, float(rng.choice(DAYS)))
     for pose_index in range(POSES_PER_SCENE):
         shot = draw_shot(plan, scene, 0, pose_index, calibration, Faults())
@@ -67,7 +67,7 @@ def stereo_window(rng: np.random.Generator, renderer: Renderer, shot: RandomExpo
         "left": pictures[0],
         "right": pictures[1],
         "offset_px": np.int32(offset),
-        "noc": matched(renderer, left, right),
+        "noc": compute_covisibility(renderer, left, right),
     }
 
 
@@ -88,15 +88,15 @@ def _square(center_px: Floats, side_px: int, camera: Calibration) -> Region:
     return Region(x0, y0, x0 + side_px, y0 + side_px)
 
 
-def _truth(renderer: Renderer, left: EyeView) -> Arrays:
+def _truth(renderer: Renderer, left: CameraView) -> Arrays:
     fruitlets = true_fruitlets(renderer, left)
     labels = np.zeros(left.depth_mm.shape, np.uint8)
     whole = np.zeros((len(fruitlets), *labels.shape), bool)
     for k, fruitlet in enumerate(fruitlets):
-        labels[fruitlet.visible.over(left.region)] = k + 1
-        whole[k] = fruitlet.whole.over(left.region)
+        labels[fruitlet.visible.crop_to(left.region)] = k + 1
+        whole[k] = fruitlet.whole.crop_to(left.region)
     return {
-        "disparity": disparity(renderer, left),
+        "disparity": compute_disparity(renderer, left),
         "labels": labels,
         "whole": np.packbits(whole, axis=-1),
     }
@@ -109,16 +109,16 @@ def _interest(rng: np.random.Generator, renderer: Renderer) -> tuple[F32, float]
     if choices and rng.random() < 0.9:
         point = choices[int(rng.integers(len(choices)))].center_mm
     seen = renderer.pose.apply(point)
-    return np.asarray(renderer.calibration.places_px(seen), np.float32), float(seen[2])
+    return np.asarray(renderer.calibration.project(seen), np.float32), float(seen[2])
 
 
 def _in_sight(fruitlet: SceneFruitlet, renderer: Renderer) -> bool:
     """Whether its middle is in the left image, with nothing far before it."""
     center_mm, camera = renderer.pose.apply(fruitlet.center_mm), renderer.calibration
-    place_px = camera.places_px(center_mm)
+    place_px = camera.project(center_mm)
     before_mm = center_mm * (1 - fruitlet.diameter_mm / center_mm[2])
     inside = np.all((place_px > 0) & (place_px < camera.size_px))
-    return bool(inside and renderer.seen_from(before_mm[None], 0.0)[0])
+    return bool(inside and renderer.is_visible_from(before_mm[None], 0.0)[0])
 
 
 def main() -> None:

@@ -26,8 +26,8 @@ from export.export_segmentation import manifest_entry, parity_images, write_onnx
 from export.own_weights import hand_over, run_command
 from export.segmentation.stock_graph import Agreement, StockGraph, agreement
 from export.segmentation.torchvision_network import Arguments, build_torchvision, read_arguments
-from fieldcam.cli.arguments import Parser, positive_number
-from fieldcam.errors import BadInput
+from fieldcam.cli.arguments import Parser, parse_positive_number
+from fieldcam.errors import InputError
 
 CAMERA_PX = (1080, 1440)
 """Shorter and longer side of the pictures, which these networks resize for themselves."""
@@ -45,7 +45,7 @@ def load_network(path: Path, config: Path | None, from_coco: bool) -> Generalize
     """The network of a checkpoint, ready for inference.
 
     Raises:
-        BadInput: the checkpoint or its configuration cannot be read, or is of another network.
+        InputError: the checkpoint or its configuration cannot be read, or is of another network.
     """
     weights = read_weights(path)
     try:
@@ -72,18 +72,18 @@ def fruitlet_classes(kinds: int, names: Sequence[str], fruitlets: Sequence[str])
     """Numbers of the classes that are fruitlets, of `kinds` without the background.
 
     Raises:
-        BadInput: the names do not say it.
+        InputError: the names do not say it.
     """
     if not names and kinds == 1:
         return [1]
     if len(names) != kinds:
-        raise BadInput(
+        raise InputError(
             f"The network tells {kinds} classes apart, and --classes names {len(names)}.",
             "Name them all, in the order of their numbers.",
         )
     missing = [name for name in fruitlets if name not in names]
     if missing or not fruitlets:
-        raise BadInput(
+        raise InputError(
             f"--fruitlet must name one or more of {', '.join(names)}"
             + (f", not {', '.join(missing)}." if missing else ".")
         )
@@ -103,7 +103,7 @@ def export_proven(graph: StockGraph, path: Path) -> Agreement:
     """Writes the ONNX file; how far it is from PyTorch on drawn fruitlets.
 
     Raises:
-        BadInput: too far.
+        InputError: too far.
     """
     images = parity_images()[::2]
     write_onnx(graph, path)
@@ -111,12 +111,12 @@ def export_proven(graph: StockGraph, path: Path) -> Agreement:
     if not found.fruitlets:
         found = _without_threshold(graph, path.with_name("all.onnx"), images)
     if not found.fruitlets:
-        raise BadInput(
+        raise InputError(
             "The network finds nothing at all, whatever its score, in pictures of drawn fruitlets.",
             "Its training may have diverged.",
         )
     if not found.holds:
-        raise BadInput(f"The ONNX graph is too far from PyTorch's network: {found}.")
+        raise InputError(f"The ONNX graph is too far from PyTorch's network: {found}.")
     return found
 
 
@@ -137,7 +137,7 @@ def main(argv: list[str] | None = None) -> int:
 
 def _export(options: argparse.Namespace) -> None:
     if (options.score_threshold or 0) >= 1:
-        raise BadInput("--score-threshold must be below 1: no fruitlet scores more.")
+        raise InputError("--score-threshold must be below 1: no fruitlet scores more.")
     network = load_network(options.checkpoint, options.config, options.from_coco)
     heads = network.roi_heads
     kinds = len(heads.box_predictor.cls_score.bias) - 1
@@ -173,10 +173,10 @@ def _parser() -> Parser:
                         "classes")  # fmt: skip
     parser.add_argument("--fruitlet", type=_names, default=(), metavar="A",
                         help="which of these are fruitlets")  # fmt: skip
-    parser.add_argument("--score-threshold", type=positive_number, metavar="S",
+    parser.add_argument("--score-threshold", type=parse_positive_number, metavar="S",
                         help="what scores less is no fruitlet for the app (as configured; "
                         f"{SCORE_THRESHOLD} where that is meant for evaluation)")  # fmt: skip
-    parser.add_argument("--scale", type=positive_number, metavar="S",
+    parser.add_argument("--scale", type=parse_positive_number, metavar="S",
                         help="size at which the network gets the camera's pictures (as it resizes "
                         "them itself)")  # fmt: skip
     parser.add_argument("--from-coco", action="store_true",

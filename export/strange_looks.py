@@ -19,7 +19,7 @@ from export.evaluate import Outcome, measure
 from export.render_orchard import Order, pairs_in, write
 from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture, shapes
-from fieldcam.simulator.capture import aim, both_eyes, develop
+from fieldcam.simulator.capture import develop_capture, frame_cluster, render_both_sides
 from fieldcam.simulator.light import SceneLight
 from fieldcam.simulator.mesh import F32, Mesh, MeshPart
 from fieldcam.simulator.render import Renderer
@@ -34,7 +34,7 @@ Change = Callable[[Scene, np.random.Generator], Scene]
 
 
 def _painted(scene: Scene, paint: Callable[[Mesh], F32], *parts: MeshPart) -> Scene:
-    return scene.changed(
+    return scene.map_meshes(
         lambda m: replace(m, albedo=np.clip(paint(m), 0.01, 0.95).astype(np.float32)), *parts
     )
 
@@ -71,14 +71,14 @@ def _netted(scene: Scene, rng: np.random.Generator) -> Scene:
     for at in np.arange(-110, 110, step):
         for ends in ([[at, -110, z], [at, 110, z]], [[-110, at, z], [110, at, z]]):
             start, end = np.array(ends, np.float32)
-            path = shapes.arc(start, end, 0.0, 4)
-            threads.append(shapes.tube(path, np.full(4, 0.35), color, MeshPart.STRING, 5))
+            path = shapes.make_arc(start, end, 0.0, 4)
+            threads.append(shapes.make_tube(path, np.full(4, 0.35), color, MeshPart.STRING, 5))
     return replace(scene, meshes=(*scene.meshes, *threads))
 
 
 def _wet(scene: Scene, rng: np.random.Generator) -> Scene:
     """Fruit and leaves that mirror the lamps."""
-    return scene.changed(
+    return scene.map_meshes(
         lambda m: replace(m, gloss=float(rng.uniform(2, 4))), MeshPart.FRUIT, MeshPart.LEAF
     )
 
@@ -92,7 +92,7 @@ def _long(scene: Scene, rng: np.random.Generator) -> Scene:
         tall = (mesh.vertices_mm - middle) * stretch + middle
         return replace(mesh, vertices_mm=tall.astype(np.float32))
 
-    return scene.changed(stretched, MeshPart.FRUIT)
+    return scene.map_meshes(stretched, MeshPart.FRUIT)
 
 
 def _under_lamp(light: SceneLight, rng: np.random.Generator) -> SceneLight:
@@ -127,7 +127,7 @@ class StrangeOrder(Order):
         return f"{self.look}_{self.seed}"
 
     def render(self) -> SimulatedCapture:
-        aimed = aim(BlockPlan.plan(self.seed, 1), 0, self.day, 0, Faults())
+        aimed = frame_cluster(BlockPlan.plan(self.seed, 1), 0, self.day, 0, Faults())
         scene, light = aimed.renderer.scene, aimed.shot.light
         rng, change = np.random.default_rng([self.seed, 91]), LOOKS[self.look]
         if change is None:
@@ -135,7 +135,7 @@ class StrangeOrder(Order):
         else:
             scene = change(scene, rng)
         renderer = Renderer(scene, aimed.shot.pose, aimed.renderer.calibration, light)
-        return develop(both_eyes(replace(aimed, renderer=renderer)), Faults())
+        return develop_capture(render_both_sides(replace(aimed, renderer=renderer)), Faults())
 
 
 def orders(clusters: int) -> Iterator[StrangeOrder]:

@@ -15,18 +15,18 @@ from statistics import mean
 from export.study_captures import CLUSTERS, DAYS, STUDY, VIEWS, StudySet
 from export.study_sets.data import StudyCluster, day_of, study_clusters, with_counts
 from export.study_sets.truth import StudyTruth, study_truth
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.growth.evaluation.evaluating import (
     Evaluation,
-    FollowingScore,
-    ReadingsScore,
+    ResultSetScore,
+    TrackingScore,
     aapd,
-    score_readings,
+    score_results,
 )
 from fieldcam.growth.evaluation.following_scores import NO_FATES
-from fieldcam.growth.forecast import forecast
+from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.places import Association
-from fieldcam.report.evaluation_page import evaluation_page
+from fieldcam.report.evaluation_page import render_evaluation_page
 from fieldcam.values import BlockRecord
 
 ONLY_GEOMETRY = (Association.GEOMETRY,)
@@ -48,8 +48,8 @@ class SetResult:
 def persist_pct(block: BlockRecord) -> float | None:
     """From the first visit to the last."""
     try:
-        return forecast(block, day_of(DAYS[0]), day_of(DAYS[-1])).set_pct
-    except BadInput:
+        return compute_forecast(block, day_of(DAYS[0]), day_of(DAYS[-1])).set_pct
+    except InputError:
         return None
 
 
@@ -74,9 +74,9 @@ def _scored(
     clusters: Iterable[StudyCluster],
     truth: StudyTruth,
     methods: Sequence[Association],
-) -> ReadingsScore:
+) -> ResultSetScore:
     named = (cluster.named for cluster in clusters)
-    return score_readings(name, named, truth.calipers, persist_pct, methods)
+    return score_results(name, named, truth.calipers, persist_pct, methods)
 
 
 def sizing_table(results: Sequence[SetResult]) -> Iterator[str]:
@@ -84,7 +84,7 @@ def sizing_table(results: Sequence[SetResult]) -> Iterator[str]:
     yield "| set | day | MAE mm | MAPE % | % sized | R2 | bias mm | limits of agreement mm |"
     yield "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |"
     for result in results:
-        for readings in (r for r in result.evaluation.readings if r.name != OPERATOR):
+        for readings in (r for r in result.evaluation.result_sets if r.name != OPERATOR):
             scores = [(f"{d:%d}", s) for d, s in readings.by_day.items()]
             days = [(str(DAYS[k] + 1), s) for k, (_, s) in enumerate(scores)]
             for day, score in [*days, ("all", readings.all_days)]:
@@ -107,10 +107,10 @@ def forecast_table(results: Sequence[SetResult]) -> Iterator[str]:
     yield _row("clusters, pictures", [f"{r.clusters}, {r.pictures}" for r in results])
     yield _row("persist %, exact sizes", [f"{r.true_persist_pct:.1f}" for r in results])
     yield _row("persist %, calipers", [_number(r.evaluation.persist_pct, ".1f") for r in results])
-    for k, readings in enumerate(results[0].evaluation.readings):
+    for k, readings in enumerate(results[0].evaluation.result_sets):
         if readings.name != OPERATOR:
             yield from _known_rows(results, k, readings.name)
-        for n, run in enumerate(readings.following):
+        for n, run in enumerate(readings.tracking):
             name = f"{readings.name}, {run.method}"
             if readings.name != OPERATOR:
                 yield from _association_rows(results, k, n, name)
@@ -120,7 +120,7 @@ def forecast_table(results: Sequence[SetResult]) -> Iterator[str]:
 
 
 def _known_rows(results: Sequence[SetResult], k: int, name: str) -> Iterator[str]:
-    known = [r.evaluation.readings[k].known_persist_pct for r in results]
+    known = [r.evaluation.result_sets[k].known_persist_pct for r in results]
     yield _row(f"{name}: KA persist %", [_number(x, ".1f") for x in known])
     yield _differences(f"{name}: KA AAPD", results, known)
 
@@ -149,8 +149,8 @@ def _end_to_end_rows(results: Sequence[SetResult], k: int, n: int, name: str) ->
     yield _measure(f"{name}: E2E off the truth", exact)
 
 
-def _runs(results: Sequence[SetResult], k: int, n: int) -> list[FollowingScore]:
-    return [result.evaluation.readings[k].following[n] for result in results]
+def _runs(results: Sequence[SetResult], k: int, n: int) -> list[TrackingScore]:
+    return [result.evaluation.result_sets[k].tracking[n] for result in results]
 
 
 def _differences(name: str, results: Sequence[SetResult], found: Sequence[float | None]) -> str:
@@ -184,7 +184,7 @@ def main() -> None:
         results = list(found)
     print("\n".join([*forecast_table(results), "", *sizing_table(results)]))
     if arguments.report is not None:
-        arguments.report.write_text(evaluation_page([r.evaluation for r in results]))
+        arguments.report.write_text(render_evaluation_page([r.evaluation for r in results]))
 
 
 if __name__ == "__main__":

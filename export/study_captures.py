@@ -20,11 +20,11 @@ from typing import Any
 import cv2
 
 from export.study_sets.pictures import photograph
-from fieldcam.codec.readings import dump_reading
+from fieldcam.codec.readings import dump_result
 from fieldcam.models import find_models
 from fieldcam.report.scoring import score_capture
-from fieldcam.simulator import BlockPlan, TrueFruitlet, Truth, Variety, calibration_of
-from fieldcam.values import ClusterReading, Expectation, Matcher, Settings, Status
+from fieldcam.simulator import BlockPlan, TrueFruitlet, Truth, Variety, get_calibration
+from fieldcam.values import AnalysisResult, Expectation, Matcher, Settings, Status
 from fieldcam.vision.pipeline import Pipeline
 
 FOLDER = Path("export/.cache/study")
@@ -90,15 +90,15 @@ def jobs(sets: tuple[StudySet, ...], clusters: int, views: int) -> Iterator[Job]
 def read(job: Job) -> None:
     """Photograph, read with both matchers, and keep what was read beside the truth."""
     block = job.of.block()
-    calibration = calibration_of(block)
+    calibration = get_calibration(block)
     expectation = Expectation(tag_id=block.clusters[job.cluster].tag_id)
     for attempt in range(TRIES):
         pair, truth = photograph(block, job.cluster, job.day, job.view + VIEWS * attempt)
-        reading = _pipeline().analyse(pair, calibration, expectation)
+        reading = _pipeline().analyze(pair, calibration, expectation)
         if reading.verdict.status is not Status.RETAKE:
             break
     sgbm = Settings(stereo=Matcher.SGBM)
-    other = _pipeline().analyse(pair, calibration, expectation, sgbm)
+    other = _pipeline().analyze(pair, calibration, expectation, sgbm)
     document = {
         "attempts": attempt + 1,
         "truth": [_true(fruitlet) for fruitlet in truth.fruitlets],
@@ -117,15 +117,15 @@ def _true(fruitlet: TrueFruitlet) -> Json:
     }
 
 
-def _kept(reading: ClusterReading, truth: Truth) -> Json:
+def _kept(reading: AnalysisResult, truth: Truth) -> Json:
     """A reading, and which true fruitlet of the target each of its fruitlets is."""
     scored = score_capture(reading, truth).fruitlets
     identities = {
-        str(each.reading.id): each.truth.id
+        str(each.detection.id): each.truth.id
         for each in scored
-        if each.reading is not None and each.truth is not None and each.truth.in_target
+        if each.detection is not None and each.truth is not None and each.truth.in_target
     }
-    return {"identities": identities, "reading": json.loads(dump_reading(reading))}
+    return {"identities": identities, "reading": json.loads(dump_result(reading))}
 
 
 @cache

@@ -25,8 +25,8 @@ from export.segmentation.own_training import SHIPPED, train_on_labels
 from export.segmentation.real_tiles import read_tiles
 from export.segmentation.run import Recipe, train_until_stopped
 from export.segmentation.window import CropSettings
-from fieldcam.cli.arguments import Parser, count, positive_count, positive_number
-from fieldcam.errors import BadInput
+from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count, parse_positive_number
+from fieldcam.errors import InputError
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -40,7 +40,7 @@ def _train(options: argparse.Namespace) -> None:
     elif options.rendered or options.drawn or options.real:
         train_until_stopped(recipe_of(options))
     else:
-        raise BadInput("There is nothing to learn from.", "Name a folder of labelled pictures.")
+        raise InputError("There is nothing to learn from.", "Name a folder of labelled pictures.")
 
 
 def recipe_of(options: argparse.Namespace) -> Recipe:
@@ -57,7 +57,7 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
     shares = dict(zip(Kind, options.shares, strict=True))
     photographs = read_tiles(options.real) if options.real is not None else ()
     if options.real is not None and not photographs:
-        raise BadInput(
+        raise InputError(
             f"No labelled photograph can be read in {options.real}.",
             "They lie in folders `images`, with `labels` beside them.",
         )
@@ -90,12 +90,12 @@ def _parser() -> Parser:
     parser.add_argument("--start", type=Path, default=SHIPPED,
                         help=f"weights to begin with (those shipped); {FRESH}: none")  # fmt: skip
     parser.add_argument(
-        "--rate", type=positive_number, default=1e-3, help="the highest learning rate"
+        "--rate", type=parse_positive_number, default=1e-3, help="the highest learning rate"
     )
-    parser.add_argument("--seed", type=count, default=1)
-    parser.add_argument("--batch", type=positive_count, default=4)
-    parser.add_argument("--crop", type=positive_count, default=320)
-    parser.add_argument("--threads", type=positive_count, default=2)
+    parser.add_argument("--seed", type=parse_count, default=1)
+    parser.add_argument("--batch", type=parse_positive_count, default=4)
+    parser.add_argument("--crop", type=parse_positive_count, default=320)
+    parser.add_argument("--threads", type=parse_positive_count, default=2)
     parser.add_argument("--bfloat16", action="store_true", help="faster where the CPU knows it")
     _add_own(parser.add_argument_group("labels of your own"))
     _add_all(parser.add_argument_group("all of a network"))
@@ -106,7 +106,7 @@ def _add_own(group: argparse._ArgumentGroup) -> None:
     group.add_argument("labels", type=Path, nargs="?", help="a folder, or a COCO file")
     group.add_argument("--fruitlet", metavar="NAMES", default="",
                        help="classes that are fruitlets, where there are several")  # fmt: skip
-    group.add_argument("--minutes", type=positive_number, default=40.0,
+    group.add_argument("--minutes", type=parse_positive_number, default=40.0,
                        help="longest time at the full learning rate (%(default)g)")  # fmt: skip
     add_held_back(group, "picture")
     group.add_argument("--learn-features", action="store_true",

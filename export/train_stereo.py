@@ -23,8 +23,8 @@ from export.segmentation.real_tiles import decoded, label_files
 from export.stereo.rendered_pairs import RenderedPairs
 from export.stereo.run import StereoRecipe, StereoRun
 from export.stereo.state import load_network
-from fieldcam.cli.arguments import Parser, count, positive_count, positive_number
-from fieldcam.errors import BadInput
+from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count, parse_positive_number
+from fieldcam.errors import InputError
 
 CROP_STEP = 32
 """Sides of crops are multiples of it, as the coarsest part of the network wants them."""
@@ -37,9 +37,9 @@ def main(argv: list[str] | None = None) -> int:
 
 def _train(options: argparse.Namespace) -> None:
     if options.pairs is None and options.data is None:
-        raise BadInput("There is nothing to learn from.", "Name a folder of pairs.")
+        raise InputError("There is nothing to learn from.", "Name a folder of pairs.")
     if options.crop % CROP_STEP:
-        raise BadInput(f"A crop of {options.crop} px is none: take a multiple of {CROP_STEP}.")
+        raise InputError(f"A crop of {options.crop} px is none: take a multiple of {CROP_STEP}.")
     start = None if str(options.start) == FRESH else options.start
     network = load_network(start)[0] if start else RaftStereo(SHIPPED)
     recipe = StereoRecipe(
@@ -70,7 +70,7 @@ def _train(options: argparse.Namespace) -> None:
 def _photographs(folder: Path) -> tuple[Path, ...]:
     found = tuple(path for path in label_files(folder) if decoded(path) is not None)
     if not found:
-        raise BadInput(f"No photograph can be read in {folder}.", "They lie in folders `images`.")
+        raise InputError(f"No photograph can be read in {folder}.", "They lie in folders `images`.")
     return found
 
 
@@ -83,18 +83,20 @@ def _parser() -> Parser:
     parser.add_argument("--out", type=Path, required=True, help="the folder that the run works in")
     parser.add_argument("--start", type=Path, default=WEIGHTS / "stereo.safetensors",
                         help=f"weights to begin with (those shipped); {FRESH}: none")  # fmt: skip
-    parser.add_argument("--minutes", type=positive_number, default=40.0,
+    parser.add_argument("--minutes", type=parse_positive_number, default=40.0,
                         help="longest time in all (%(default)g)")  # fmt: skip
-    parser.add_argument("--iterations", type=positive_count, default=4,
+    parser.add_argument("--iterations", type=parse_positive_count, default=4,
                         help="updates of the disparity (%(default)s)")  # fmt: skip
-    parser.add_argument("--rate", type=positive_number, default=2e-4, help="highest learning rate")
-    parser.add_argument("--seed", type=count, default=1)
-    parser.add_argument("--threads", type=positive_count, default=2)
+    parser.add_argument(
+        "--rate", type=parse_positive_number, default=2e-4, help="highest learning rate"
+    )
+    parser.add_argument("--seed", type=parse_count, default=1)
+    parser.add_argument("--threads", type=parse_positive_count, default=2)
     parser.add_argument("--bfloat16", action="store_true", help="faster where the CPU knows it")
     own = parser.add_argument_group("pairs of your own")
     own.add_argument("pairs", type=Path, nargs="?", help="their folder")
-    own.add_argument("--batch", type=positive_count, default=4, help="pairs in a step")
-    own.add_argument("--crop", type=positive_count, default=192, metavar="PX",
+    own.add_argument("--batch", type=parse_positive_count, default=4, help="pairs in a step")
+    own.add_argument("--crop", type=parse_positive_count, default=192, metavar="PX",
                      help="side of what is cut from them, at half their resolution")  # fmt: skip
     add_held_back(own, "pair")
     _add_all(parser.add_argument_group("all of a network"))
@@ -105,7 +107,9 @@ def _add_all(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--data", type=Path, help="rendered shards, with train/ and val/")
     group.add_argument("--drawn-share", type=float, default=0.5, help="share of drawn pairs")
     group.add_argument("--photographs", type=Path, help="their FOLDER/*/images become textures")
-    group.add_argument("--workers", type=count, default=1, help="processes that prepare batches")
+    group.add_argument(
+        "--workers", type=parse_count, default=1, help="processes that prepare batches"
+    )
 
 
 if __name__ == "__main__":

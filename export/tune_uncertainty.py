@@ -53,7 +53,7 @@ class Errors:
 def without_limits(parameters: SizingParameters) -> SizingParameters:
     """Sizes for all that has an outline and a depth; the outline's own sd comes out alone."""
     return replace(
-        parameters, uncertainty=OUTLINE_ALONE, max_sd_mm=np.inf, max_sd_share=np.inf,
+        parameters, uncertainty=OUTLINE_ALONE, max_sd_mm=np.inf, max_sd_fraction=np.inf,
         min_coverage=0.0, min_visible_fraction=0.0,
     )  # fmt: skip
 

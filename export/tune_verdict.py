@@ -21,13 +21,13 @@ from export.render_orchard import TUNING, pairs_in
 from export.rendered import PixelTruth, RenderedPair, read_truth
 from fieldcam.calibration.drift import (
     DRIFT_SIZE,
+    compute_excess_size_error,
+    compute_tag_size_error,
     row_disagreement_px,
-    size_off,
     tag_disparity_px,
-    tag_size_error,
 )
 from fieldcam.exchange.images import read_image
-from fieldcam.images.grey import as_grey
+from fieldcam.images.grey import as_gray
 from fieldcam.models import find_models
 from fieldcam.values import (
     FARTHEST_MM,
@@ -39,11 +39,16 @@ from fieldcam.values import (
     StereoPair,
 )
 from fieldcam.vision.judging import eyes, verdicts
-from fieldcam.vision.judging.eye_matches import match_eyes
-from fieldcam.vision.judging.quality import LIT, clipped_share, middle, white_level
-from fieldcam.vision.judging.sharpness import edge_blur_px, tag_blur_px
+from fieldcam.vision.judging.eye_matches import match_patches
+from fieldcam.vision.judging.quality import (
+    LIT,
+    get_central_region,
+    measure_clipped_fraction,
+    measure_white_level,
+)
+from fieldcam.vision.judging.sharpness import measure_edge_blur_px, measure_tag_blur_px
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.regions import around_tag
+from fieldcam.vision.regions import get_tag_region
 from fieldcam.vision.tags.detection import choose_tag, detect_tags
 from fieldcam.vision.tags.right_eye import find_in_right
 
@@ -81,7 +86,7 @@ BEYOND: dict[str, Callable[[float], bool]] = {
     "tag_size_off": lambda v: v > DRIFT_SIZE,
     "tag_disparity_px": lambda v: v < 0,
     "found_share": lambda v: v < eyes.MIN_FOUND,
-    "swapped_share": lambda v: v > eyes.SWAPPED_SHARE,
+    "swapped_share": lambda v: v > eyes.SWAPPED_FRACTION,
     "spots_rows_px": lambda v: v > eyes.BAD_DRIFT_ROWS_PX,
     "spots_spread_px": lambda v: v > eyes.MISPAIRED_SPREAD_PX,
     "nearer_is_farther_off": lambda v: v > 0.5,
@@ -174,34 +179,36 @@ def _on_right(edit: Callable[[ImageU8], ImageU8]) -> Edit:
 
 def measures(pair: StereoPair, calibration: Calibration, tag_id: int, fruit: BoolMask) -> Measures:
     """The verdict's measures, with the true fruit in place of the found one."""
-    left, right = as_grey(pair.left), as_grey(pair.right)
+    left, right = as_gray(pair.left), as_gray(pair.right)
     tag = choose_tag(detect_tags(left, calibration), tag_id, pair.size_px)
-    region = middle(*pair.size_px)
+    region = get_central_region(*pair.size_px)
     found: Measures = {"tag_read": float(tag is not None)}
     if tag is not None:
-        region = around_tag(tag, calibration, *pair.size_px)
-        found["tag_blur_px"] = tag_blur_px(left, tag) or np.nan
+        region = get_tag_region(tag, calibration, *pair.size_px)
+        found["tag_blur_px"] = measure_tag_blur_px(left, tag) or np.nan
         found["tag_range_mm"] = tag.range_mm or np.nan
         other = find_in_right(detect_tags, right, tag, calibration)
         found["right_tag_read"] = float(other is not None)
         if other is not None:
-            found["tag_size_off"] = size_off(tag_size_error((tag, other), calibration))
+            found["tag_size_off"] = compute_excess_size_error(
+                compute_tag_size_error((tag, other), calibration)
+            )
             found["tag_rows_px"] = row_disagreement_px((tag, other))
             found["tag_disparity_px"] = tag_disparity_px((tag, other))
-    matches = match_eyes(left, right, region)
+    matches = match_patches(left, right, region)
     around = left[region.slices]
     found |= {
         "fruit_brightness": float(np.median(left[fruit])),
-        "fruit_clipped": clipped_share(left[fruit]),
-        "white_level": white_level(around),
-        "around_clipped": clipped_share(around[around >= LIT]),
-        "right_white_ratio": white_level(right) / max(white_level(left), 1.0),
-        "edge_blur_px": edge_blur_px(around) or np.nan,
-        "found_share": matches.found_share,
-        "swapped_share": matches.swapped_share,
+        "fruit_clipped": measure_clipped_fraction(left[fruit]),
+        "white_level": measure_white_level(around),
+        "around_clipped": measure_clipped_fraction(around[around >= LIT]),
+        "right_white_ratio": measure_white_level(right) / max(measure_white_level(left), 1.0),
+        "edge_blur_px": measure_edge_blur_px(around) or np.nan,
+        "found_share": matches.matched_fraction,
+        "swapped_share": matches.swapped_fraction,
         "spots_rows_px": np.nan if matches.rows_px is None else abs(matches.rows_px),
         "spots_spread_px": np.nan if matches.rows_spread_px is None else matches.rows_spread_px,
-        "nearer_is_farther_off": float(matches.nearer_is_farther_off),
+        "nearer_is_farther_off": float(matches.has_vertical_parallax),
     }
     return found
 
@@ -209,15 +216,15 @@ def measures(pair: StereoPair, calibration: Calibration, tag_id: int, fruit: Boo
 def photograph_measures(folder: Path) -> Iterator[Measures]:
     """What one eye alone tells, from photographs of apples and of tags."""
     for path in sorted([*folder.glob("apples_green/images/*"), *folder.glob("apriltag/*/*.jpg")]):
-        grey = as_grey(read_image(path))
-        inside = grey[middle(grey.shape[1], grey.shape[0]).slices]
+        grey = as_gray(read_image(path))
+        inside = grey[get_central_region(grey.shape[1], grey.shape[0]).slices]
         yield {
-            "white_level": white_level(inside),
-            "around_clipped": clipped_share(inside[inside >= LIT]),
-            "edge_blur_px": edge_blur_px(inside) or np.nan,
+            "white_level": measure_white_level(inside),
+            "around_clipped": measure_clipped_fraction(inside[inside >= LIT]),
+            "edge_blur_px": measure_edge_blur_px(inside) or np.nan,
         }
         for tag in detect_tags(grey):
-            yield {"tag_blur_px": tag_blur_px(grey, tag) or np.nan}
+            yield {"tag_blur_px": measure_tag_blur_px(grey, tag) or np.nan}
 
 
 def load_good(folder: Path) -> GoodPair:
@@ -234,7 +241,7 @@ def load_good(folder: Path) -> GoodPair:
 
 def size_errors_mm(pipeline: Pipeline, good: GoodPair, pair: StereoPair) -> list[float]:
     """Errors of the well visible fruitlets' sizes; NaN where there is none."""
-    reading = pipeline.analyse(pair, good.calibration, Expectation(good.tag_id))
+    reading = pipeline.analyze(pair, good.calibration, Expectation(good.tag_id))
     sized = [(f.center_px, f.diameter_mm) for f in reading.fruitlets if f.diameter_mm is not None]
     errors = []
     for center, diameter_mm in good.diameters_mm.items():

@@ -14,7 +14,7 @@ from datetime import date
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from fieldcam.errors import BadInput, FieldcamError
+from fieldcam.errors import FieldcamError, InputError
 
 if TYPE_CHECKING:
     from fieldcam.api import (
@@ -35,12 +35,12 @@ os.environ["ORT_DISABLE_TELEMETRY"] = "1"
 
 __version__ = "0.1.0"
 __all__ = [
-    "BadInput",
     "Block",
     "Calipers",
     "DataFolder",
     "FieldcamError",
     "Forecast",
+    "InputError",
     "Recommendation",
     "SizeResult",
     "open",

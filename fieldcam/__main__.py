@@ -1,8 +1,8 @@
 """`python -m fieldcam` is the `fieldcam` command."""
 
-from fieldcam.safe_path import leave_working_folder
+from fieldcam.safe_path import remove_cwd_from_path
 
-leave_working_folder()
+remove_cwd_from_path()
 
 from fieldcam.cli import entry_point  # noqa: E402 (nothing else may be imported before)
 

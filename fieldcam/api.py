@@ -21,18 +21,18 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 import numpy as np
 
-from fieldcam.errors import BadInput, PairMismatch
+from fieldcam.errors import InputError, PairMismatchError
 from fieldcam.growth.places import Association
 from fieldcam.growth.size_rule import SizeRule
 from fieldcam.models import Models, find_models, verify_model
 from fieldcam.values import (
+    FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
     TAG_SIZE_MM,
-    UNTAGGED_FROM,
+    AnalysisResult,
     BlankMeaning,
     BlockSummary,
     Calibration,
-    ClusterReading,
     Expectation,
     Fruitlet,
     ImageU8,
@@ -64,7 +64,7 @@ _loaded_pipeline: list[tuple[Models, Pipeline]] = []
 class SizeResult:
     """The fruitlets of one stereo pair, and whether the pair is good enough to keep."""
 
-    analysis: ClusterReading
+    analysis: AnalysisResult
     """The complete internal result, with masks and disparity. Its fields may change."""
     image: ImageU8
     """(H, W, 3) uint8 RGB: the rectified left image, which all pixel coordinates refer to."""
@@ -86,9 +86,9 @@ class SizeResult:
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam size --json` prints."""
-        from fieldcam.report.documents.reading_report import reading_report
+        from fieldcam.report.documents.reading_report import result_document
 
-        return _to_plain(reading_report(self.analysis))
+        return _to_plain(result_document(self.analysis))
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet, with the pair's tag and verdict, for a data frame."""
@@ -159,7 +159,7 @@ def size(
         The result, whatever its verdict. Check `verdict.status` before using the sizes.
 
     Raises:
-        BadInput: If an argument, an image, the calibration or a network cannot be used.
+        InputError: If an argument, an image, the calibration or a network cannot be used.
 
     Examples:
         >>> import fieldcam
@@ -171,12 +171,12 @@ def size(
         >>> result.overlay().dtype
         dtype('uint8')
     """
-    from fieldcam.store.folder import data_path_if_any
+    from fieldcam.store.folder import find_data_path
 
     if untagged and tag is not None:
-        raise BadInput("tag and untagged cannot be used together.", "Pass only one of them.")
+        raise InputError("tag and untagged cannot be used together.", "Pass only one of them.")
     expectation = Expectation(
-        UNTAGGED_FROM if untagged else _check_count("tag", tag, HIGHEST_TAG_ID),
+        FIRST_UNTAGGED_ID if untagged else _check_count("tag", tag, HIGHEST_TAG_ID),
         _check_count("expect", expect),
     )
     settings = Settings(
@@ -187,11 +187,11 @@ def size(
     )
     pair, camera = _load_pair(left, right, _check_path("calibration", calibration), rectify)
     networks = find_models(
-        data_path_if_any(None if data is None else _check_path("data", data)),
+        find_data_path(None if data is None else _check_path("data", data)),
         named=None if models is None else _check_path("models", models),
     )
-    analysis = _load_pipeline(networks).analyse(pair, camera, expectation, settings)
-    return SizeResult(analysis, pair.left, networks.honesty)
+    analysis = _load_pipeline(networks).analyze(pair, camera, expectation, settings)
+    return SizeResult(analysis, pair.left, networks.notice)
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,13 +233,13 @@ class Forecast:
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam growth --json` prints."""
-        from fieldcam.growth.outlook import Outlook
-        from fieldcam.report.documents.growth_report import growth_report, untagged_report
+        from fieldcam.growth.outlook import GrowthReport
+        from fieldcam.report.documents.growth_report import growth_document, untagged_document
 
         report, notes = self.details.report, self.details.notes
-        if isinstance(report, Outlook):
-            return _to_plain(growth_report(report, notes, self.details.trees))
-        return _to_plain(untagged_report(report, notes))
+        if isinstance(report, GrowthReport):
+            return _to_plain(growth_document(report, notes, self.details.trees))
+        return _to_plain(untagged_document(report, notes))
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet for a data frame; an untagged block has none.
@@ -252,14 +252,16 @@ class Forecast:
 
     def to_html(self) -> str:
         """Return the printable page of `fieldcam growth --report`; it needs the `report` extra."""
-        from fieldcam.growth.outlook import Outlook
-        from fieldcam.report.growth_page import growth_page
-        from fieldcam.report.untagged_page import untagged_page
+        from fieldcam.growth.outlook import GrowthReport
+        from fieldcam.report.growth_page import render_growth_page
+        from fieldcam.report.untagged_page import render_untagged_page
 
         each = self.details
-        if isinstance(each.report, Outlook):
-            return growth_page(each.report, each.notes, each.thumbnails, each.simulated, each.trees)
-        return untagged_page(each.report, each.notes, each.simulated)
+        if isinstance(each.report, GrowthReport):
+            return render_growth_page(
+                each.report, each.notes, each.thumbnails, each.simulated, each.trees
+            )
+        return render_untagged_page(each.report, each.notes, each.simulated)
 
     def __repr__(self) -> str:
         from fieldcam.report.growth_text import format_percent
@@ -333,7 +335,7 @@ class Calipers:
             price: The value of one apple at harvest.
 
         Raises:
-            BadInput: If an argument is invalid, or no fruitlet has a size on both visits.
+            InputError: If an argument is invalid, or no fruitlet has a size on both visits.
 
         Examples:
             >>> import fieldcam
@@ -345,9 +347,9 @@ class Calipers:
             'thin_again'
         """
         from fieldcam.growth.crop import CropPlan, trunk_cm2
-        from fieldcam.growth.outlook import table_outlook
+        from fieldcam.growth.outlook import compute_table_report
         from fieldcam.session.over_days.stored_forecast import BlockForecast
-        from fieldcam.session.set_up.trunks import checked_load
+        from fieldcam.session.set_up.trunks import check_load
 
         bloom = _check_optional("bloom_clusters", bloom_clusters)
         fruit, density = _check_optional("target", target), _check_optional("per_cm2", per_cm2)
@@ -356,15 +358,15 @@ class Calipers:
         area_cm2 = None if girth_mm is None else trunk_cm2(girth_mm)
         if density is not None:
             if area_cm2 is None:
-                raise BadInput(
+                raise InputError(
                     "A target per cm\N{SUPERSCRIPT TWO} needs the trunk size.",
                     "Pass --trunk, or trunk_girth_mm in Python.",
                 )
-            fruit = fruit or checked_load(density) * area_cm2
+            fruit = fruit or check_load(density) * area_cm2
         plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2, value)
         sprays = [SprayRecord(day) for day in _check_days("sprayed", sprayed)]
         table, between = self._table, _check_interval(start, end)
-        report = table_outlook(
+        report = compute_table_report(
             table.record, table.alternatives, table.cells, between, plan, sprays, date.today()
         )
         return Forecast(BlockForecast(report, table.notes))
@@ -390,7 +392,7 @@ def read_calipers(
         dates: The dates of the visits, if the table only numbers them.
 
     Raises:
-        BadInput: If the file cannot be used. The message lists every problem with its cell.
+        InputError: If the file cannot be used. The message lists every problem with its cell.
 
     Examples:
         >>> import fieldcam
@@ -430,13 +432,13 @@ class Block:
         that count, keep the rows with `decision == "accept"` and `in_target`. docs/tables.md
         describes the columns.
         """
-        from fieldcam.exchange.block_tables import READING_COLUMNS
-        from fieldcam.session.over_days.exported import captures_of, table_rows
+        from fieldcam.exchange.block_tables import FRUITLET_COLUMNS
+        from fieldcam.session.over_days.exported import iter_fruitlet_rows, list_block_captures
 
         database = self._folder.store.database
-        captures = captures_of(database, self._summary.id)
-        rows = table_rows(database, self._summary, captures, lambda capture, form: {})
-        return [_to_plain({name: row.get(name) for name in READING_COLUMNS}) for row in rows]
+        captures = list_block_captures(database, self._summary.id)
+        rows = iter_fruitlet_rows(database, self._summary, captures, lambda capture, form: {})
+        return [_to_plain({name: row.get(name) for name in FRUITLET_COLUMNS}) for row in rows]
 
     def forecast(
         self,
@@ -462,7 +464,7 @@ class Block:
                 same items while it shows progress.
 
         Raises:
-            BadInput: If an argument is invalid, or no fruitlet has a size on both visits.
+            InputError: If an argument is invalid, or no fruitlet has a size on both visits.
         """
         from fieldcam.session.over_days.stored_forecast import forecast_stored_block
 
@@ -492,21 +494,21 @@ class DataFolder:
     def store(self) -> ReadOnlyStore:
         """The internal store. Its interface may change."""
         if self._store is None:
-            raise BadInput(f"{self.path} has been closed.", "Use it inside the `with` block.")
+            raise InputError(f"{self.path} has been closed.", "Use it inside the `with` block.")
         return self._store
 
     @property
     def blocks(self) -> tuple[Block, ...]:
         """All blocks in the folder."""
-        from fieldcam.store.queries.blocks import blocks
+        from fieldcam.store.queries.blocks import list_blocks
 
-        return tuple(Block(self, each) for each in blocks(self.store.database))
+        return tuple(Block(self, each) for each in list_blocks(self.store.database))
 
     def block(self, name: str | None = None) -> Block:
         """Return the block with this name, or by default the newest one with two visits.
 
         Raises:
-            BadInput: If no block, or more than one, has the name.
+            InputError: If no block, or more than one, has the name.
         """
         from fieldcam.store.queries.blocks import choose_block
 
@@ -547,10 +549,10 @@ def open(path: StrPath | None = None) -> DataFolder:
         (<Block 'Hollow'>,)
         <Forecast on_target, set 31%, 110 fruit/tree>
     """
-    from fieldcam.store.folder import data_path
+    from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.read_only import open_read_only
 
-    folder = data_path(None if path is None else _check_path("path", path))
+    folder = resolve_data_path(None if path is None else _check_path("path", path))
     return DataFolder(folder, open_read_only(folder))
 
 
@@ -560,8 +562,8 @@ def _load_pair(
     """Return the rectified pair and its camera."""
     from fieldcam.calibration.formats.readers import load_rectified, load_stereo_rig
     from fieldcam.calibration.rectification import Rectifier
-    from fieldcam.exchange.holes import torn_eyes
-    from fieldcam.exchange.images import check_against
+    from fieldcam.exchange.holes import find_incomplete_sides
+    from fieldcam.exchange.images import check_matches_calibration
 
     sides = {"left": _load_image("left", left), "right": _load_image("right", right)}
     (_, left_image), (_, right_image) = sides.values()
@@ -569,13 +571,15 @@ def _load_pair(
         sizes = [
             f"{path.name} is {image.shape[1]} x {image.shape[0]}" for path, image in sides.values()
         ]
-        raise PairMismatch(f"{' and '.join(sizes)} pixels.", "Pass the two images of one capture.")
-    pair = StereoPair(left_image, right_image, torn_eyes(sides))
+        raise PairMismatchError(
+            f"{' and '.join(sizes)} pixels.", "Pass the two images of one capture."
+        )
+    pair = StereoPair(left_image, right_image, find_incomplete_sides(sides))
     if rectify:
         rig = load_stereo_rig(calibration, pair.size_px)
         return Rectifier(rig).rectify(pair), rig.rectified
     camera = load_rectified(calibration, pair.size_px)
-    check_against(camera, pair.left)
+    check_matches_calibration(camera, pair.left)
     return pair, camera
 
 
@@ -589,7 +593,7 @@ def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
         return path, read_image(path)
     is_image = source.size > 0 and (source.ndim == 2 or source.shape[2:] == (3,))
     if source.dtype != np.uint8 or not is_image:
-        raise BadInput(
+        raise InputError(
             f"{name} has shape {source.shape} and dtype {source.dtype}.",
             "Pass a uint8 array that is (H, W, 3) RGB or (H, W) gray.",
         )
@@ -619,7 +623,7 @@ def _to_plain(document: Mapping[str, object]) -> Record:
 
 def _check_path(name: str, value: object, expected: str = "a path") -> Path:
     if not isinstance(value, str | os.PathLike) or "\0" in str(value):
-        raise BadInput(f"{name} must be {expected}, not {type(value).__name__}.")
+        raise InputError(f"{name} must be {expected}, not {type(value).__name__}.")
     return Path(value)
 
 
@@ -627,7 +631,7 @@ def _check_choice(name: str, value: object, choices: type[Choice]) -> Choice:
     for choice in choices:
         if isinstance(value, str) and value == choice:
             return choice
-    raise BadInput(f"{name} must be one of {[each.value for each in choices]}, not {value!r}.")
+    raise InputError(f"{name} must be one of {[each.value for each in choices]}, not {value!r}.")
 
 
 def _check_count(name: str, value: object, highest: float = math.inf) -> int | None:
@@ -635,13 +639,13 @@ def _check_count(name: str, value: object, highest: float = math.inf) -> int | N
         return None
     if isinstance(value, bool) or not isinstance(value, Integral) or not 0 <= int(value) <= highest:
         limit = "or more" if highest == math.inf else f"to {highest}"
-        raise BadInput(f"{name} must be a whole number, 0 {limit}, not {value!r}.")
+        raise InputError(f"{name} must be a whole number, 0 {limit}, not {value!r}.")
     return int(value)
 
 
 def _check_positive(name: str, value: object) -> float:
     if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) < math.inf:
-        raise BadInput(f"{name} must be a positive number, not {value!r}.")
+        raise InputError(f"{name} must be a positive number, not {value!r}.")
     return float(value)
 
 
@@ -655,7 +659,7 @@ def _check_day(name: str, value: object) -> date:
     try:
         return date.fromisoformat(str(value))
     except ValueError:
-        raise BadInput(f'{name} must be a date such as "2026-05-21", not {value!r}.') from None
+        raise InputError(f'{name} must be a date such as "2026-05-21", not {value!r}.') from None
 
 
 def _check_days(name: str, values: object) -> Sequence[date]:

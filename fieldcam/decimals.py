@@ -3,25 +3,27 @@
 import math
 import re
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 _THOUSANDS = re.compile(r"[1-9]\d{0,2}(,\d{3})+", re.ASCII)
 
 
-def decimal(text: str) -> float:
+def parse_decimal(text: str) -> float:
     """Parse a number with a decimal point or a decimal comma.
 
     Raises:
         InputError: If the text is not a number, or its comma could be a thousands separator.
     """
-    written = text.strip()
-    if _THOUSANDS.fullmatch(written):
-        without = written.replace(",", "")
-        raise BadInput(f"{written} could mean {without} or a decimal. Write it without the comma.")
+    stripped = text.strip()
+    if _THOUSANDS.fullmatch(stripped):
+        without = stripped.replace(",", "")
+        raise InputError(
+            f"{stripped} could mean {without} or a decimal. Write it without the comma."
+        )
     try:
-        found = float(written.replace(",", "."))
+        value = float(stripped.replace(",", "."))
     except ValueError:
-        found = math.nan
-    if math.isnan(found):
-        raise BadInput(f"{written or 'An empty value'} is not a number.")
-    return found
+        value = math.nan
+    if math.isnan(value):
+        raise InputError(f"{stripped or 'An empty value'} is not a number.")
+    return value

@@ -25,10 +25,10 @@ class ExitCode(IntEnum):
     DEVICE = 3, "The camera or another device failed."
     STORAGE = 4, "The data folder cannot be read or written, or is corrupted."
     REMOTE = 5, "The remote is unreachable or refused the transfer."
-    DEFECT = 70, "An internal error occurred in fieldcam."
+    INTERNAL = 70, "An internal error occurred in fieldcam."
 
 
-OF_SIGNALS = 128
+SIGNAL_EXIT_BASE = 128
 """By shell convention, a program killed by a signal exits with this plus the signal number."""
 
 
@@ -46,43 +46,43 @@ class FieldcamError(Exception):
         return f"{self.message} {self.hint}".rstrip()
 
 
-class BadInput(FieldcamError):
+class InputError(FieldcamError):
     """A value, file or folder supplied by the user is invalid."""
 
 
-class ImageUnreadable(BadInput):
+class ImageReadError(InputError):
     """An image is missing, empty, truncated, or not 8-bit."""
 
 
-class ImageElsewhere(ImageUnreadable):
+class ImageOffloadedError(ImageReadError):
     """An image was offloaded because an office and another disk hold copies."""
 
 
-class PairMismatch(BadInput):
+class PairMismatchError(InputError):
     """The left and right images do not match each other or the calibration."""
 
 
-class CalibrationInvalid(BadInput):
+class CalibrationError(InputError):
     """A calibration file cannot be read, or describes an impossible camera."""
 
 
-class ReadingInvalid(BadInput):
+class InvalidResultError(InputError):
     """A stored result cannot be decoded or was written by a newer version."""
 
 
-class ModelMissing(BadInput):
+class ModelError(InputError):
     """A model file is missing or does not match its manifest."""
 
 
-class FeatureFileInvalid(BadInput):
+class FeatureFileError(InputError):
     """A camera's GenICam XML feature file is invalid."""
 
 
-class CameraSettingsInvalid(BadInput):
+class CameraSettingsError(InputError):
     """The camera settings file is invalid."""
 
 
-class ExtraMissing(BadInput):
+class MissingExtraError(InputError):
     """An optional dependency is not installed."""
 
 
@@ -92,68 +92,68 @@ class DeviceError(FieldcamError):
     exit_code = ExitCode.DEVICE
 
 
-class CameraUnplugged(DeviceError):
+class CameraUnpluggedError(DeviceError):
     """No camera was found."""
 
 
-class CameraPowerLost(CameraUnplugged):
+class CameraPowerError(CameraUnpluggedError):
     """The camera disconnected when its flash fired."""
 
 
-class CameraBusy(DeviceError):
+class CameraBusyError(DeviceError):
     """Another program or a kernel driver is using the camera."""
 
 
-class CameraForbidden(DeviceError):
+class CameraPermissionError(DeviceError):
     """Access to the camera was denied because a udev rule is missing."""
 
 
-class CameraSilent(DeviceError):
+class CameraUnresponsiveError(DeviceError):
     """The camera is connected but does not respond. Reconnecting it may help."""
 
 
-class CameraRefused(DeviceError):
+class CameraRefusedError(DeviceError):
     """The camera rejected a request."""
 
-    def __init__(self, message: str, hint: str = "", why: str = "") -> None:
+    def __init__(self, message: str, hint: str = "", reason: str = "") -> None:
         """Store the camera's own `reason`, which is empty if it gave none."""
         super().__init__(message, hint)
-        self.why = why
+        self.reason = reason
 
 
-class CameraUnsupported(DeviceError):
+class UnsupportedCameraError(DeviceError):
     """The camera reports properties or image formats that fieldcam does not support."""
 
 
-class UsbMemoryShort(DeviceError):
+class UsbMemoryError(DeviceError):
     """The kernel's memory limit for USB transfers is too low."""
 
 
-class UsbLibraryMissing(DeviceError):
+class UsbLibraryError(DeviceError):
     """Neither the system's libusb nor the bundled copy could be loaded."""
 
 
-class CaptureTimeout(DeviceError):
+class CaptureTimeoutError(DeviceError):
     """The camera did not deliver a pair in time."""
 
 
-class FrameIncomplete(DeviceError):
+class IncompleteFrameError(DeviceError):
     """A corrupted or incomplete frame was dropped. A retake may help."""
 
 
-class FlashMissing(DeviceError):
+class FlashError(DeviceError):
     """The image shows only daylight because the flash did not fire."""
 
 
-class FeatureMissing(DeviceError):
+class MissingFeatureError(DeviceError):
     """The camera lacks a feature, or the feature has a different type."""
 
 
-class FeatureRefused(DeviceError):
+class FeatureAccessError(DeviceError):
     """A feature cannot currently be read, set or executed as requested."""
 
 
-class ReceiverTrouble(DeviceError):
+class GpsError(DeviceError):
     """A GPS receiver sent invalid data."""
 
 
@@ -163,51 +163,51 @@ class StorageError(FieldcamError):
     exit_code = ExitCode.STORAGE
 
 
-class StorageFull(StorageError):
+class StorageFullError(StorageError):
     """There is not enough disk space to save a capture."""
 
 
-class TargetFull(StorageFull):
+class TargetFullError(StorageFullError):
     """There is not enough disk space at the destination of a copy."""
 
 
-class OutputLost(StorageError):
+class OutputError(StorageError):
     """A command's output could not be written."""
 
 
-class StorageBusy(StorageError):
+class StorageBusyError(StorageError):
     """Another program has locked the database."""
 
 
-WHAT_RECOVERING_DOES = (
+RECOVERY_EXPLANATION = (
     "Recovery keeps the current database under another name, copies everything that is"
     " readable, and rebuilds records from the photos. Nothing is written until then."
 )
 """The explanation shown when the operator is asked whether to recover."""
 
 
-class StorageDamaged(StorageError):
+class CorruptDatabaseError(StorageError):
     """The database file has corrupted pages."""
 
 
-class RowsLost(StorageError):
+class MissingRowsError(StorageError):
     """A data folder contains images that are not in its database."""
 
 
-class ImagesLost(StorageError):
+class MissingImagesError(StorageError):
     """A database refers to images that are missing from its data folder."""
 
 
-class ReadingDamaged(StorageError):
+class CorruptResultError(StorageError):
     """A stored result is corrupted. Its capture can be analyzed again."""
 
-    def __init__(self, message: str, hint: str = "", reading: str = "") -> None:
+    def __init__(self, message: str, hint: str = "", result_id: str = "") -> None:
         """Store the ID of the result's row, which is empty if it is not from the database."""
         super().__init__(message, hint)
-        self.reading = reading
+        self.result_id = result_id
 
 
-class DatabaseTooNew(StorageError):
+class DatabaseVersionError(StorageError):
     """The database was written by a newer version of fieldcam."""
 
 
@@ -217,46 +217,46 @@ class RemoteError(FieldcamError):
     exit_code = ExitCode.REMOTE
 
 
-class RemoteUnreachable(RemoteError):
+class RemoteUnreachableError(RemoteError):
     """The remote does not respond."""
 
 
 class InternalError(FieldcamError):
     """An unexpected exception in a background thread; its traceback is in the log file."""
 
-    exit_code = ExitCode.DEFECT
+    exit_code = ExitCode.INTERNAL
 
 
-class AnalysisFailed(FieldcamError):
+class AnalysisError(FieldcamError):
     """The worker failed to analyze a valid saved pair. The capture is kept."""
 
-    exit_code = ExitCode.DEFECT
+    exit_code = ExitCode.INTERNAL
 
 
-class AnalysisTimeout(AnalysisFailed):
+class AnalysisTimeoutError(AnalysisError):
     """The worker did not respond in time."""
 
 
-class AnalysisOff(AnalysisFailed):
+class WorkerStoppedError(AnalysisError):
     """The worker was closed, or crashed too often to be restarted automatically."""
 
 
-class ScreenLost(FieldcamError):
+class UiKilledError(FieldcamError):
     """The UI process was killed by another process or by the system."""
 
     def __init__(self, message: str, hint: str = "", number: int = 9) -> None:
         """Derive the exit code from the signal `number`, which defaults to SIGKILL."""
         super().__init__(message, hint)
-        self.exit_code = OF_SIGNALS + number
+        self.exit_code = SIGNAL_EXIT_BASE + number
 
 
-class ScreenCrashed(FieldcamError):
+class UiCrashedError(FieldcamError):
     """The UI process crashed in native code."""
 
-    exit_code = ExitCode.DEFECT
+    exit_code = ExitCode.INTERNAL
 
 
-class Stopped(KeyboardInterrupt):
+class SignalInterrupt(KeyboardInterrupt):
     """A signal stopped the program, which shut down cleanly."""
 
     def __init__(self, number: int) -> None:

@@ -16,17 +16,17 @@ from types import MappingProxyType
 from typing import Any
 
 from fieldcam.disk.durable import write_durably
-from fieldcam.errors import BadInput, ModelMissing
-from fieldcam.processor import BYTES_ARE_FAST, processor_class
+from fieldcam.errors import InputError, ModelError
+from fieldcam.processor import FAST_INT8_CPU_CLASSES, detect_cpu_class
 
 MANIFEST_NAME = "manifest.json"
 MANIFEST_SCHEMA = 1
-SHIPPED_FOLDER = Path(__file__).parent / "models_onnx"
+BUNDLED_FOLDER = Path(__file__).parent / "models_onnx"
 PRECISION_VARIABLE = "FIELDCAM_PRECISION"
-SHIPPED_NETWORKS = (
+BUNDLED_NETWORKS_NOTICE = (
     "The bundled networks were trained on daylight photos with synthetic masks and flash."
 )
-OWN_NETWORKS = "Sizes come from custom networks."
+CUSTOM_NETWORKS_NOTICE = "Sizes come from custom networks."
 
 
 class NetworkRole(StrEnum):
@@ -45,7 +45,7 @@ class Precision(StrEnum):
     @property
     def folder(self) -> Path:
         """The folder of the bundled networks with this precision."""
-        return SHIPPED_FOLDER if self is Precision.FLOAT32 else SHIPPED_FOLDER / self
+        return BUNDLED_FOLDER if self is Precision.FLOAT32 else BUNDLED_FOLDER / self
 
 
 class Origin(StrEnum):
@@ -64,7 +64,7 @@ class ModelFile:
     sha256: str
     """The file's SHA-256 in lowercase hexadecimal."""
     origin: Origin
-    facts: Mapping[str, Any]
+    metadata: Mapping[str, Any]
     """The whole manifest entry, including the training setup, seeds, data and measured accuracy."""
 
 
@@ -139,10 +139,10 @@ class Models:
         return {str(model.role): model.sha256 for model in self.files}
 
     @property
-    def honesty(self) -> str:
+    def notice(self) -> str:
         """The notice about these networks that screens and reports show."""
         shipped = any(model.origin is Origin.SHIPPED for model in self.files)
-        return SHIPPED_NETWORKS if shipped else OWN_NETWORKS
+        return BUNDLED_NETWORKS_NOTICE if shipped else CUSTOM_NETWORKS_NOTICE
 
 
 def models_folder(data: Path) -> Path:
@@ -150,38 +150,38 @@ def models_folder(data: Path) -> Path:
     return data / "models"
 
 
-def chosen_precision() -> Precision:
+def select_precision() -> Precision:
     """Return the precision set in the environment, or else the fastest one on this CPU."""
     if (named := os.environ.get(PRECISION_VARIABLE, "")) in tuple(Precision):
         return Precision(named)
-    return Precision.INT8 if processor_class() in BYTES_ARE_FAST else Precision.FLOAT32
+    return Precision.INT8 if detect_cpu_class() in FAST_INT8_CPU_CLASSES else Precision.FLOAT32
 
 
 def find_models(
     data: Path | None = None, shipped: Path | None = None, named: Path | None = None
 ) -> Models:
     """Find the networks, preferring the `named` folder, then custom, then bundled ones."""
-    entries = {} if named is None else _named_entries(named)
+    entries = {} if named is None else _load_model_folder(named)
     if data is not None and (models_folder(data) / MANIFEST_NAME).exists():
-        entries = _entries(models_folder(data), Origin.USER) | entries
+        entries = _load_entries(models_folder(data), Origin.USER) | entries
     if len(entries) < len(NetworkRole):
-        entries = _entries(shipped or chosen_precision().folder, Origin.SHIPPED) | entries
+        entries = _load_entries(shipped or select_precision().folder, Origin.SHIPPED) | entries
     for role in NetworkRole:
         if role not in entries:
-            raise ModelMissing(
+            raise ModelError(
                 f"No {role} network is installed.",
                 "Reinstall fieldcam, or run `fieldcam models add`.",
             )
     return Models(
-        _segmentation(entries[NetworkRole.SEGMENTATION]),
-        _stereo(entries[NetworkRole.STEREO]),
+        _parse_segmentation(entries[NetworkRole.SEGMENTATION]),
+        _parse_stereo(entries[NetworkRole.STEREO]),
     )
 
 
 def verify_model(model: ModelFile) -> None:
     """Raise ModelError unless the file's SHA-256 matches its manifest."""
-    if _sha256(model.path) != model.sha256:
-        raise ModelMissing(
+    if _hash_file(model.path) != model.sha256:
+        raise ModelError(
             f"The SHA-256 of {model.path} does not match the {model.role} network in its manifest.",
             "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
         )
@@ -196,30 +196,30 @@ def add_model(
     `<source>.json` that the export tools write. Without a sidecar, they are copied from the network
     that it replaces.
     """
-    added, content = described(role, source, data, shipped), _read(source)
+    added, content = describe_model(role, source, data, shipped), _read(source)
     folder = models_folder(data)
     write_durably(added.path, content)
-    manifest = _manifest(folder) if (folder / MANIFEST_NAME).exists() else {}
-    manifest |= {"schema": MANIFEST_SCHEMA, str(role): dict(added.facts)}
+    manifest = _read_manifest(folder) if (folder / MANIFEST_NAME).exists() else {}
+    manifest |= {"schema": MANIFEST_SCHEMA, str(role): dict(added.metadata)}
     write_durably(folder / MANIFEST_NAME, json.dumps(manifest, indent=2).encode() + b"\n")
     return added
 
 
-def described(
+def describe_model(
     role: NetworkRole, source: Path, data: Path, shipped: Path | None = None
 ) -> SegmentationModel | StereoModel:
     """Return the entry that `add_model` would create, without writing anything."""
     if not _read(source):
-        raise BadInput(f"{source} is empty.", "Specify an ONNX file.")
-    digest = _sha256(source)
+        raise InputError(f"{source} is empty.", "Specify an ONNX file.")
+    digest = _hash_file(source)
     target = models_folder(data) / f"{role}-{digest[:12]}.onnx"
-    facts = _sidecar(source) or _settings_of_replaced(role, data, shipped)
-    facts |= {"file": target.name, "sha256": digest, "added_from": source.name}
-    model = ModelFile(role, target, digest, Origin.USER, MappingProxyType(facts))
-    return _segmentation(model) if role is NetworkRole.SEGMENTATION else _stereo(model)
+    metadata = _read_sidecar(source) or _inherit_settings(role, data, shipped)
+    metadata |= {"file": target.name, "sha256": digest, "added_from": source.name}
+    model = ModelFile(role, target, digest, Origin.USER, MappingProxyType(metadata))
+    return _parse_segmentation(model) if role is NetworkRole.SEGMENTATION else _parse_stereo(model)
 
 
-def _settings_of_replaced(role: NetworkRole, data: Path, shipped: Path | None) -> dict[str, Any]:
+def _inherit_settings(role: NetworkRole, data: Path, shipped: Path | None) -> dict[str, Any]:
     replaced = find_models(data, shipped)
     if role is NetworkRole.SEGMENTATION:
         return {"score_threshold": replaced.segmentation.score_threshold}
@@ -227,30 +227,30 @@ def _settings_of_replaced(role: NetworkRole, data: Path, shipped: Path | None) -
     return {"search_px": stereo.search_px, "multiple": stereo.multiple, "scale": stereo.scale}
 
 
-def description_of(source: Path) -> Path:
+def get_sidecar_path(source: Path) -> Path:
     """Return the path of the JSON sidecar that holds a network's parameters."""
     return source.with_name(f"{source.name}.json")
 
 
-def _sidecar(source: Path) -> dict[str, Any] | None:
-    path = description_of(source)
+def _read_sidecar(source: Path) -> dict[str, Any] | None:
+    path = get_sidecar_path(source)
     if not path.exists():
         return None
     try:
-        facts = json.loads(path.read_bytes())
+        metadata = json.loads(path.read_bytes())
     except (OSError, ValueError) as error:
-        raise BadInput(f"Cannot read {path} as JSON: {error}.") from error
-    if not isinstance(facts, dict):
-        raise BadInput(f"{path} must contain one JSON object.")
-    return facts
+        raise InputError(f"Cannot read {path} as JSON: {error}.") from error
+    if not isinstance(metadata, dict):
+        raise InputError(f"{path} must contain one JSON object.")
+    return metadata
 
 
-def _named_entries(folder: Path) -> dict[NetworkRole, ModelFile]:
+def _load_model_folder(folder: Path) -> dict[NetworkRole, ModelFile]:
     shipped = folder in [precision.folder for precision in Precision]
     origin = Origin.SHIPPED if shipped else Origin.USER
-    found = _entries(folder, origin) if (folder / MANIFEST_NAME).is_file() else {}
+    found = _load_entries(folder, origin) if (folder / MANIFEST_NAME).is_file() else {}
     if not found:
-        raise BadInput(
+        raise InputError(
             f"{folder} contains no networks: a model folder needs a {MANIFEST_NAME} that"
             " lists them.",
             "`fieldcam --data NEW models add` creates one in NEW/models.",
@@ -258,100 +258,105 @@ def _named_entries(folder: Path) -> dict[NetworkRole, ModelFile]:
     return found
 
 
-def _entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
-    manifest = _manifest(folder)
+def _load_entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
+    manifest = _read_manifest(folder)
     return {
-        role: _entry(folder, role, manifest[role], origin)
+        role: _parse_entry(folder, role, manifest[role], origin)
         for role in NetworkRole
         if role in manifest
     }
 
 
-def _entry(folder: Path, role: NetworkRole, facts: object, origin: Origin) -> ModelFile:
-    if not isinstance(facts, dict):
-        raise ModelMissing(f"The manifest in {folder} has no valid entry for {role}.")
-    name, digest = facts.get("file"), facts.get("sha256")
+def _parse_entry(folder: Path, role: NetworkRole, metadata: object, origin: Origin) -> ModelFile:
+    if not isinstance(metadata, dict):
+        raise ModelError(f"The manifest in {folder} has no valid entry for {role}.")
+    name, digest = metadata.get("file"), metadata.get("sha256")
     if not isinstance(name, str) or not isinstance(digest, str) or Path(name).name != name:
-        raise ModelMissing(f"The manifest in {folder} lacks the name or hash of the {role} file.")
-    return ModelFile(role, folder / name, digest.lower(), origin, MappingProxyType(facts))
+        raise ModelError(f"The manifest in {folder} lacks the name or hash of the {role} file.")
+    return ModelFile(role, folder / name, digest.lower(), origin, MappingProxyType(metadata))
 
 
-def _manifest(folder: Path) -> dict[str, Any]:
+def _read_manifest(folder: Path) -> dict[str, Any]:
     path = folder / MANIFEST_NAME
     try:
         manifest = json.loads(path.read_bytes())
     except OSError as error:
-        raise ModelMissing(
+        raise ModelError(
             f"Cannot read the model manifest {path}: {error.strerror}.",
             "Reinstall fieldcam.",
         ) from error
     except ValueError as error:
-        raise ModelMissing(
+        raise ModelError(
             f"The model manifest {path} is corrupted: {error}.",
             "Reinstall fieldcam or, for custom networks, remove that folder and add them again.",
         ) from error
     if not isinstance(manifest, dict) or manifest.get("schema") != MANIFEST_SCHEMA:
-        raise ModelMissing(f"The model manifest {path} has an unsupported version.")
+        raise ModelError(f"The model manifest {path} has an unsupported version.")
     return manifest
 
 
-def _segmentation(model: ModelFile) -> SegmentationModel:
-    threshold = _number(model, "score_threshold")
+def _parse_segmentation(model: ModelFile) -> SegmentationModel:
+    threshold = _get_positive(model, "score_threshold")
     if threshold >= 1:
-        raise ModelMissing(f"The {model.role} network's score_threshold must be below 1.")
+        raise ModelError(f"The {model.role} network's score_threshold must be below 1.")
     return SegmentationModel(
-        model.role, model.path, model.sha256, model.origin, model.facts,
+        model.role, model.path, model.sha256, model.origin, model.metadata,
         score_threshold=threshold,
-        scale=_number(model, "scale") if "scale" in model.facts else 1.0,
-        edge_bias_px=_finite(model, "edge_bias_px", model.facts.get("edge_bias_px", 0.0)),
-        max_width_sd=_number(model, "max_width_sd") if "max_width_sd" in model.facts else math.inf,
-        uncertainty=_uncertainty(model),
+        scale=_get_positive(model, "scale") if "scale" in model.metadata else 1.0,
+        edge_bias_px=_require_finite(model, "edge_bias_px", model.metadata.get("edge_bias_px", 0.0)),
+        max_width_sd=_get_positive(model, "max_width_sd") if "max_width_sd" in model.metadata else math.inf,
+        uncertainty=_parse_uncertainty(model),
     )  # fmt: skip
 
 
-def _uncertainty(model: ModelFile) -> Uncertainty:
-    parts, known = model.facts.get("uncertainty", {}), [each.name for each in fields(Uncertainty)]
+def _parse_uncertainty(model: ModelFile) -> Uncertainty:
+    parts, known = (
+        model.metadata.get("uncertainty", {}),
+        [each.name for each in fields(Uncertainty)],
+    )
     if not isinstance(parts, dict) or parts.keys() - known:
-        raise ModelMissing(
+        raise ModelError(
             f"The {model.role} network's uncertainty may only contain {', '.join(known)}."
         )
-    return Uncertainty(**{name: _finite(model, name, value) for name, value in parts.items()})
+    return Uncertainty(
+        **{name: _require_finite(model, name, value) for name, value in parts.items()}
+    )
 
 
-def _stereo(model: ModelFile) -> StereoModel:
+def _parse_stereo(model: ModelFile) -> StereoModel:
     return StereoModel(
-        model.role, model.path, model.sha256, model.origin, model.facts,
-        search_px=_number(model, "search_px"),
-        multiple=_whole(model, "multiple"),
-        scale=_number(model, "scale"),
-        offset_px=_whole(model, "offset_px") if model.facts.get("offset_px") else 0,
+        model.role, model.path, model.sha256, model.origin, model.metadata,
+        search_px=_get_positive(model, "search_px"),
+        multiple=_get_integer(model, "multiple"),
+        scale=_get_positive(model, "scale"),
+        offset_px=_get_integer(model, "offset_px") if model.metadata.get("offset_px") else 0,
     )  # fmt: skip
 
 
-def _whole(model: ModelFile, name: str) -> int:
-    if not (value := _number(model, name)).is_integer():
-        raise ModelMissing(f"The {model.role} network's {name} must be a whole number.")
+def _get_integer(model: ModelFile, name: str) -> int:
+    if not (value := _get_positive(model, name)).is_integer():
+        raise ModelError(f"The {model.role} network's {name} must be a whole number.")
     return int(value)
 
 
-def _number(model: ModelFile, name: str) -> float:
-    if (value := _finite(model, name, model.facts.get(name))) <= 0:
-        raise ModelMissing(f"The {model.role} network's {name} must be above zero.")
+def _get_positive(model: ModelFile, name: str) -> float:
+    if (value := _require_finite(model, name, model.metadata.get(name))) <= 0:
+        raise ModelError(f"The {model.role} network's {name} must be above zero.")
     return value
 
 
-def _finite(model: ModelFile, name: str, value: object) -> float:
+def _require_finite(model: ModelFile, name: str, value: object) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
-        raise ModelMissing(f"The manifest has no valid {name} for the {model.role} network.")
+        raise ModelError(f"The manifest has no valid {name} for the {model.role} network.")
     return float(value)
 
 
-def _sha256(path: Path) -> str:
+def _hash_file(path: Path) -> str:
     try:
         with path.open("rb") as stream:
             return file_digest(stream, "sha256").hexdigest()
     except OSError as error:
-        raise ModelMissing(
+        raise ModelError(
             f"Cannot read the model file {path}: {error.strerror}.",
             "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
         ) from error
@@ -361,4 +366,4 @@ def _read(source: Path) -> bytes:
     try:
         return source.read_bytes()
     except OSError as error:
-        raise BadInput(f"Cannot read {source}: {error.strerror}.") from error
+        raise InputError(f"Cannot read {source}: {error.strerror}.") from error

@@ -11,7 +11,7 @@ import signal
 _PR_SET_PDEATHSIG = 1
 
 
-def die_with(parent_pid: int, number: int = signal.SIGKILL) -> None:
+def exit_with_parent(parent_pid: int, number: int = signal.SIGKILL) -> None:
     """Have the kernel send a signal when the parent dies, or exit if it already has.
 
     The parent is the thread that started this process. End-of-file on a pipe is not enough, because

@@ -3,9 +3,9 @@
 from functools import cache
 from pathlib import Path
 
-CLASSES = ("avx512_vnni", "avx_vnni", "avx512f", "avx2")
+CPU_CLASSES = ("avx512_vnni", "avx_vnni", "avx512f", "avx2")
 """The Linux CPU flags that onnxruntime uses, best first."""
-BYTES_ARE_FAST = ("avx512_vnni", "avx_vnni", "avx2")
+FAST_INT8_CPU_CLASSES = ("avx512_vnni", "avx_vnni", "avx2")
 """VNNI does an 8-bit multiply-add in one instruction.
 
 With AVX2 alone, a pair still takes 20% less time. AVX-512 without VNNI was not measured.
@@ -13,10 +13,10 @@ With AVX2 alone, a pair still takes 20% less time. AVX-512 without VNNI was not 
 
 
 @cache
-def processor_class(described: Path = Path("/proc/cpuinfo")) -> str:
+def detect_cpu_class(cpuinfo: Path = Path("/proc/cpuinfo")) -> str:
     """Return the best of `CPU_CLASSES` that this CPU supports, or an empty string."""
     try:
-        flags = described.read_text("utf-8", "replace").split()
+        flags = cpuinfo.read_text("utf-8", "replace").split()
     except OSError:
         return ""
-    return next((name for name in CLASSES if name in flags), "")
+    return next((name for name in CPU_CLASSES if name in flags), "")

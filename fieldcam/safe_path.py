@@ -10,16 +10,16 @@ from pathlib import Path
 
 PYTHON = (sys.executable, "-P")
 """The prefix of every command that runs Python."""
-_FOR_CHILDREN = "PYTHONSAFEPATH"
+_SAFE_PATH_VARIABLE = "PYTHONSAFEPATH"
 
 
-def keep_children_safe() -> None:
+def enable_safe_path() -> None:
     """Enable the safe path in Python subprocesses started by libraries like multiprocessing."""
-    os.environ[_FOR_CHILDREN] = "1"
+    os.environ[_SAFE_PATH_VARIABLE] = "1"
 
 
-def leave_working_folder() -> None:
+def remove_cwd_from_path() -> None:
     """Remove the directory that `python -m` adds to `sys.path`, unless it contains fieldcam."""
-    own = Path(__file__).resolve().parents[1]
-    if not sys.flags.safe_path and sys.path and Path(sys.path[0] or ".").resolve() != own:
+    install_root = Path(__file__).resolve().parents[1]
+    if not sys.flags.safe_path and sys.path and Path(sys.path[0] or ".").resolve() != install_root:
         del sys.path[0]

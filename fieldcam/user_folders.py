@@ -4,7 +4,7 @@ import os
 from enum import Enum
 from pathlib import Path
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 
 class UserFolder(Enum):
@@ -16,9 +16,9 @@ class UserFolder(Enum):
     STATE = "XDG_STATE_HOME", ".local/state"
 
 
-def user_folder(which: UserFolder) -> Path | None:
+def get_user_folder(which: UserFolder) -> Path | None:
     """Return an XDG folder, or None if there is no home directory, as for a service user."""
-    variable, below = which.value
+    variable, default = which.value
     named = Path(os.environ.get(variable, ""))
     if named.is_absolute():
         return named
@@ -26,19 +26,19 @@ def user_folder(which: UserFolder) -> Path | None:
         home = Path.home()
     except RuntimeError:
         return None
-    return home / below if home.is_absolute() else None
+    return home / default if home.is_absolute() else None
 
 
-def temporary_folder() -> Path:
+def get_temp_folder() -> Path:
     """Return the temporary folder without `tempfile`'s write test, which fails on a full disk."""
     return Path(os.environ.get("TMPDIR") or "/tmp")
 
 
-def expanded(path: Path) -> Path:
+def expand_user(path: Path) -> Path:
     """Expand `~` and `~name`, raising InputError if the home directory is unknown."""
     try:
         return path.expanduser()
     except RuntimeError as error:
-        raise BadInput(
+        raise InputError(
             f"Cannot find the home directory for {path.parts[0]}.", "Use the full path."
         ) from error

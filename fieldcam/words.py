@@ -3,12 +3,12 @@
 import unicodedata
 
 
-def number_of(count: int, noun: str) -> str:
+def format_count(count: int, noun: str) -> str:
     """Format a count such as "1 tag" or "2 tags", for nouns with a regular plural."""
     return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
-def is_name(text: str) -> bool:
+def is_valid_name(text: str) -> bool:
     """Return whether text is a valid name: nonempty, trimmed and printable."""
     return bool(text) and text == text.strip() and text.isprintable()
 
@@ -28,27 +28,27 @@ def normalize_name(text: str) -> str:
     return unicodedata.normalize("NFC", " ".join(visible.split()))
 
 
-def or_dash(value: float | None, form: str, unit: str = "") -> str:
+def format_optional(value: float | None, spec: str, unit: str = "") -> str:
     """Format a number with a format spec and unit, or return a dash for None."""
-    return "-" if value is None else f"{value:{form}}{unit}"
+    return "-" if value is None else f"{value:{spec}}{unit}"
 
 
-def span(interval: tuple[float, float], form: str = ".0f") -> str:
+def format_interval(interval: tuple[float, float], spec: str = ".0f") -> str:
     """Format an interval such as "38–49", applying the format spec to both limits."""
     low, high = interval
-    return f"{low:{form}}{'–' if low >= 0 else ' to '}{high:{form}}"
+    return f"{low:{spec}}{'–' if low >= 0 else ' to '}{high:{spec}}"
 
 
-def signed(value: float, digits: int = 2) -> str:
+def format_signed(value: float, digits: int = 2) -> str:
     """Format a signed number with a typographic minus, for HTML rather than terminals."""
     return f"{value:+.{digits}f}".replace("-", "\N{MINUS SIGN}")
 
 
-def give_or_take(sd_mm: float | None) -> str:
+def format_sd(sd_mm: float | None) -> str:
     """Format a standard deviation as a suffix such as " ±0.11", or "" for None."""
     return "" if sd_mm is None else f" ±{sd_mm:.2f}"
 
 
-def spelled_out(text: str) -> str:
+def escape_surrogates(text: str) -> str:
     """Escape the non-UTF-8 bytes of a file name (PEP 383) so that it can be stored."""
     return text.encode("utf-8", "backslashreplace").decode("utf-8")

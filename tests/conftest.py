@@ -26,7 +26,7 @@ from processes import stop_inheriting_signal_handling
 from watched_analysis import HERE, PATIENT, Watch, Watched
 
 from fieldcam import api
-from fieldcam.values.status import Limits, Setup
+from fieldcam.values.status import WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
 
 if TYPE_CHECKING:
@@ -119,9 +119,9 @@ def watch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watch]:
     with ExitStack() as stack:
 
         def start(
-            work: str = "Scripted", limits: Limits = PATIENT, data: Path | None = None
+            work: str = "Scripted", limits: WorkerLimits = PATIENT, data: Path | None = None
         ) -> Watched:
-            watched = Watched(Setup(CAMERA, data=data), tmp_path / "a.log", limits, work)
+            watched = Watched(WorkerConfig(CAMERA, data=data), tmp_path / "a.log", limits, work)
             stack.enter_context(watched.supervisor)
             return watched
 

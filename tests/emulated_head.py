@@ -13,10 +13,10 @@ from emulated_camera.pictures import PictureSource, gradients
 from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import Shape, StereoHead, stereo_head
 
-from fieldcam.camera.finding import HeadFinder
-from fieldcam.camera.head.device import UsbStereoHead
+from fieldcam.camera.finding import RigFinder
+from fieldcam.camera.head.device import UsbStereoRig
 from fieldcam.camera.head.opening import Usb
-from fieldcam.camera.usb3vision.devices import attached_cameras, open_attached
+from fieldcam.camera.usb3vision.devices import list_cameras, open_attached
 
 WIDTH, HEIGHT, DISPARITY = 320, 240, 32
 SMALL = Sensor(width_px=WIDTH, height_px=HEIGHT)
@@ -42,8 +42,8 @@ class Bench:
         self.emulated.plug()
         self.backend = EmulatedBackend(self.bus)
         backend = self.backend
-        self.usb = Usb(partial(attached_cameras, backend), partial(open_attached, backend=backend))
-        self.finder = HeadFinder(folder, self.usb)
+        self.usb = Usb(partial(list_cameras, backend), partial(open_attached, backend=backend))
+        self.finder = RigFinder(folder, self.usb)
         self.write(QUICK)
 
     @property
@@ -59,7 +59,7 @@ class Bench:
         self.cameras[0].faults.arm(fault, times, skip)
 
     @contextmanager
-    def opened(self, settings: str = QUICK) -> Iterator[UsbStereoHead]:
+    def opened(self, settings: str = QUICK) -> Iterator[UsbStereoRig]:
         self.write(settings)
         with self.finder.open() as head:
             yield head

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from made.readings import made_reading
 
-from fieldcam.values import Calibration, ClusterReading, Expectation, Settings, StereoPair
+from fieldcam.values import AnalysisResult, Calibration, Expectation, Settings, StereoPair
 
 
 class Asked(NamedTuple):
@@ -22,7 +22,7 @@ class Asked(NamedTuple):
 class FakePipeline:
     """Gives each pair what `answer` makes of what is expected, and keeps what it was asked."""
 
-    answer: Callable[[Expectation | None], ClusterReading] = lambda expectation: made_reading(
+    answer: Callable[[Expectation | None], AnalysisResult] = lambda expectation: made_reading(
         expectation=expectation
     )
     asked: list[Asked] = field(default_factory=list)
@@ -33,6 +33,6 @@ class FakePipeline:
         calibration: Calibration,
         expectation: Expectation | None = None,
         settings: Settings | None = None,
-    ) -> ClusterReading:
+    ) -> AnalysisResult:
         self.asked.append(Asked(pair, calibration, expectation, settings))
         return self.answer(expectation)

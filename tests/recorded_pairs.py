@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 from made.readings import TAG, encoded, made_fruitlet, made_reading
 
-from fieldcam.analysis.work import DirectAnalyst
-from fieldcam.codec.readings import EncodedReading
+from fieldcam.analysis.work import CaptureAnalyzer
+from fieldcam.codec.readings import EncodedResult
 from fieldcam.errors import FieldcamError
 from fieldcam.store.store import open_store
 from fieldcam.values import (
@@ -75,11 +75,11 @@ def save(folder: Path, pair: StereoPair) -> SavedCapture:
 class Encoding:
     """Reads in this process, and hands over what the analysis process would."""
 
-    def __init__(self, direct: DirectAnalyst) -> None:
+    def __init__(self, direct: CaptureAnalyzer) -> None:
         self._direct = direct
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedReading:
-        return encoded(self._direct.analyse(saved, expectation))
+    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+        return encoded(self._direct.analyze(saved, expectation))
 
 
 QUESTION = "3 fruitlets, last visit 4: fallen, or hidden by a leaf?"
@@ -93,7 +93,7 @@ class FakeAnalyst:
     status: Status = Status.ACCEPT
     error: FieldcamError | None = None
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedReading:
+    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         self.asked.append((saved, expectation))
         if self.error is not None:
             raise self.error
@@ -110,7 +110,7 @@ class FakeAnalyst:
 class Analyst(Protocol):
     """Reads a picture while one waits."""
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedReading: ...
+    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult: ...
 
 
 @dataclass(frozen=True)
@@ -126,8 +126,8 @@ class AtOnce:
         *,
         urgent: bool = False,
         again: bool = False,
-    ) -> Future[EncodedReading]:
-        future: Future[EncodedReading] = Future()
+    ) -> Future[EncodedResult]:
+        future: Future[EncodedResult] = Future()
         try:
             future.set_result(self.analyst.analyse(saved, expectation))
         except FieldcamError as error:

@@ -20,11 +20,11 @@ from textual.pilot import Pilot
 from textual.widgets import Input
 from textual.worker import WorkerCancelled
 
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.tui.app import USUAL_LOOK, FieldcamApp
-from fieldcam.tui.looks import Look
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.tui.app import DEFAULT_APPEARANCE, FieldcamApp
+from fieldcam.tui.looks import Appearance
 from fieldcam.tui.sound import Tune
-from fieldcam.tui.trick import Trick
+from fieldcam.tui.trick import ExtraCommand
 from fieldcam.tui.widgets import machine_view
 from fieldcam.values.events import Changed, Listener, LiveEvent
 from fieldcam.values.state import WalkState
@@ -97,7 +97,7 @@ async def _finished(app: App[Any]) -> None:
 _share_style_sheets()
 for module in (textual.app, textual.pilot):
     vars(module)["wait_for_idle"] = until_still
-machine_view.machine = lambda: (datetime(2026, 5, 23, 14, 32), ())
+machine_view.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 
 @dataclass
@@ -106,7 +106,7 @@ class Heard:
 
     played: list[Tune] = field(default_factory=list)
 
-    def play(self, tune: Tune) -> None:
+    def run(self, tune: Tune) -> None:
         self.played.append(tune)
 
 
@@ -115,9 +115,9 @@ class Driven:
 
     def __init__(
         self,
-        setup: SetUp | None = None,
+        setup: WalkSetup | None = None,
         lines: Sequence[str] = (),
-        look: Look = USUAL_LOOK,
+        look: Appearance = DEFAULT_APPEARANCE,
     ) -> None:
         self.walk, self.sound = NotedWalk(), Heard()
         self.tricks: list[str] = []
@@ -126,8 +126,8 @@ class Driven:
             self._start,
             self.sound,
             lines,
-            [Trick("Camera: trick", "Tricks it", self._trick)],
-            look=look,
+            [ExtraCommand("Camera: trick", "Tricks it", self._trick)],
+            appearance=look,
             setup=setup,
         )
         self.pilot: Pilot[None]
@@ -169,8 +169,8 @@ class Driven:
 def drive(
     size: tuple[int, int],
     script: Callable[[Driven], Awaitable[None]],
-    look: Look = USUAL_LOOK,
-    setup: SetUp | None = None,
+    look: Appearance = DEFAULT_APPEARANCE,
+    setup: WalkSetup | None = None,
     lines: Sequence[str] = (),
     own_keymap: Mapping[str, str] | None = None,
 ) -> Driven:
@@ -178,7 +178,7 @@ def drive(
 
     async def run() -> Driven:
         driven = Driven(setup, lines, look)
-        driven.app.own_keymap = own_keymap or {}
+        driven.app.custom_keymap = own_keymap or {}
         async with driven.app.run_test(size=size) as pilot:
             driven.pilot = pilot
             await driven.settle()

@@ -13,10 +13,10 @@ import numpy as np
 from made.readings import TAG, made_fruitlet, made_reading
 
 from fieldcam.analysis.child import serve
-from fieldcam.codec.readings import dump_reading
-from fieldcam.errors import ImageUnreadable, ModelMissing
-from fieldcam.values import ClusterReading, Expectation, SavedCapture, TagPose
-from fieldcam.values.status import Setup
+from fieldcam.codec.readings import dump_result
+from fieldcam.errors import ImageReadError, ModelError
+from fieldcam.values import AnalysisResult, Expectation, SavedCapture, TagPose
+from fieldcam.values.status import WorkerConfig
 
 REPLIES = 4
 """The descriptor on which the process answers: after the standard ones and the requests."""
@@ -72,7 +72,7 @@ def gorge() -> None:
 
 
 def refuse() -> None:
-    raise ImageUnreadable("The left image is empty.", "Take it again.")
+    raise ImageReadError("The left image is empty.", "Take it again.")
 
 
 def stumble() -> None:
@@ -98,37 +98,37 @@ class Scripted:
     Where the left file is a fifo, it first writes there which process this is.
     """
 
-    def __init__(self, setup: Setup) -> None:
+    def __init__(self, setup: WorkerConfig) -> None:
         self.setup = setup
 
     def warm_up(self) -> None:
         pass
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         if saved.left.is_fifo():
             saved.left.write_text(str(os.getpid()))
         DEEDS[saved.key.partition(" ")[0]]()
         return made_reading([made_fruitlet(0, (100.0, 100.0))], expectation=expectation)
 
-    def look(self, image: Path, shrunk: int, calibration: Path | None) -> tuple[TagPose, ...]:
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> tuple[TagPose, ...]:
         """Does what the file's first word says and then sees one tag, whose id is `shrunk`."""
         DEEDS[image.stem.partition(" ")[0]]()
         return (replace(TAG, id=shrunk),)
 
 
-def read_scripted(setup: Setup, saved: SavedCapture, expectation: Expectation) -> str:
+def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:
     """The same in a process of a pool."""
-    return dump_reading(Scripted(setup).analyse(saved, expectation))
+    return dump_result(Scripted(setup).analyze(saved, expectation))
 
 
 class Untouched(Scripted):
     """Has no networks."""
 
     def warm_up(self) -> None:
-        raise ModelMissing("No stereo network is installed.", "Reinstall fieldcam.")
+        raise ModelError("No stereo network is installed.", "Reinstall fieldcam.")
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
-        raise ModelMissing("No stereo network is installed.", "Reinstall fieldcam.")
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+        raise ModelError("No stereo network is installed.", "Reinstall fieldcam.")
 
 
 class Falling(Scripted):

@@ -10,16 +10,16 @@ from zlib import crc32
 from pytest import MonkeyPatch
 from walks.stored import MadeWalk, SteppingClock, small_store
 
-from fieldcam.store.connection import connect_read_only, rows
-from fieldcam.store.folder import database_in
+from fieldcam.store.connection import connect_read_only, fetch_rows
+from fieldcam.store.folder import find_database
 from fieldcam.store.rows.orchard import DeviceName
-from fieldcam.store.rows.walk import PicturePosition
+from fieldcam.store.rows.walk import CapturePosition
 from fieldcam.store.store import Store
-from fieldcam.sync.office import ingest
-from fieldcam.sync.sending import SyncProgress, send
-from fieldcam.sync.standing import HomeStanding, home_standing
-from fieldcam.sync.taking import Taken, take
-from fieldcam.sync.targets import open_inbox, open_target
+from fieldcam.sync.office import ingest_inbox
+from fieldcam.sync.sending import PushProgress, push_folder
+from fieldcam.sync.standing import SyncStatus, compute_sync_status
+from fieldcam.sync.taking import PullResult, pull_remote
+from fieldcam.sync.targets import open_inbox, open_remote
 
 
 def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
@@ -52,21 +52,21 @@ class Laptop:
             made = MadeWalk(store, self._seeds)
             visit = made.visit(days_later)
             taken = [made.accept(visit, tag) for tag in tags]
-            store.append(*(PicturePosition(key, 42.2531, -72.3601, 2.5, 0.4) for key in taken))
+            store.append(*(CapturePosition(key, 42.2531, -72.3601, 2.5, 0.4) for key in taken))
             return taken
 
-    def send(self, target: Path | str) -> list[SyncProgress]:
+    def send(self, target: Path | str) -> list[PushProgress]:
         with self.opened() as store:
-            steps = send(store.folder, store.database, open_target(str(target)), str(target))
+            steps = push_folder(store.folder, store.database, open_remote(str(target)), str(target))
             return list(steps)
 
-    def pull(self, target: Path | str) -> Taken:
+    def pull(self, target: Path | str) -> PullResult:
         with self.opened() as store:
-            return take(store, open_target(str(target)), lambda device: True)
+            return pull_remote(store, open_remote(str(target)), lambda device: True)
 
-    def standing(self) -> HomeStanding:
+    def standing(self) -> SyncStatus:
         with self.opened() as store:
-            return home_standing(store.database, self.path)
+            return compute_sync_status(store.database, self.path)
 
     @property
     def device(self) -> str:
@@ -81,20 +81,22 @@ class Office(Laptop):
         with self.opened() as store:
             store.append(*(DeviceName(each.device, each.path.name) for each in laptops))
 
-    def ingest(self, inbox: Path | str) -> Taken:
+    def ingest(self, inbox: Path | str) -> PullResult:
         with self.opened() as store:
-            return ingest(store, open_inbox(str(inbox)))
+            return ingest_inbox(store, open_inbox(str(inbox)))
 
 
 def content(folder: Path) -> dict[str, dict[str, Any]]:
     """All rows that a laptop wrote, by their ids, whichever device they are counted for."""
-    with closing(connect_read_only(database_in(folder))) as database:
-        kinds = {row["id"]: row["kind"] for row in rows(database, "SELECT id, kind FROM entry")}
+    with closing(connect_read_only(find_database(folder))) as database:
+        kinds = {
+            row["id"]: row["kind"] for row in fetch_rows(database, "SELECT id, kind FROM entry")
+        }
         return {
             # The same block has the id that was known first, which differs from place to place.
             row["id"]: {name: value for name, value in row.items() if name != "block"}
             for kind in set(kinds.values())
-            for row in rows(database, f"SELECT * FROM {kind}")
+            for row in fetch_rows(database, f"SELECT * FROM {kind}")
         }
 
 

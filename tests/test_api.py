@@ -107,7 +107,7 @@ def test_forecasts_match_the_command(capsys: Capture) -> None:
         stored = block.forecast()
     assert stored.to_dict() == json.loads(run(capsys, "--data", "season", "growth", "--json")[1])
     assert "ON TARGET" in stored._repr_html_()
-    with pytest.raises(fieldcam.BadInput, match="closed"):
+    with pytest.raises(fieldcam.InputError, match="closed"):
         block.forecast()
 
 

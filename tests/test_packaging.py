@@ -10,7 +10,7 @@ import pytest
 
 from fieldcam.cli.cameras.commands import RULE
 from fieldcam.cli.main import main
-from fieldcam.models import SHIPPED_FOLDER, Precision, find_models, verify_model
+from fieldcam.models import BUNDLED_FOLDER, Precision, find_models, verify_model
 
 PAGES = ("phone.html", "phone.js", "code.html")
 ROOT = Path(__file__).resolve().parents[1]
@@ -26,7 +26,7 @@ def test_the_shipped_networks_are_intact(precision: Precision) -> None:
 
 def test_the_models_are_a_link_so_that_every_kind_of_install_finds_them() -> None:
     assert (ROOT / "fieldcam/models_onnx").is_symlink()
-    assert SHIPPED_FOLDER.resolve() == ROOT / "models_onnx"
+    assert BUNDLED_FOLDER.resolve() == ROOT / "models_onnx"
 
 
 def test_the_udev_rule_lies_in_the_package_and_is_printed(

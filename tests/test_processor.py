@@ -3,8 +3,8 @@ from pathlib import Path
 import pytest
 
 from fieldcam import models
-from fieldcam.models import Precision, chosen_precision
-from fieldcam.processor import processor_class
+from fieldcam.models import Precision, select_precision
+from fieldcam.processor import detect_cpu_class
 
 
 @pytest.mark.parametrize(
@@ -21,11 +21,11 @@ def test_the_best_class_is_told(flags: str, known: str, tmp_path: Path) -> None:
     described = tmp_path / "cpuinfo"
     described.write_text(flags + "\n")
 
-    assert processor_class(described) == known
+    assert detect_cpu_class(described) == known
 
 
 def test_a_machine_that_does_not_describe_itself_has_no_class(tmp_path: Path) -> None:
-    assert processor_class(tmp_path / "none") == ""
+    assert detect_cpu_class(tmp_path / "none") == ""
 
 
 @pytest.mark.parametrize(
@@ -40,6 +40,6 @@ def test_a_machine_that_does_not_describe_itself_has_no_class(tmp_path: Path) ->
 def test_networks_have_8_bits_where_those_are_fast(
     processor: str, precision: Precision, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(models, "processor_class", lambda: processor)
+    monkeypatch.setattr(models, "detect_cpu_class", lambda: processor)
 
-    assert chosen_precision() is precision
+    assert select_precision() is precision

@@ -8,13 +8,13 @@ from fieldcam.analysis.supervisor import Supervisor
 from fieldcam.errors import FieldcamError
 from fieldcam.safe_path import PYTHON
 from fieldcam.values import Expectation, SavedCapture
-from fieldcam.values.status import AnalysisState, AnalysisStatus, Limits, Setup
+from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 
 HERE = Path(__file__).resolve().parent
 LONG_S = 60.0
 """Far more than anything here takes, but for a defect."""
-PATIENT = Limits(pair_s=LONG_S, first_pair_s=LONG_S)
-HASTY = Limits(pair_s=0.3, first_pair_s=LONG_S)
+PATIENT = WorkerLimits(pair_s=LONG_S, first_pair_s=LONG_S)
+HASTY = WorkerLimits(pair_s=0.3, first_pair_s=LONG_S)
 
 
 def scripted(work: str) -> tuple[str, ...]:
@@ -29,7 +29,7 @@ def pair(key: str, left: Path = Path("left.pgm")) -> SavedCapture:
 class Watched:
     """A supervisor and all that its listener heard."""
 
-    def __init__(self, setup: Setup, log: Path, limits: Limits, work: str) -> None:
+    def __init__(self, setup: WorkerConfig, log: Path, limits: WorkerLimits, work: str) -> None:
         self._news = threading.Condition()
         self.heard: list[AnalysisStatus] = []
         self.supervisor = Supervisor(setup, log, self._hear, limits, scripted(work))
@@ -64,10 +64,10 @@ class Watched:
 
     def reads(self, key: str = "nothing") -> bool:
         reading = self.submit(pair(key), Expectation(7, 4)).result(LONG_S)
-        return reading.form.expectation == Expectation(7, 4) and len(reading.form.target) == 1
+        return reading.parsed.expectation == Expectation(7, 4) and len(reading.parsed.target) == 1
 
 
 class Watch(Protocol):
     def __call__(
-        self, work: str = ..., limits: Limits = ..., data: Path | None = ...
+        self, work: str = ..., limits: WorkerLimits = ..., data: Path | None = ...
     ) -> Watched: ...

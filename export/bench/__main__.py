@@ -29,9 +29,9 @@ from export.bench.tables import (
     plain,
     times,
 )
-from fieldcam.cli.arguments import Parser, positive_count
+from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.models import Precision
-from fieldcam.processor import BYTES_ARE_FAST
+from fieldcam.processor import FAST_INT8_CPU_CLASSES
 
 # Nothing heavy is imported here: a child's peak memory starts at its parent's.
 CACHE = Path("export/.cache")
@@ -89,7 +89,7 @@ class Bench:
         return [json.loads(line) for line in printed.splitlines()]
 
     def _common(self, played: Played) -> list[str]:
-        fast = played.name in BYTES_ARE_FAST
+        fast = played.name in FAST_INT8_CPU_CLASSES
         precision = Precision.INT8 if fast else Precision.FLOAT32
         common = ["--repeats", str(self.repeats), "--scale", str(self.scale)]
         return [*common, "--precision", precision]
@@ -136,11 +136,11 @@ def _parser() -> Parser:
     parser.add_argument("--only", nargs="+", choices=CONTENDERS, default=list(CONTENDERS),
                         metavar="CONTENDER",
                         help=f"of the times: {', '.join(CONTENDERS)}")  # fmt: skip
-    parser.add_argument("--pairs", type=positive_count, default=500,
+    parser.add_argument("--pairs", type=parse_positive_count, default=500,
                         help="at most so many in each part (%(default)s)")  # fmt: skip
-    parser.add_argument("--repeats", type=positive_count, default=7)
-    parser.add_argument("--threads", type=positive_count, default=2)
-    parser.add_argument("--iterations", type=positive_count, default=PUBLISHED_ITERATIONS,
+    parser.add_argument("--repeats", type=parse_positive_count, default=7)
+    parser.add_argument("--threads", type=parse_positive_count, default=2)
+    parser.add_argument("--iterations", type=parse_positive_count, default=PUBLISHED_ITERATIONS,
                         help="of the published RAFT-Stereo (%(default)s)")  # fmt: skip
     parser.add_argument("--scale", type=float, default=1.0, help="of the pictures' sides")
     parser.add_argument("--pair", type=Path, help="folder with left.png, right.png, calibration")

@@ -21,9 +21,9 @@ from export.rendered import RenderedPair
 from fieldcam.models import Precision, find_models
 from fieldcam.values import ImageU8, Matcher, Method, Settings
 from fieldcam.vision import segmentation
-from fieldcam.vision.onnx_session import OnnxModel, network_image
+from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 from fieldcam.vision.stereo import raft
-from fieldcam.vision.stereo.matching import match_whole, resized
+from fieldcam.vision.stereo.matching import match_whole, resize_image
 from fieldcam.vision.stereo.sgbm import SgbmMatcher
 
 MAX_DISPARITY = 360
@@ -105,11 +105,11 @@ def time_pipeline(settings: Settings, task: Task) -> Times:
     start = perf_counter()
     pair = task.pair()
     pipeline = open_pipeline(task.precision)
-    reading = pipeline.analyse(pair.eyes, pair.calibration, settings=settings)
+    reading = pipeline.analyze(pair.eyes, pair.calibration, settings=settings)
     times.first_ms = (perf_counter() - start) * 1000
     for _ in range(task.repeats):
         times.run(
-            lambda: pipeline.analyse(pair.eyes, pair.calibration, settings=settings),
+            lambda: pipeline.analyze(pair.eyes, pair.calibration, settings=settings),
             lambda reading, _: dict(reading.timing_ms),
         )
     times.note = f", {task.precision} ({len(reading.fruitlets)} fruitlets)"
@@ -122,10 +122,10 @@ def time_networks(side_by_side: bool, task: Task) -> Times:
     models, eyes = find_models(shipped=task.precision.folder), task.pair().eyes
     outlines = OnnxModel(models.segmentation.path, segmentation.SIGNATURE, threads)
     depth = OnnxModel(models.stereo.path, raft.SIGNATURE, threads)
-    square = resized(eyes.left[:, : len(eyes.left)], (SQUARE_PX, SQUARE_PX))
-    small = network_image(resized(square, (STEREO_PX, STEREO_PX)))[None]
+    square = resize_image(eyes.left[:, : len(eyes.left)], (SQUARE_PX, SQUARE_PX))
+    small = to_network_input(resize_image(square, (STEREO_PX, STEREO_PX)))[None]
     work = (
-        lambda: outlines.run({"image": network_image(square)}),
+        lambda: outlines.run({"image": to_network_input(square)}),
         lambda: depth.run({"left": small, "right": small}),
     )
     times = Times(note=f", {task.precision}")
@@ -156,7 +156,7 @@ def time_mask_rcnn(task: Task) -> Times:
     from export.bench.stock import mask_rcnn
 
     torch.set_num_threads(task.threads)
-    model, image = mask_rcnn(), torch.from_numpy(network_image(task.pair().eyes.left) / 255)
+    model, image = mask_rcnn(), torch.from_numpy(to_network_input(task.pair().eyes.left) / 255)
     times = Times()
     with torch.inference_mode():
         found = len(model([image])[0]["masks"])
@@ -200,7 +200,7 @@ def time_onnx(stage: str, task: Task) -> Times:
     else:
         model = OnnxModel(task.network, segmentation.SIGNATURE, task.threads)
         size = tuple(round(side * task.scale) for side in STOCK_PX)
-        inputs = {"image": network_image(resized(eyes.left, (size[0], size[1])))}
+        inputs = {"image": to_network_input(resize_image(eyes.left, (size[0], size[1])))}
     start = perf_counter()
     model.run(inputs)
     times.first_ms = (perf_counter() - start) * 1000
@@ -214,7 +214,7 @@ def _padded(image: ImageU8) -> np.ndarray[Any, np.dtype[np.float32]]:
     """(1, 3, h, w) with border pixels repeated up to what the network needs."""
     height, width = image.shape[:2]
     grown = cv2.copyMakeBorder(image, 0, -height % PAD, 0, -width % PAD, cv2.BORDER_REPLICATE)
-    return network_image(np.asarray(grown, np.uint8))[None]
+    return to_network_input(np.asarray(grown, np.uint8))[None]
 
 
 WORK: Mapping[str, Callable[[Task], Times]] = {

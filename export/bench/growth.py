@@ -19,7 +19,7 @@ from export.evaluate import figures, measure
 from export.render_orchard import TUNING, VALIDATION, pairs_in
 from export.rendered import RenderedPair
 from fieldcam.models import Precision
-from fieldcam.values import ClusterReading, Settings
+from fieldcam.values import AnalysisResult, Settings
 from fieldcam.vision.pipeline import Pipeline
 
 Row = Mapping[str, Any]
@@ -109,10 +109,10 @@ def memory(asked: Question) -> Iterator[Row]:
 
 def _read(
     pipeline: Pipeline, pair: RenderedPair, settings: Settings | None = None
-) -> tuple[ClusterReading, float]:
+) -> tuple[AnalysisResult, float]:
     """The reading, and the CPU milliseconds of all threads that it took."""
     start = process_time()
-    reading = pipeline.analyse(pair.eyes, pair.calibration, settings=settings)
+    reading = pipeline.analyze(pair.eyes, pair.calibration, settings=settings)
     return reading, (process_time() - start) * 1000
 
 

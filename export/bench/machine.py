@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from fieldcam.processor import CLASSES
+from fieldcam.processor import CPU_CLASSES
 
 LABELS = {"AVX-512": "avx512f", "AVX-512 VNNI": "avx512_vnni", "AVX-VNNI": "avx_vnni",
           "AMX": "amx_tile"}  # fmt: skip
@@ -44,8 +44,8 @@ def machine() -> dict[str, Any]:
 def playable(flags: frozenset[str] | None = None) -> tuple[list[Played], dict[str, str]]:
     """The classes that can be timed here, its own first, and why the others cannot."""
     flags = _flags() if flags is None else flags
-    known = [name for name in CLASSES if name in flags]
-    left_out = {name: f"this processor has no {name}" for name in CLASSES if name not in flags}
+    known = [name for name in CPU_CLASSES if name in flags]
+    left_out = {name: f"this processor has no {name}" for name in CPU_CLASSES if name not in flags}
     played = [Played(name) for name in known[:1] or ("",)]
     for name in known[1:]:
         if why := _why_not_hidden(flags):

@@ -6,7 +6,7 @@ from export.rendered import RenderedPair
 from fieldcam.models import Precision, find_models, verify_model
 from fieldcam.values import StereoPair
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.stereo.matching import resized
+from fieldcam.vision.stereo.matching import resize_image
 
 
 def scaled(pair: RenderedPair, scale: float) -> RenderedPair:
@@ -23,7 +23,7 @@ def scaled(pair: RenderedPair, scale: float) -> RenderedPair:
         cx_px=(camera.cx_px + 0.5) * scale - 0.5,
         cy_px=(camera.cy_px + 0.5) * scale - 0.5,
     )
-    eyes = StereoPair(resized(pair.eyes.left, size), resized(pair.eyes.right, size))
+    eyes = StereoPair(resize_image(pair.eyes.left, size), resize_image(pair.eyes.right, size))
     return RenderedPair(eyes, seen)
 
 

@@ -14,12 +14,12 @@ from safetensors.torch import save
 from torch import Tensor, nn
 
 from fieldcam.disk.durable import write_durably
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 Model = TypeVar("Model", bound=nn.Module)
 
 
-class WeightsError(BadInput):
+class WeightsError(InputError):
     """The file is not what it is taken for."""
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import yaml
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 Document = dict[str, Any]
 LEVELS = 5
@@ -95,16 +95,16 @@ def read_config(path: Path) -> Detectron2Config:
     """The configuration of a file, those that it rests on, and Detectron2's defaults.
 
     Raises:
-        BadInput: a file cannot be read, or describes a network of another kind.
+        InputError: a file cannot be read, or describes a network of another kind.
     """
     said = _flat(_merged(path, MAX_BASES))
     for name, (default, known) in NEEDED.items():
         if (found := said.get(name, default)) != known:
-            raise BadInput(f"{path} says {name}: {found}, and only {known} is known here.")
+            raise InputError(f"{path} says {name}: {found}, and only {known} is known here.")
     try:
         return _config(DEFAULTS | said)
     except (TypeError, ValueError) as problem:
-        raise BadInput(f"{path} has a value that cannot be: {problem}.") from problem
+        raise InputError(f"{path} has a value that cannot be: {problem}.") from problem
 
 
 def _config(said: Mapping[str, Any]) -> Detectron2Config:
@@ -155,7 +155,7 @@ def _merged(path: Path, bases_left: int) -> Document:
     if base is None:
         return document
     if not isinstance(base, str) or not bases_left:
-        raise BadInput(f"{path} rests on other configurations without end.")
+        raise InputError(f"{path} rests on other configurations without end.")
     return _over(_merged(path.parent / base, bases_left - 1), document)
 
 
@@ -163,14 +163,14 @@ def _document(path: Path) -> Document:
     try:
         document = yaml.safe_load(path.read_text("utf-8"))
     except OSError as problem:
-        raise BadInput(
+        raise InputError(
             f"{path} cannot be read: {problem.strerror}.",
             "Detectron2 writes config.yaml into the folder that it trains in.",
         ) from problem
     except (yaml.YAMLError, ValueError, RecursionError) as problem:
-        raise BadInput(f"{path} is no configuration of Detectron2 in YAML.") from problem
+        raise InputError(f"{path} is no configuration of Detectron2 in YAML.") from problem
     if not isinstance(document, dict):
-        raise BadInput(f"{path} is no configuration of Detectron2 in YAML.")
+        raise InputError(f"{path} is no configuration of Detectron2 in YAML.")
     return document
 
 

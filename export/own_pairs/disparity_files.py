@@ -6,9 +6,9 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.foreign.bounds import IMAGE
-from fieldcam.foreign.files import read_foreign
+from fieldcam.foreign.files import read_untrusted
 from fieldcam.values import FloatMap
 
 SUFFIXES = (".png", ".pfm")
@@ -21,12 +21,12 @@ def read_disparity(path: Path) -> FloatMap:
     """(H, W) in pixels, NaN where it is not known.
 
     Raises:
-        BadInput: the file is none of these.
+        InputError: the file is none of these.
     """
-    content = read_foreign(path, IMAGE)
+    content = read_untrusted(path, IMAGE)
     found = _of_pfm(content) if content.startswith(b"Pf") else _of_png(content)
     if found is None:
-        raise BadInput(
+        raise InputError(
             f"{path} holds no disparities.",
             "Known are PFM, and PNG of 16 bits with 256 steps to a pixel; 8 bits say no scale.",
         )

@@ -17,16 +17,16 @@ import numpy as np
 
 from export.own_pairs.disparity_files import SUFFIXES, read_disparity
 from export.stereo.sample import StereoSample, visible_in_right
-from fieldcam.errors import BadInput, FieldcamError
+from fieldcam.errors import FieldcamError, InputError
 from fieldcam.exchange.board_pairs import read_pair_folder
 from fieldcam.exchange.eye_names import NAMINGS, Naming
 from fieldcam.exchange.images import read_pair
-from fieldcam.session.over_days.exported import accepted_of
-from fieldcam.session.over_days.left_images import rectified_pair
+from fieldcam.session.over_days.exported import list_accepted_captures
+from fieldcam.session.over_days.left_images import load_rectified_pair
 from fieldcam.store.folder import MARKER_NAME
-from fieldcam.store.queries.blocks import blocks
+from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.readings import stored_reading
+from fieldcam.store.readings import fetch_result
 from fieldcam.values import EntryId, FloatMap, StereoPair
 
 EXPECTED = (
@@ -81,7 +81,7 @@ class FilePair:
             return _sample(pair)
         disparity = read_disparity(self.truth)
         if disparity.shape != pair.left.shape[:2]:
-            raise BadInput(f"{self.truth} is not of the size of {self.left.name}.")
+            raise InputError(f"{self.truth} is not of the size of {self.left.name}.")
         return _sample(pair, disparity)
 
 
@@ -103,29 +103,29 @@ class StoredPair:
 
     def read(self) -> StereoSample:
         with closing(open_read_only(self.data)) as store:
-            calibration = stored_reading(store.database, self.reading).calibration
-            return _sample(rectified_pair(store.database, self.capture, calibration))
+            calibration = fetch_result(store.database, self.reading).calibration
+            return _sample(load_rectified_pair(store.database, self.capture, calibration))
 
 
 def own_pairs(data: Path) -> tuple[OwnPair, ...]:
     """All pairs of a folder that can be read; the others are told.
 
     Raises:
-        BadInput: there are none.
+        InputError: there are none.
     """
     if not data.is_dir():
-        raise BadInput(f"There is no folder {data}.", EXPECTED)
+        raise InputError(f"There is no folder {data}.", EXPECTED)
     listed = _stored(data) if (data / MARKER_NAME).exists() else _in_folders(data)
     found = tuple(pair for pair in listed if _readable(pair))
     if not found:
-        raise BadInput(f"{data} holds no pairs to learn from.", EXPECTED)
+        raise InputError(f"{data} holds no pairs to learn from.", EXPECTED)
     return found
 
 
 def _sample(pair: StereoPair, disparity: FloatMap | None = None) -> StereoSample:
     height, width = pair.left.shape[:2]
     if min(height, width) < MIN_SIDE_PX:
-        raise BadInput(f"{width} x {height} pixels are too few to learn from.")
+        raise InputError(f"{width} x {height} pixels are too few to learn from.")
     if disparity is None:
         disparity = np.full((height, width), np.nan, np.float32)
     return StereoSample(
@@ -149,8 +149,8 @@ def _readable(pair: OwnPair) -> bool:
 
 def _stored(data: Path) -> Iterator[StoredPair]:
     with closing(open_read_only(data)) as store:
-        for block in blocks(store.database):
-            for record in accepted_of(store.database, block.id):
+        for block in list_blocks(store.database):
+            for record in list_accepted_captures(store.database, block.id):
                 if record.result is not None:
                     yield StoredPair(data, record.id, record.result.id)
 
@@ -159,7 +159,7 @@ def _in_folders(data: Path) -> Iterator[FilePair]:
     for folder in (data, *sorted(path for path in data.rglob("*") if path.is_dir())):
         try:
             found = read_pair_folder(folder, (*NAMINGS, BENCHMARKS))
-        except BadInput:  # it holds no pairs: others may
+        except InputError:  # it holds no pairs: others may
             continue
         for problem in found.problems:
             sys.stderr.write(f"Left out: {problem.text}\n")

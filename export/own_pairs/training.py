@@ -18,8 +18,8 @@ from export.own_weights import MEASURED, compared, hand_over, in_folds, keep_to_
 from export.raft import RaftStereo
 from export.stereo.run import Batch, Judged, StereoRecipe, StereoRun
 from export.stereo.state import load_network
-from fieldcam.errors import BadInput
-from fieldcam.words import number_of
+from fieldcam.errors import InputError
+from fieldcam.words import format_count
 
 PATIENCE = 3
 NO_BETTER = (
@@ -54,7 +54,7 @@ def train_on_pairs(options: argparse.Namespace, recipe: StereoRecipe, network: R
     """Trains, proves the ONNX file, and prints what it is worth beside what it began with.
 
     Raises:
-        BadInput: the pairs will not do.
+        InputError: the pairs will not do.
     """
     # What few pairs cannot teach is kept: it ends when it learns no more.
     measure_every_s = 60 * recipe.minutes / MEASURED
@@ -80,13 +80,13 @@ def lab_pairs(options: argparse.Namespace) -> LabPairs:
     found = own_pairs(options.pairs)
     train, held_back = in_folds(found, lambda pair: pair.name, options.folds, options.fold)
     if not train or not held_back:
-        raise BadInput(
-            f"{number_of(len(found), 'pair')} are too few: one of {options.folds} is held back.",
+        raise InputError(
+            f"{format_count(len(found), 'pair')} are too few: one of {options.folds} is held back.",
             "Take some more, or hold more of them back: --folds 2.",
         )
     known = sum(pair.has_truth for pair in found)
     sys.stderr.write(
-        f"{number_of(len(train), 'pair')} to learn from, {len(held_back)} held back;"
+        f"{format_count(len(train), 'pair')} to learn from, {len(held_back)} held back;"
         f" true disparities: {known or 'none'}.\n"
     )
     made = OwnBatches(train, options.seed, options.batch, options.crop)

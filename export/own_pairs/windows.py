@@ -26,10 +26,10 @@ from export.stereo.sample import StereoSample, shrink
 from export.stereo.scenes import LayeredScenes
 from fieldcam.values import FloatMap, Region, StereoPair
 from fieldcam.vision.stereo.matching import (
+    crop_right,
     default_max_disparity,
     match_coarse,
-    resized,
-    right_crop,
+    resize_image,
 )
 from fieldcam.vision.stereo.sgbm import SgbmMatcher
 
@@ -76,7 +76,7 @@ class WholePair:
     def window(self, region: Region, offset_px: int) -> StereoSample:
         """A region, beside what lies `offset_px` further left in the other eye."""
         part = self.sample.at(*region.slices)
-        beside = right_crop(self.sample.right, region, offset_px)
+        beside = crop_right(self.sample.right, region, offset_px)
         return replace(part, right=beside, disparity=part.disparity - np.float32(offset_px))
 
 
@@ -88,7 +88,7 @@ def whole(pair: OwnPair) -> WholePair:
         return WholePair(sample, sample.disparity[::COARSE, ::COARSE])
     height, width = sample.disparity.shape
     small = (width // COARSE, height // COARSE)
-    eyes = StereoPair(resized(sample.left, small), resized(sample.right, small))
+    eyes = StereoPair(resize_image(sample.left, small), resize_image(sample.right, small))
     found = match_coarse(eyes, SgbmMatcher(), default_max_disparity(small[0]))
     return WholePair(sample, found.disparity_px * COARSE)
 

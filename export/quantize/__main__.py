@@ -78,7 +78,7 @@ def _write(options: argparse.Namespace) -> None:
     for model in models.files:
         path = options.out / model.path.name
         quantize(model.path, inputs[model.role], path)
-        facts = {**model.facts, "quantized_from": model.sha256, "precision": "int8"}
+        facts = {**model.metadata, "quantized_from": model.sha256, "precision": "int8"}
         update_manifest(path, model.role, facts)
         sys.stderr.write(f"{path}: {path.stat().st_size / 1e6:.1f} MB\n")
 

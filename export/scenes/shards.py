@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 from zipfile import is_zipfile
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 _whole: set[Path] = set()
 """Not opened again: a run lists its folders every few steps."""
@@ -18,9 +18,9 @@ def list_shards(folder: Path | None) -> list[Path]:
 
 
 def check_shards(root: Path) -> None:
-    """Names on stderr what is cut off in `train/` and `val/`; raises BadInput without `train/`."""
+    """Names on stderr what is cut off in `train/` and `val/`; raises InputError without `train/`."""
     if not (root / "train").is_dir():
-        raise BadInput(
+        raise InputError(
             f"There is no folder {root / 'train'}.", "docs/training.md says how windows are made."
         )
     for folder in (root / "train", root / "val"):

@@ -12,10 +12,10 @@ import numpy as np
 
 from fieldcam.simulator import shapes
 from fieldcam.simulator.light import SceneLight, Sun
-from fieldcam.simulator.mesh import F32, Mesh, MeshPart, unit
+from fieldcam.simulator.mesh import F32, Mesh, MeshPart, normalize
 from fieldcam.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
 from fieldcam.simulator.scene import Scene, build_scene
-from fieldcam.simulator.style import varied
+from fieldcam.simulator.style import jitter_color
 
 BULGE_SD = 0.05
 """Of each of the waves that deform a fruitlet, as a share of its radius."""
@@ -56,9 +56,9 @@ def wild_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
     if rng.random() < 0.6:
         scene = _lopsided(scene, rng)
     if rng.random() < 0.4:
-        scene = scene.changed(lambda mesh: _stained(mesh, rng), MeshPart.FRUIT)
+        scene = scene.map_meshes(lambda mesh: _stained(mesh, rng), MeshPart.FRUIT)
     if rng.random() < 0.5:
-        scene = scene.changed(lambda mesh: _stained(_curled(mesh, rng), rng), MeshPart.TAG)
+        scene = scene.map_meshes(lambda mesh: _stained(_curled(mesh, rng), rng), MeshPart.TAG)
     added = [_stub(scene, rng) for _ in range(int(rng.integers(0, 4)))]
     for fruitlet in scene.fruitlets:
         if rng.random() < 0.25:
@@ -97,10 +97,10 @@ def _of_leaf_colour(scene: Scene, rng: np.random.Generator) -> Scene:
 
     def recoloured(mesh: Mesh) -> Mesh:
         tone = mesh.albedo / max(float(mesh.albedo.mean()), 1e-3)
-        albedo = tone.mean(axis=1, keepdims=True) * varied(rng, color, spread)
+        albedo = tone.mean(axis=1, keepdims=True) * jitter_color(rng, color, spread)
         return replace(mesh, albedo=np.clip(albedo, 0.01, 0.95).astype(np.float32))
 
-    return scene.changed(recoloured, MeshPart.FRUIT)
+    return scene.map_meshes(recoloured, MeshPart.FRUIT)
 
 
 def _bloomed(scene: Scene, rng: np.random.Generator) -> Scene:
@@ -112,7 +112,7 @@ def _bloomed(scene: Scene, rng: np.random.Generator) -> Scene:
         return replace(mesh, albedo=albedo.astype(np.float32), gloss=0.0)
 
     style = replace(scene.style, wool=float(rng.uniform(0.5, 1.5)))
-    return replace(scene.changed(pale, MeshPart.FRUIT), style=style)
+    return replace(scene.map_meshes(pale, MeshPart.FRUIT), style=style)
 
 
 def _lopsided(scene: Scene, rng: np.random.Generator) -> Scene:
@@ -120,14 +120,14 @@ def _lopsided(scene: Scene, rng: np.random.Generator) -> Scene:
 
     def bent(mesh: Mesh) -> Mesh:
         center_mm = scene.fruitlets[mesh.fruitlet].center_mm
-        outward = unit(mesh.local)
+        outward = normalize(mesh.local)
         waves = np.sin(outward @ rng.normal(0, 1.6, (3, 4)) + rng.uniform(0, 2 * np.pi, 4))
         # Both ends stay where the stem and the sepals are.
         swell = (waves @ rng.normal(0, BULGE_SD, 4)) * (1 - outward[:, 2] ** 2)
         vertices_mm = center_mm + (mesh.vertices_mm - center_mm) * (1 + swell[:, None])
         return replace(mesh, vertices_mm=vertices_mm.astype(np.float32))
 
-    return scene.changed(bent, MeshPart.FRUIT)
+    return scene.map_meshes(bent, MeshPart.FRUIT)
 
 
 def _stained(mesh: Mesh, rng: np.random.Generator) -> Mesh:
@@ -136,7 +136,7 @@ def _stained(mesh: Mesh, rng: np.random.Generator) -> Mesh:
     for middle in rng.choice(mesh.local, int(rng.integers(1, 5))):
         away = np.linalg.norm(mesh.local - middle, axis=1) / (size_mm * rng.uniform(0.08, 0.6))
         share = rng.uniform(0.4, 0.9) * np.exp(-(away**4))[:, None]
-        albedo = albedo * (1 - share) + varied(rng, STAIN, 0.4) * share
+        albedo = albedo * (1 - share) + jitter_color(rng, STAIN, 0.4) * share
     return replace(mesh, albedo=albedo.astype(np.float32))
 
 
@@ -151,10 +151,12 @@ def _stub(scene: Scene, rng: np.random.Generator) -> Mesh:
     """The end of a twig that comes from behind the cluster."""
     end = rng.normal(0, [25, 25, 12])
     start = end + rng.normal([0, 0, 45], [35, 35, 10])
-    path = shapes.arc(start.astype(np.float32), end.astype(np.float32), rng.uniform(-4, 4), 24)
+    path = shapes.make_arc(start.astype(np.float32), end.astype(np.float32), rng.uniform(-4, 4), 24)
     radius_mm = rng.uniform(2, 5) * rng.lognormal(0, 0.08, len(path))
     radius_mm[-1] = 0.1
-    return shapes.tube(path, radius_mm, varied(rng, scene.style.wood, 0.25), MeshPart.BARK, 14)
+    return shapes.make_tube(
+        path, radius_mm, jitter_color(rng, scene.style.wood, 0.25), MeshPart.BARK, 14
+    )
 
 
 def _leaf_before(
@@ -169,11 +171,11 @@ def _leaf_before(
     foot = center_mm + across * away - along * rng.uniform(15, 30)
     foot[2] -= diameter_mm / 2 + rng.uniform(1, 8)
     facing = np.cross(along, across)
-    color = varied(rng, scene.style.leaf, 0.2)
+    color = jitter_color(rng, scene.style.leaf, 0.2)
     length = float(rng.uniform(30, 70))
-    leaf = shapes.leaf(length, length * scene.style.leaf_width, 0.3, 0.2, 0.1, color)
+    leaf = shapes.make_leaf(length, length * scene.style.leaf_width, 0.3, 0.2, 0.1, color)
     turn = np.stack([along, across, facing], axis=1).astype(np.float32)
-    return leaf.moved(turn, foot.astype(np.float32))
+    return leaf.transform(turn, foot.astype(np.float32))
 
 
 def _fingers(rng: np.random.Generator) -> list[Mesh]:
@@ -190,8 +192,10 @@ def _fingers(rng: np.random.Generator) -> list[Mesh]:
     for index in range(int(rng.integers(2, 5))):
         end = tip + beside * (index * 2.1 * radius) + inward * rng.normal(0, 6)
         start = end - inward * 110 + np.array([0, 0, -rng.uniform(10, 60)])
-        path = shapes.arc(start.astype(np.float32), end.astype(np.float32), rng.uniform(-8, 8), 99)
+        path = shapes.make_arc(
+            start.astype(np.float32), end.astype(np.float32), rng.uniform(-8, 8), 99
+        )
         left = np.linspace(110, 0, len(path))
         shape = radius * np.sqrt(np.clip(1 - np.clip(1 - left / radius, 0, 1) ** 2, 0.02, 1))
-        fingers.append(shapes.tube(path, shape, tone, MeshPart.STEM, 20))
+        fingers.append(shapes.make_tube(path, shape, tone, MeshPart.STEM, 20))
     return fingers

@@ -19,7 +19,7 @@ from pycocotools import mask as coco_mask
 
 from export.segmentation.real_tiles import PICTURES, decoded
 from export.segmentation.window import Box, Window, boxes_array
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 MAX_MASKS = 255
 """Of one picture; fruit beyond them counts by its box."""
@@ -97,7 +97,7 @@ class CocoReader:
     """The COCO file of each picture so far."""
 
     def read(self, path: Path) -> Iterator[CocoPicture]:
-        """The pictures of one file; raises BadInput where it is none of COCO."""
+        """The pictures of one file; raises InputError where it is none of COCO."""
         content = _decoded_file(path)
         classes = self._classes(path, content)
         labels: dict[int | str, list[CocoAnnotation]] = {}
@@ -115,7 +115,7 @@ class CocoReader:
             found = self._find(path, image, known)
             if found is not None and (size := self._size(found, image)):
                 if (first := self.labelled_in.setdefault(found.resolve(), path)) != path:
-                    raise BadInput(
+                    raise InputError(
                         f"{found.name} is labelled in {first} and in {path}.",
                         "Keep only the file that counts in this folder.",
                     )
@@ -127,15 +127,15 @@ class CocoReader:
         used = {each.category_id for each in content.annotations}
         names = {each.id: each.name for each in content.categories if each.id in used}
         if not used:
-            raise BadInput(f"{path} has pictures, but no labels.")
+            raise InputError(f"{path} has pictures, but no labels.")
         plain = len(content.categories) <= 1 or all(map(NAMES_FRUIT.search, names.values()))
         if not self.fruit and len(used) == 1 and plain:
             return used
         chosen = {key for key, name in names.items() if name in self.fruit}
         if missing := [name for name in self.fruit if name not in names.values()]:
-            raise BadInput(f"{path} has no label of class {missing[0]}.", _has(names.values()))
+            raise InputError(f"{path} has no label of class {missing[0]}.", _has(names.values()))
         if not chosen:
-            raise BadInput(
+            raise InputError(
                 f"{path} has several classes.",
                 f"Name the fruit: --fruitlet. {_has(names.values())}",
             )
@@ -258,7 +258,7 @@ def _decoded_file(path: Path) -> CocoFile:
     try:
         return _decode(path, CocoFile)
     except msgspec.ValidationError as error:
-        raise BadInput(f"{path} is no COCO file: {error}.") from error
+        raise InputError(f"{path} is no COCO file: {error}.") from error
 
 
 def _decode(path: Path, kind: type[_File]) -> _File:
@@ -268,9 +268,9 @@ def _decode(path: Path, kind: type[_File]) -> _File:
     except msgspec.ValidationError:
         raise
     except OSError as error:
-        raise BadInput(f"{path} cannot be read: {error.strerror}.") from error
+        raise InputError(f"{path} cannot be read: {error.strerror}.") from error
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise BadInput(f"{path} is damaged: {error}.") from error
+        raise InputError(f"{path} is damaged: {error}.") from error
 
 
 def _has(names: Iterable[str]) -> str:

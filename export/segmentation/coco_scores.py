@@ -175,7 +175,7 @@ def _pasted(
 ) -> BoolMask:
     """(H, W) pixels that the app would take for a fruitlet's."""
     low, high = np.floor(box[:2]).astype(int), np.ceil(box[2:]).astype(int)
-    window = Region(*low.tolist(), *high.tolist()).overlap(Region.whole(size[1], size[0]))
+    window = Region(*low.tolist(), *high.tolist()).intersect(Region.whole(size[1], size[0]))
     shown = np.zeros(size, np.bool_)
     shown[window.slices] = resample(logits, box, window) > 0
     return shown

@@ -10,7 +10,7 @@ from pathlib import Path
 from export.own_weights import in_folds
 from export.segmentation.coco_labels import CocoPicture, CocoReader, is_coco
 from export.segmentation.real_tiles import Tile, label_files, read_tiles
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 OwnPicture = CocoPicture | Tile
 SHAPES = (
@@ -25,10 +25,10 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
     `fruit` names the classes that are fruitlets, where there are several.
 
     Raises:
-        BadInput: there are none, or it is not said which class is fruit.
+        InputError: there are none, or it is not said which class is fruit.
     """
     if not data.exists():
-        raise BadInput(f"There is no {data}.", SHAPES)
+        raise InputError(f"There is no {data}.", SHAPES)
     folder, files = data.parent, [data]
     if folder.name == "annotations":  # the pictures lie beside it
         folder = folder.parent
@@ -42,7 +42,7 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
         _check_classes(folder, fruit)
         found += read_tiles(folder, fruit)
     if not any(has_fruit(picture) for picture in found):
-        raise BadInput(f"{data} holds no pictures with labels.", SHAPES)
+        raise InputError(f"{data} holds no pictures with labels.", SHAPES)
     return tuple(found)
 
 
@@ -62,11 +62,11 @@ def split(
     """Those to train on, and those of one fold that are held back.
 
     Raises:
-        BadInput: there are too few.
+        InputError: there are too few.
     """
     kept, held_back = in_folds(pictures, lambda each: str(each.path), folds, fold)
     if not any(map(has_fruit, kept)) or not any(map(has_fruit, held_back)):
-        raise BadInput(
+        raise InputError(
             f"{len(pictures)} labelled pictures are too few: one of {folds} is held back.",
             "Label some more, or keep more of them back: --folds 2.",
         )
@@ -79,7 +79,7 @@ def _check_classes(folder: Path, fruit: Sequence[str]) -> None:
     lines = (line for text in texts for line in text.splitlines())
     classes = sorted({line.split()[0] for line in lines if line.strip()})
     if classes and (set(fruit) - set(classes) if fruit else len(classes) > 1):
-        raise BadInput(
+        raise InputError(
             f"The labels in {folder} are of classes {', '.join(classes)}.",
             f"Say which is fruit, by its number: --fruitlet {classes[0]}.",
         )

@@ -24,8 +24,8 @@ from export.segmentation.own_labels import OwnPicture, has_masks, own_pictures, 
 from export.segmentation.run import Recipe, Run, train_until_stopped
 from export.segmentation.state import load_weights
 from export.segmentation.window import CropSettings
-from fieldcam.errors import BadInput
-from fieldcam.words import number_of
+from fieldcam.errors import InputError
+from fieldcam.words import format_count
 
 SHIPPED = WEIGHTS / "segmentation.safetensors"
 COOLING_STEPS = 200
@@ -37,7 +37,7 @@ def train_on_labels(options: argparse.Namespace) -> None:
     """Trains, proves the ONNX file, and prints what it is worth beside what it began with.
 
     Raises:
-        BadInput: the labels, or the weights to begin with, will not do.
+        InputError: the labels, or the weights to begin with, will not do.
     """
     recipe = own_recipe(options)
     held_back = recipe.validation.own
@@ -77,14 +77,14 @@ def own_recipe(options: argparse.Namespace) -> Recipe:
     masked, fresh = any(map(has_masks, train)), str(options.start) == FRESH
     keep_features = not (fresh or options.learn_features)
     if not masked and not keep_features:
-        raise BadInput(
+        raise InputError(
             "Boxes alone teach no outlines.",
             "Begin with weights that know them, and let their features be.",
         )
     stages = (Stage.BOXES, Stage.MASKS) if masked else (Stage.BOXES,)
     minutes = options.minutes / len(stages)
     sys.stderr.write(
-        f"{number_of(len(train), 'picture')} to learn from, {len(held_back)} held back;"
+        f"{format_count(len(train), 'picture')} to learn from, {len(held_back)} held back;"
         f" {'boxes, then masks' if masked else 'boxes alone: masks stay as they are'}.\n"
     )
     return Recipe(

@@ -15,7 +15,7 @@ import numpy as np
 
 from export.segmentation.window import Box, Window, boxes_array
 from fieldcam.values import ImageU8
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 PICTURES = {".jpg", ".jpeg", ".png"}
 HELD_BACK_OF = 12
@@ -117,7 +117,7 @@ def read_tiles(folder: Path, fruit: Sequence[str] = ()) -> tuple[Tile, ...]:
     tiles = (_read_tile(path, labels, fruit) for path, labels in label_files(folder).items())
     found = tuple(tile for tile in tiles if tile and decoded(tile.path) is not None)
     if bare := [tile.path.name for tile in found if not tile.boxes and not tile.unknown]:
-        count = number_of(len(bare), "picture")
+        count = format_count(len(bare), "picture")
         sys.stderr.write(f"Without a box, and learnt as without fruit: {count}, first {bare[0]}.\n")
     return found
 

@@ -44,8 +44,8 @@ from export.segmentation.state import (
 )
 from export.segmentation.validation import deciding, validated
 from export.segmentation.window import CropSettings
-from fieldcam.cli.progress import time_left
-from fieldcam.errors import BadInput
+from fieldcam.cli.progress import format_time_left
+from fieldcam.errors import InputError
 
 WARMUP_STEPS = 100
 LAST_RATE_SHARE = 0.01
@@ -225,7 +225,7 @@ class Run:
     def tell(self, what: str) -> None:
         """How far the run is, on stderr."""
         progress = self.progress
-        left = time_left(seconds_left(progress, self.recipe))
+        left = format_time_left(seconds_left(progress, self.recipe))
         stage, most = progress.stage.name.lower(), " at most" if left else ""
         sys.stderr.write(f"{stage}, step {progress.step}: {what}{left}{most}\n")
 
@@ -328,7 +328,7 @@ class Run:
         while self.progress.stage is stage and not self.finished and not self.stopped:
             if (batch := next(stream, None)) is None:
                 self.save()
-                raise BadInput(
+                raise InputError(
                     "No picture can be read any more.", "With them back, the run goes on."
                 )
             losses = self.step(batch)
@@ -355,7 +355,7 @@ def train_until_stopped(recipe: Recipe) -> Run:
     """Trains, or goes on training, to the end or to a signal that asks for one."""
     for stage in recipe.stages:
         if not has_pictures(recipe.sources_of(stage)):
-            raise BadInput(
+            raise InputError(
                 f"Stage {stage.value} ({stage.name.lower()}) has no picture to learn from.",
                 "Name rendered or drawn windows, or leave it out with --stages.",
             )

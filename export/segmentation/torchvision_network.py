@@ -11,7 +11,7 @@ from torchvision.models.detection.anchor_utils import AnchorGenerator
 from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
 from torchvision.models.detection.rpn import RPNHead
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 BODIES = {4: "resnet18", 12: "resnet34", 18: "resnet50", 69: "resnet101", 108: "resnet152"}
 """By the convolutions of their third stage."""
@@ -38,13 +38,13 @@ class Arguments(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def read_arguments(path: Path) -> Arguments:
-    """Of a YAML file; raises BadInput."""
+    """Of a YAML file; raises InputError."""
     try:
         return msgspec.yaml.decode(path.read_bytes(), type=Arguments)
     except OSError as problem:
-        raise BadInput(f"{path} cannot be read: {problem.strerror}.") from problem
+        raise InputError(f"{path} cannot be read: {problem.strerror}.") from problem
     except msgspec.DecodeError as problem:
-        raise BadInput(
+        raise InputError(
             f"{path} describes no network of torchvision: {' '.join(str(problem).split())}.",
             f"It may name {', '.join(Arguments.__struct_fields__)}.",
         ) from problem
@@ -73,7 +73,7 @@ def build_torchvision(weights: Mapping[str, Tensor], said: Arguments, from_coco:
 
 def _set_anchors(model: MaskRCNN, anchors: AnchorGenerator, learnt: int) -> None:
     if other := set(anchors.num_anchors_per_location()) - {learnt}:
-        raise BadInput(
+        raise InputError(
             f"The network has {learnt} anchors at each place, not {min(other)}.",
             "Name its anchor_sizes and aspect_ratios in a file, with --config.",
         )

@@ -17,7 +17,7 @@ from export.raft import RaftStereo
 from export.stereo.data import StereoBatch
 from export.stereo.loss import StereoLoss, stereo_loss
 from export.stereo.state import EMA_DECAY, TrainingState, load_network, save_network
-from fieldcam.cli.progress import time_left
+from fieldcam.cli.progress import format_time_left
 
 SAVE_EVERY_S = 120.0
 TELL_EVERY = 10
@@ -165,7 +165,7 @@ class StereoRun:
     def _tell(self, what: str) -> None:
         """How far the run is, on stderr."""
         progress = self.state.progress
-        left = time_left(60 * self.recipe.minutes - progress.seconds)
+        left = format_time_left(60 * self.recipe.minutes - progress.seconds)
         sys.stderr.write(f"step {progress.batches}: {what}{left}{' at most' if left else ''}\n")
 
 

@@ -9,12 +9,12 @@ from typing import Any
 
 from export.study_captures import DAYS, VIEWS, Job, StudySet
 from export.study_sets.sights import sights
-from fieldcam.codec.readings import load_reading
+from fieldcam.codec.readings import load_result
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.growth.places import ClusterVisit, View
 from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.simulator import ClusterPlan
-from fieldcam.values import Place
+from fieldcam.values import FruitletRef
 
 FIRST_DAY = date(2026, 5, 21)
 Json = dict[str, Any]
@@ -26,7 +26,7 @@ class StudyCluster:
 
     plan: ClusterPlan
     visits: tuple[ClusterVisit, ...]
-    identities: Mapping[Place, int]
+    identities: Mapping[FruitletRef, int]
     """Which true fruitlet each fruitlet of a reading is; those of no target fruitlet lack."""
     visible: Mapping[str, Mapping[int, float]]
     """Visible fraction of each true fruitlet of the target, by reading; of one that has
@@ -42,7 +42,7 @@ class StudyCluster:
 
     def _out_of_sight(self) -> Iterator[tuple[str, date]]:
         for day, visit in zip(DAYS, self.visits, strict=True):
-            for fruitlet in (f for f in self.plan.fruitlets if not f.hangs(day)):
+            for fruitlet in (f for f in self.plan.fruitlets if not f.is_present(day)):
                 seen = max(self.visible[view.id].get(fruitlet.id, 0.0) for view in visit.views)
                 if seen < WELL_VISIBLE:
                     yield str(fruitlet.id), visit.day
@@ -70,7 +70,7 @@ def _counted(cluster: StudyCluster, visit: int) -> ClusterVisit:
     """Of the fruitlets that an earlier picture showed."""
     known = set().union(*(_shown(cluster, k) for k in range(visit)))
     missing = known - _shown(cluster, visit)
-    hangs = {f.id: [f.hangs(day) for day in DAYS] for f in cluster.plan.fruitlets}
+    hangs = {f.id: [f.is_present(day) for day in DAYS] for f in cluster.plan.fruitlets}
     fell = sum(hangs[k][visit - 1] and not hangs[k][visit] for k in missing)
     hidden = sum(hangs[k][visit] for k in missing)
     return replace(cluster.visits[visit], fallen=fell, hidden=hidden)
@@ -82,7 +82,7 @@ def _shown(cluster: StudyCluster, visit: int) -> set[int]:
 
 
 def _cluster(of: StudySet, index: int, plan: ClusterPlan, stereo: str, views: int) -> StudyCluster:
-    identities: dict[Place, int] = {}
+    identities: dict[FruitletRef, int] = {}
     visible: dict[str, dict[int, float]] = {}
     visits = []
     for day in DAYS:
@@ -93,8 +93,8 @@ def _cluster(of: StudySet, index: int, plan: ClusterPlan, stereo: str, views: in
             name = f"{index}/{day}/{job.view}"
             document = json.loads(gzip.decompress(job.path.read_bytes()))
             kept = document["readings"][stereo]
-            seen.append(View(name, load_reading(json.dumps(kept["reading"]))))
-            identities |= {Place(name, int(k)): v for k, v in kept["identities"].items()}
+            seen.append(View(name, load_result(json.dumps(kept["reading"]))))
+            identities |= {FruitletRef(name, int(k)): v for k, v in kept["identities"].items()}
             visible[name] = {
                 f["id"]: f["visible_fraction"] for f in document["truth"] if f["id"] >= 0
             } | dict(sights(job))

@@ -7,9 +7,9 @@ than half the time; beyond it the pictures are grey.
 import numpy as np
 
 from fieldcam.simulator import BlockPlan, Faults, Truth
-from fieldcam.simulator.capture import aim, expose
+from fieldcam.simulator.capture import expose, frame_cluster
 from fieldcam.simulator.render import Renderer
-from fieldcam.simulator.truth import truth_of
+from fieldcam.simulator.truth import compute_truth
 from fieldcam.values import Calibration, ImageU8, Region, StereoPair
 from fieldcam.vision.regions import REGION_MM
 
@@ -22,13 +22,13 @@ def photograph(
     block: BlockPlan, cluster_index: int, day: float, view: int
 ) -> tuple[StereoPair, Truth]:
     """A rectified pair and the truth about its fruitlets."""
-    aimed = aim(block, cluster_index, day, view, Faults())
+    aimed = frame_cluster(block, cluster_index, day, view, Faults())
     renderer, camera = aimed.renderer, aimed.renderer.calibration
     region, beside = _regions(renderer)
     left, right = renderer.view(0.0, region), renderer.view(camera.baseline_mm, beside)
     first, second = expose(aimed.shot, left, right, camera)
     pair = StereoPair(_framed(first, region, camera), _framed(second, beside, camera))
-    return pair, truth_of(renderer, left, right)
+    return pair, compute_truth(renderer, left, right)
 
 
 def _regions(renderer: Renderer) -> tuple[Region, Region]:
@@ -36,7 +36,7 @@ def _regions(renderer: Renderer) -> tuple[Region, Region]:
     c = renderer.calibration
     tag_mm = renderer.pose.apply(renderer.scene.tag_center_mm)
     half = REGION_MM / 2 * c.px_per_mm(float(tag_mm[2])) + MARGIN_PX
-    column, row = c.places_px(tag_mm)
+    column, row = c.project(tag_mm)
     shift = c.disparity_px(float(tag_mm[2]))
 
     def around(center: float) -> Region:

@@ -15,7 +15,7 @@ import numpy as np
 from export.study_captures import VIEWS, Job, write_document
 from fieldcam.growth.fate import disk_points
 from fieldcam.simulator import Faults
-from fieldcam.simulator.capture import aim
+from fieldcam.simulator.capture import frame_cluster
 from fieldcam.simulator.mesh import F32
 from fieldcam.simulator.scene import build_scene
 
@@ -35,17 +35,17 @@ def sights(job: Job) -> Mapping[int, float]:
 def _looked_for(job: Job, view: int) -> dict[str, float]:
     block = job.of.block()
     plan = block.clusters[job.cluster]
-    fallen = [f.id for f in plan.fruitlets if not f.hangs(job.day)]
+    fallen = [f.id for f in plan.fruitlets if not f.is_present(job.day)]
     if not fallen:
         return {}
-    renderer = aim(block, job.cluster, job.day, view, Faults()).renderer
+    renderer = frame_cluster(block, job.cluster, job.day, view, Faults()).renderer
     whole = replace(plan, fruitlets=tuple(replace(f, falls_on_day=inf) for f in plan.fruitlets))
     found = {}
     for fruitlet in build_scene(whole, job.day).fruitlets:
         if fruitlet.id in fallen:
             center = renderer.pose.apply(fruitlet.center_mm)
             front = _front(center, fruitlet.diameter_mm / 2)
-            found[str(fruitlet.id)] = round(float(renderer.seen_from(front, 0.0).mean()), 3)
+            found[str(fruitlet.id)] = round(float(renderer.is_visible_from(front, 0.0).mean()), 3)
     return found
 
 

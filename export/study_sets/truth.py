@@ -32,7 +32,7 @@ def study_truth(of: StudySet, clusters: Sequence[ClusterPlan]) -> StudyTruth:
     def record(fruitlets: Sequence[FruitletRecord]) -> BlockRecord:
         return BlockRecord(of.name, SizeSource.CALIPERS, tuple(days), visited, tuple(fruitlets))
 
-    plans = [(c.tag_id, f) for c in clusters for f in c.fruitlets if f.hangs(DAYS[0])]
+    plans = [(c.tag_id, f) for c in clusters for f in c.fruitlets if f.is_present(DAYS[0])]
     exact = [FruitletRecord(tag, str(f.id), _sightings(f, None)) for tag, f in plans]
     read = [FruitletRecord(tag, str(f.id), _sightings(f, rng)) for tag, f in plans]
     return StudyTruth(record(exact), record(read))
@@ -43,8 +43,8 @@ def _sightings(fruitlet: FruitletPlan, rng: np.random.Generator | None) -> dict[
     for day in DAYS:
         size = np.array([fruitlet.diameter_mm(day)])
         if rng is not None:
-            size = size + NOISE[SizeSource.CALIPERS].drawn(rng, size)
-        hangs = fruitlet.hangs(day)
+            size = size + NOISE[SizeSource.CALIPERS].sample(rng, size)
+        hangs = fruitlet.is_present(day)
         found[day_of(day)] = (
             Sighting(Presence.SIZED, float(size[0])) if hangs else Sighting(Presence.FALLEN)
         )

@@ -18,12 +18,12 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import TYPE_CHECKING
 
-from fieldcam.parentage import die_with
+from fieldcam.parentage import exit_with_parent
 
 if TYPE_CHECKING:
     from fieldcam.analysis.messages import Request
-    from fieldcam.analysis.service import Work
-    from fieldcam.values.status import Setup
+    from fieldcam.analysis.service import Backend
+    from fieldcam.values.status import WorkerConfig
 
 NICENESS = 10
 """The networks keep two cores busy, and the UI's response to a key must take priority."""
@@ -31,22 +31,22 @@ _MEMORY_BYTES = 4 << 30
 """Four times the memory of a whole-image run, so only a runaway process reaches it."""
 
 
-def serve(open_work: Callable[[Setup], Work], parent_pid: int) -> None:
+def serve(open_backend: Callable[[WorkerConfig], Backend], parent_pid: int) -> None:
     """Handle requests until the app closes the pipe or dies."""
-    die_with(parent_pid)
-    behave()
+    exit_with_parent(parent_pid)
+    limit_resources()
     # Import these only now, because the app could die while they load.
     from fieldcam.analysis.service import Service
 
-    requests, replies = _own_pipes()
+    requests, replies = _detach_pipes()
     waiting: SimpleQueue[Request] = SimpleQueue()
-    threading.Thread(target=_read, args=(requests, waiting), daemon=True).start()
-    service = Service(open_work)
+    threading.Thread(target=_read_requests, args=(requests, waiting), daemon=True).start()
+    service = Service(open_backend)
     while True:
-        _write(replies, service.answer(waiting.get()))
+        _write_reply(replies, service.answer(waiting.get()))
 
 
-def behave() -> None:
+def limit_resources() -> None:
     """Ignore Ctrl+C, lower the priority and limit the memory of this process."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     os.nice(NICENESS)
@@ -60,37 +60,37 @@ def behave() -> None:
         Path("/proc/self/oom_score_adj").write_text("800")
 
 
-def _own_pipes() -> tuple[int, int]:
+def _detach_pipes() -> tuple[int, int]:
     """Move the pipes to new descriptors, leaving stdin empty and stdout going to the log."""
     requests, replies = os.dup(0), os.dup(1)
-    nothing = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(nothing, 0)
+    devnull = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(devnull, 0)
     os.dup2(2, 1)
-    os.close(nothing)
+    os.close(devnull)
     return requests, replies
 
 
-def _read(requests: int, waiting: SimpleQueue[Request]) -> None:
+def _read_requests(requests: int, waiting: SimpleQueue[Request]) -> None:
     """Queue the app's requests, and exit immediately when the app is gone."""
-    from fieldcam.analysis.messages import requests_in
+    from fieldcam.analysis.messages import read_requests
 
     with os.fdopen(requests, "rb") as stream:
-        for request in requests_in(stream):
+        for request in read_requests(stream):
             waiting.put(request)
     os._exit(0)
 
 
-def _write(replies: int, data: bytes) -> None:
+def _write_reply(replies: int, data: bytes) -> None:
     rest = memoryview(data)
     while rest:
         rest = rest[os.write(replies, rest) :]
 
 
-def _vision(setup: Setup) -> Work:
-    from fieldcam.analysis.work import VisionWork
+def _open_vision_backend(setup: WorkerConfig) -> Backend:
+    from fieldcam.analysis.work import VisionBackend
 
-    return VisionWork(setup)
+    return VisionBackend(setup)
 
 
 if __name__ == "__main__":
-    serve(_vision, int(sys.argv[1]))
+    serve(_open_vision_backend, int(sys.argv[1]))

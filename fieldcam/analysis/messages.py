@@ -15,16 +15,16 @@ from typing import BinaryIO
 import msgspec
 
 from fieldcam import errors
-from fieldcam.codec.forms import TagForm, dump_form
-from fieldcam.codec.readings import EncodedReading, dump_reading, parse_reading
-from fieldcam.errors import AnalysisFailed, FieldcamError, ReadingInvalid
+from fieldcam.codec.forms import TagSchema, dump_json
+from fieldcam.codec.readings import EncodedResult, dump_result, parse_result
+from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
 from fieldcam.values import (
-    ClusterReading,
+    AnalysisResult,
     Expectation,
     SavedCapture,
     TagPose,
 )
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 
 _LENGTH = struct.Struct(">I")
 MAX_BYTES = 64 << 20
@@ -35,11 +35,11 @@ MAX_BYTES = 64 << 20
 class WarmUp:
     """A request to load everything that the first pair would otherwise wait for."""
 
-    setup: Setup
+    setup: WorkerConfig
 
 
 @dataclass(frozen=True, slots=True)
-class Analyse:
+class Analyze:
     """A request to analyze a saved pair."""
 
     saved: SavedCapture
@@ -52,7 +52,7 @@ class FindTags:
 
     image: Path
     """The left image as PGM or PPM."""
-    shrunk: int
+    downsample: int
     """The preview's downsampling factor."""
     calibration: Path | None = None
     """A calibration file that overrides the configured one."""
@@ -63,16 +63,16 @@ class Ping:
     """A health check."""
 
 
-Request = WarmUp | Analyse | FindTags | Ping
+Request = WarmUp | Analyze | FindTags | Ping
 Tags = tuple[TagPose, ...]
 """The tags of a preview, in its own pixels."""
-Answer = ClusterReading | Tags | FieldcamError | None
+Answer = AnalysisResult | Tags | FieldcamError | None
 """The outcomes of `Analyze`, of `FindTags`, of a failed request, and of `WarmUp` or `Ping`."""
-Reply = EncodedReading | Tags | FieldcamError | None
+Reply = EncodedResult | Tags | FieldcamError | None
 """An answer as the app receives it."""
 
 
-class MessageInvalid(Exception):
+class ProtocolError(Exception):
     """The worker sent data that is not a valid reply."""
 
 
@@ -81,7 +81,7 @@ def encode_request(request: Request) -> bytes:
     return pickle.dumps(request)
 
 
-def requests_in(stream: BinaryIO) -> Iterator[Request]:
+def read_requests(stream: BinaryIO) -> Iterator[Request]:
     """Yield the app's requests until it closes the stream."""
     try:
         while True:
@@ -90,65 +90,67 @@ def requests_in(stream: BinaryIO) -> Iterator[Request]:
         return
 
 
-class _Form(msgspec.Struct, tag_field="is", frozen=True):
+class _Reply(msgspec.Struct, tag_field="is", frozen=True):
     """The JSON schema of a reply."""
 
 
-class _Done(_Form, tag="done", frozen=True):
+class _DoneReply(_Reply, tag="done", frozen=True):
     pass
 
 
-class _Read(_Form, tag="reading", frozen=True):
+class _ResultReply(_Reply, tag="reading", frozen=True):
     reading: msgspec.Raw
 
 
-class _Seen(_Form, tag="tags", frozen=True):
-    tags: tuple[TagForm, ...]
+class _TagsReply(_Reply, tag="tags", frozen=True):
+    tags: tuple[TagSchema, ...]
 
 
-class _Failed(_Form, tag="error", frozen=True):
+class _ErrorReply(_Reply, tag="error", frozen=True):
     error: str
     message: str
     hint: str
 
 
-_decode = msgspec.json.Decoder(_Done | _Read | _Seen | _Failed).decode
+_decode = msgspec.json.Decoder(_DoneReply | _ResultReply | _TagsReply | _ErrorReply).decode
 
 
 def encode_reply(answer: Answer) -> bytes:
     """Serialize a reply, raising ValueError if a number is not finite."""
     match answer:
         case None:
-            form: _Form = _Done()
-        case ClusterReading():
-            text = dump_reading(answer).encode("ascii")
-            return msgspec.json.encode(_Read(msgspec.Raw(text)))
+            reply: _Reply = _DoneReply()
+        case AnalysisResult():
+            text = dump_result(answer).encode("ascii")
+            return msgspec.json.encode(_ResultReply(msgspec.Raw(text)))
         case FieldcamError(message=message, hint=hint):
-            form = _Failed(type(answer).__name__, _sendable(message), _sendable(hint))
+            reply = _ErrorReply(
+                type(answer).__name__, _to_valid_utf8(message), _to_valid_utf8(hint)
+            )
         case _:
-            form = _Seen(tuple(TagForm.of(tag) for tag in answer))
-    return dump_form(form).encode("ascii")
+            reply = _TagsReply(tuple(TagSchema.from_value(tag) for tag in answer))
+    return dump_json(reply).encode("ascii")
 
 
 def decode_reply(document: bytes) -> Reply:
     """Parse a reply, raising ProtocolError if it is invalid."""
     try:
         match _decode(document):
-            case _Read(reading):
-                return parse_reading(bytes(reading).decode())
-            case _Seen(tags):
-                return tuple(tag.value() for tag in tags)
-            case _Failed(name, message, hint):
+            case _ResultReply(reading):
+                return parse_result(bytes(reading).decode())
+            case _TagsReply(tags):
+                return tuple(tag.to_value() for tag in tags)
+            case _ErrorReply(name, message, hint):
                 return _error_class(name)(message, hint)
             case _:
                 return None
-    except (msgspec.DecodeError, ValueError, RecursionError, ReadingInvalid) as error:
-        raise MessageInvalid("The reply is invalid.") from error
+    except (msgspec.DecodeError, ValueError, RecursionError, InvalidResultError) as error:
+        raise ProtocolError("The reply is invalid.") from error
 
 
-def _sendable(sentence: str) -> str:
+def _to_valid_utf8(message: str) -> str:
     """Replace the non-UTF-8 bytes of file names, which JSON cannot hold."""
-    return sentence.encode(errors="replace").decode()
+    return message.encode(errors="replace").decode()
 
 
 def _error_class(name: str) -> type[FieldcamError]:
@@ -156,35 +158,35 @@ def _error_class(name: str) -> type[FieldcamError]:
     found = getattr(errors, name, None)
     if isinstance(found, type) and issubclass(found, FieldcamError):
         return found
-    return AnalysisFailed
+    return AnalysisError
 
 
-def frame(document: bytes) -> bytes:
+def encode_frame(document: bytes) -> bytes:
     """Prefix a document with its length."""
     if not 0 < len(document) <= MAX_BYTES:
-        raise MessageInvalid(f"Invalid reply length: {len(document)} bytes.")
+        raise ProtocolError(f"Invalid reply length: {len(document)} bytes.")
     return _LENGTH.pack(len(document)) + document
 
 
-class Frames:
+class FrameDecoder:
     """A decoder of length-prefixed documents from chunks of any size."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
 
-    def feed(self, piece: bytes) -> Iterator[bytes]:
+    def feed(self, chunk: bytes) -> Iterator[bytes]:
         """Yield the documents that a chunk completes, or raise ProtocolError."""
-        self._buffer += piece
-        while (end := self._end()) <= len(self._buffer):
+        self._buffer += chunk
+        while (end := self._frame_end()) <= len(self._buffer):
             document = bytes(self._buffer[_LENGTH.size : end])
             del self._buffer[:end]
             yield document
 
-    def _end(self) -> int:
+    def _frame_end(self) -> int:
         """Return the number of bytes that the first frame is known to need."""
         if len(self._buffer) < _LENGTH.size:
             return _LENGTH.size + 1
         length: int = _LENGTH.unpack_from(self._buffer)[0]
         if not 0 < length <= MAX_BYTES:
-            raise MessageInvalid(f"Invalid frame length: {length} bytes.")
+            raise ProtocolError(f"Invalid frame length: {length} bytes.")
         return _LENGTH.size + length

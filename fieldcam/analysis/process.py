@@ -12,21 +12,21 @@ from time import monotonic
 from typing import IO, Self
 
 from fieldcam.analysis.messages import (
-    Frames,
-    MessageInvalid,
+    FrameDecoder,
+    ProtocolError,
     Reply,
     Request,
     decode_reply,
     encode_request,
 )
-from fieldcam.errors import AnalysisFailed, AnalysisOff, AnalysisTimeout
+from fieldcam.errors import AnalysisError, AnalysisTimeoutError, WorkerStoppedError
 
-KEPT = "The photo is saved."
-NO_ANSWER = "The analysis sent an invalid reply."
-_PIECE_BYTES = 1 << 20
+PHOTO_SAVED_HINT = "The photo is saved."
+INVALID_REPLY_MESSAGE = "The analysis sent an invalid reply."
+_CHUNK_BYTES = 1 << 20
 _LOG_BYTES = 1 << 20
 """A longer log is truncated."""
-_END_S = 0.9
+_EXIT_TIMEOUT_S = 0.9
 """A process that has not exited this long after SIGKILL is abandoned."""
 
 
@@ -59,7 +59,7 @@ class Wakeup:
         os.close(self._descriptor)
 
 
-class AnalysisProcess:
+class WorkerProcess:
     """A running worker process.
 
     Every method raises AnalysisError once the process has died. Methods that wait raise
@@ -74,10 +74,12 @@ class AnalysisProcess:
                     [*command, str(os.getpid())], stdin=PIPE, stdout=PIPE, stderr=output, bufsize=0
                 )
         except OSError as error:
-            raise AnalysisFailed(f"Cannot start the analysis: {error.strerror}.", KEPT) from error
+            raise AnalysisError(
+                f"Cannot start the analysis: {error.strerror}.", PHOTO_SAVED_HINT
+            ) from error
         self._requests, self._replies = _pipe(self._process.stdin), _pipe(self._process.stdout)
-        self._frames = Frames()
-        self.heard_s = monotonic()
+        self._frames = FrameDecoder()
+        self.last_output_s = monotonic()
         """The time of the last output from the process, or of its start."""
         self._wakeup = wakeup
         self._poll = select.poll()
@@ -89,25 +91,25 @@ class AnalysisProcess:
         until_s = monotonic() + deadline_s
         self._send(request)
         while (left_s := until_s - monotonic()) > 0:
-            if self._hears(left_s):
+            if self._poll_output(left_s):
                 for reply in self._receive():
                     return reply
-        raise AnalysisTimeout(
-            f"The analysis took longer than {deadline_s:g} s and was stopped.", KEPT
+        raise AnalysisTimeoutError(
+            f"The analysis took longer than {deadline_s:g} s and was stopped.", PHOTO_SAVED_HINT
         )
 
     def check(self) -> None:
         """Raise now if the process has failed, so that the next pair is not blamed."""
-        if self._hears(0):
-            self._unasked()
+        if self._poll_output(0):
+            self._raise_unexpected_output()
 
-    def rest(self, longest_s: float) -> bool:
+    def wait_idle(self, timeout_s: float) -> bool:
         """Wait for a wakeup, returning False on timeout."""
-        until_s = monotonic() + longest_s
+        until_s = monotonic() + timeout_s
         self._woken = False
         while not self._woken and (left_s := until_s - monotonic()) > 0:
-            if self._hears(left_s):
-                self._unasked()
+            if self._poll_output(left_s):
+                self._raise_unexpected_output()
         return self._woken
 
     def kill(self) -> None:
@@ -121,7 +123,7 @@ class AnalysisProcess:
         """Kill the process, which has no state to lose."""
         self._process.kill()
         with suppress(TimeoutExpired):
-            self._process.wait(_END_S)
+            self._process.wait(_EXIT_TIMEOUT_S)
         for pipe in (self._requests, self._replies):
             pipe.close()
 
@@ -129,47 +131,49 @@ class AnalysisProcess:
         try:
             self._requests.write(encode_request(request))
         except OSError as error:
-            raise self._lost() from error
+            raise self._make_crash_error() from error
 
     def _receive(self) -> list[Reply]:
         """Read available data and return the completed reply, if any, as a list."""
-        piece = os.read(self._replies.fileno(), _PIECE_BYTES)
-        if not piece:
-            raise self._lost()
-        self.heard_s = monotonic()
+        chunk = os.read(self._replies.fileno(), _CHUNK_BYTES)
+        if not chunk:
+            raise self._make_crash_error()
+        self.last_output_s = monotonic()
         try:
-            replies = [decode_reply(document) for document in self._frames.feed(piece)]
-        except MessageInvalid as error:
-            raise AnalysisFailed(NO_ANSWER, KEPT) from error
+            replies = [decode_reply(document) for document in self._frames.feed(chunk)]
+        except ProtocolError as error:
+            raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT) from error
         if len(replies) > 1:
-            raise AnalysisFailed("The analysis sent more than one reply.", KEPT)
+            raise AnalysisError("The analysis sent more than one reply.", PHOTO_SAVED_HINT)
         return replies
 
-    def _hears(self, longest_s: float) -> bool:
+    def _poll_output(self, timeout_s: float) -> bool:
         """Wait for output or a wakeup, and return whether there is output."""
-        ready = {descriptor for descriptor, _ in self._poll.poll(longest_s * 1000)}
+        ready = {descriptor for descriptor, _ in self._poll.poll(timeout_s * 1000)}
         self._woken = self._wakeup.fileno() in ready
         if self._woken:
             self._wakeup.clear()
         if self._wakeup.closing.is_set():
-            raise AnalysisOff("The analysis was closed.", KEPT)
+            raise WorkerStoppedError("The analysis was closed.", PHOTO_SAVED_HINT)
         return self._replies.fileno() in ready
 
-    def _unasked(self) -> None:
+    def _raise_unexpected_output(self) -> None:
         try:
             self._receive()
-        except AnalysisFailed as lost:
+        except AnalysisError as lost:
             if self._process.returncode == 0:
-                raise AnalysisOff("The analysis exited unexpectedly.", KEPT) from lost
+                raise WorkerStoppedError(
+                    "The analysis exited unexpectedly.", PHOTO_SAVED_HINT
+                ) from lost
             raise
-        raise AnalysisFailed("The analysis sent an unexpected reply.", KEPT)
+        raise AnalysisError("The analysis sent an unexpected reply.", PHOTO_SAVED_HINT)
 
-    def _lost(self) -> AnalysisFailed:
+    def _make_crash_error(self) -> AnalysisError:
         try:
-            how = ending(self._process.wait(_END_S))
+            cause = describe_exit(self._process.wait(_EXIT_TIMEOUT_S))
         except TimeoutExpired:
-            how = "it closed its pipe"
-        return AnalysisFailed(f"The analysis crashed ({how}).", KEPT)
+            cause = "it closed its pipe"
+        return AnalysisError(f"The analysis crashed ({cause}).", PHOTO_SAVED_HINT)
 
 
 def _pipe(stream: IO[bytes] | None) -> IO[bytes]:
@@ -177,7 +181,7 @@ def _pipe(stream: IO[bytes] | None) -> IO[bytes]:
     return stream
 
 
-def ending(code: int) -> str:
+def describe_exit(code: int) -> str:
     """Describe a process's exit status or the signal that killed it."""
     return f"exit status {code}" if code >= 0 else str(signal.strsignal(-code)).lower()
 

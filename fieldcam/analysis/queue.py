@@ -7,15 +7,15 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from typing import Generic, TypeVar
 
-from fieldcam.analysis.messages import Analyse, FindTags, Tags
-from fieldcam.analysis.process import KEPT, Wakeup
-from fieldcam.codec.readings import EncodedReading
-from fieldcam.errors import AnalysisFailed, AnalysisOff, AnalysisTimeout, FieldcamError
+from fieldcam.analysis.messages import Analyze, FindTags, Tags
+from fieldcam.analysis.process import PHOTO_SAVED_HINT, Wakeup
+from fieldcam.codec.readings import EncodedResult
+from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.values.status import AnalysisState, AnalysisStatus
 
 Listener = Callable[[AnalysisStatus], None]
-Asked = TypeVar("Asked", Analyse, FindTags)
-Outcome = TypeVar("Outcome", EncodedReading, Tags)
+Asked = TypeVar("Asked", Analyze, FindTags)
+Outcome = TypeVar("Outcome", EncodedResult, Tags)
 
 
 @dataclass(slots=True, eq=False)
@@ -39,7 +39,7 @@ class Job(Generic[Asked, Outcome]):
             self.future.set_result(outcome)
 
 
-PairJob = Job[Analyse, EncodedReading]
+PairJob = Job[Analyze, EncodedResult]
 PreviewJob = Job[FindTags, Tags]
 
 
@@ -53,10 +53,10 @@ class WorkQueue:
         self._wakeup, self._listener, self._tries = wakeup, listener, tries
         self._lock = threading.Lock()
         self._waiting: deque[PairJob] = deque()
-        self._in_hand: PairJob | None = None
+        self._current: PairJob | None = None
         self._preview: PreviewJob | None = None
         self._crashes: Counter[str] = Counter()
-        self._status = self._told = AnalysisStatus()
+        self._status = self._reported = AnalysisStatus()
 
     @property
     def status(self) -> AnalysisStatus:
@@ -69,33 +69,33 @@ class WorkQueue:
         with self._lock:
             if again:
                 del self._crashes[_key(pair)]
-            refusal = self._refusal(pair)
+            refusal = self._get_rejection(pair)
             if refusal is None:
-                self._line_up(pair, urgent)
+                self._enqueue(pair, urgent)
                 self._wakeup.wake()
         if refusal is not None:
             pair.settle(refusal)
 
-    def look(self, preview: PreviewJob) -> None:
+    def submit_preview(self, preview: PreviewJob) -> None:
         """Queue a preview in place of the previous one, or fail it if the worker is stopped."""
         with self._lock:
-            off, overtaken = self._off(), self._preview
-            if off is None:
+            stopped, superseded = self._get_stopped_error(), self._preview
+            if stopped is None:
                 self._preview = preview
                 self._wakeup.wake()
-        if off is not None:
-            preview.settle(off)
-        elif overtaken is not None:
-            overtaken.future.cancel()
+        if stopped is not None:
+            preview.settle(stopped)
+        elif superseded is not None:
+            superseded.future.cancel()
 
     def take(self) -> PairJob | None:
         """Make the next pair that was not canceled the current one, and return it."""
         with self._lock:
-            while self._waiting and self._in_hand is None:
+            while self._waiting and self._current is None:
                 pair = self._waiting.popleft()
-                self._in_hand = pair if pair.claim() else None
-            self._count()
-            return self._in_hand
+                self._current = pair if pair.claim() else None
+            self._update_pending()
+            return self._current
 
     def take_preview(self) -> PreviewJob | None:
         """Remove and return the pending preview."""
@@ -103,54 +103,54 @@ class WorkQueue:
             taken, self._preview = self._preview, None
         return taken
 
-    def answer(self, outcome: EncodedReading | FieldcamError) -> None:
+    def complete(self, outcome: EncodedResult | FieldcamError) -> None:
         """Complete the current pair."""
         with self._lock:
-            pair, self._in_hand = self._in_hand, None
-            self._count()
+            pair, self._current = self._current, None
+            self._update_pending()
         if pair is not None:
             pair.settle(outcome)
 
-    def blame(self, error: AnalysisFailed) -> None:
+    def record_crash(self, error: AnalysisError) -> None:
         """Count a crash against the current pair, and retry or fail it."""
         with self._lock:
-            pair = self._in_hand
+            pair = self._current
             if pair is None:
                 return
             self._crashes[_key(pair)] += 1
-            hopeless = self._crashes[_key(pair)] >= self._tries
-            if not hopeless and not isinstance(error, AnalysisTimeout):
-                self._in_hand = None
-                self._line_up(pair, first=True)
+            exhausted = self._crashes[_key(pair)] >= self._tries
+            if not exhausted and not isinstance(error, AnalysisTimeoutError):
+                self._current = None
+                self._enqueue(pair, first=True)
                 return
-        self.answer(error)
+        self.complete(error)
 
-    def enter(self, state: AnalysisState) -> None:
+    def set_state(self, state: AnalysisState) -> None:
         """Change the state and notify the listener."""
         with self._lock:
             restarts = self._status.restarts + (state is AnalysisState.RESTARTING)
             self._status = replace(self._status, state=state, restarts=restarts)
-        self._tell()
+        self._notify()
 
-    def note(self, sentence: str) -> None:
+    def record_error(self, message: str) -> None:
         """Record an error, which is reported with the next state change."""
         with self._lock:
-            self._status = replace(self._status, last_error=sentence)
+            self._status = replace(self._status, last_error=message)
 
     def open(self) -> None:
         """Accept jobs again, with the crash counts reset."""
         with self._lock:
             self._crashes.clear()
-        self.enter(AnalysisState.STARTING)
+        self.set_state(AnalysisState.STARTING)
 
-    def shut(self, reason: AnalysisOff) -> None:
+    def shut(self, reason: WorkerStoppedError) -> None:
         """Stop accepting jobs and fail all pending ones."""
         with self._lock:
-            pairs = [*filter(None, [self._in_hand]), *self._waiting]
+            pairs = [*filter(None, [self._current]), *self._waiting]
             preview, self._preview = self._preview, None
             self._waiting.clear()
-            self._in_hand = None
-            self._count()
+            self._current = None
+            self._update_pending()
             self._status = replace(
                 self._status, state=AnalysisState.STOPPED, last_error=reason.message
             )
@@ -158,35 +158,37 @@ class WorkQueue:
             pair.settle(reason)
         if preview is not None:
             preview.settle(reason)
-        self._tell()
+        self._notify()
 
-    def _tell(self) -> None:
+    def _notify(self) -> None:
         with self._lock:
-            news = self._status if self._status != self._told else None
-            self._told = self._status
-        if news is not None:
-            self._listener(news)
+            changed = self._status if self._status != self._reported else None
+            self._reported = self._status
+        if changed is not None:
+            self._listener(changed)
 
-    def _line_up(self, pair: PairJob, first: bool) -> None:
+    def _enqueue(self, pair: PairJob, first: bool) -> None:
         (self._waiting.appendleft if first else self._waiting.append)(pair)
-        self._count()
+        self._update_pending()
 
-    def _count(self) -> None:
-        pending = len(self._waiting) + (self._in_hand is not None)
+    def _update_pending(self) -> None:
+        pending = len(self._waiting) + (self._current is not None)
         self._status = replace(self._status, pending=pending)
 
-    def _refusal(self, pair: PairJob) -> AnalysisFailed | None:
+    def _get_rejection(self, pair: PairJob) -> AnalysisError | None:
         if self._crashes[_key(pair)] >= self._tries:
-            again = AnalysisFailed(
-                "This photo crashed the analysis before and is not retried.", KEPT
+            again = AnalysisError(
+                "This photo crashed the analysis before and is not retried.", PHOTO_SAVED_HINT
             )
-            return self._off() or again
-        return self._off()
+            return self._get_stopped_error() or again
+        return self._get_stopped_error()
 
-    def _off(self) -> AnalysisOff | None:
+    def _get_stopped_error(self) -> WorkerStoppedError | None:
         if self._status.state is not AnalysisState.STOPPED:
             return None
-        return AnalysisOff("The analysis has stopped.", f"{KEPT} Restart the analysis.")
+        return WorkerStoppedError(
+            "The analysis has stopped.", f"{PHOTO_SAVED_HINT} Restart the analysis."
+        )
 
 
 def _key(pair: PairJob) -> str:

@@ -6,64 +6,64 @@ from pathlib import Path
 from typing import Protocol
 
 from fieldcam.analysis.messages import (
-    Analyse,
+    Analyze,
     Answer,
     FindTags,
     Request,
     Tags,
     WarmUp,
+    encode_frame,
     encode_reply,
-    frame,
 )
-from fieldcam.errors import AnalysisFailed, FieldcamError
-from fieldcam.values import ClusterReading, Expectation, SavedCapture
-from fieldcam.values.status import Setup
+from fieldcam.errors import AnalysisError, FieldcamError
+from fieldcam.values import AnalysisResult, Expectation, SavedCapture
+from fieldcam.values.status import WorkerConfig
 
 
-class Work(Protocol):
+class Backend(Protocol):
     """The operations that a worker process performs."""
 
     def warm_up(self) -> None: ...
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading: ...
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult: ...
 
-    def look(self, image: Path, shrunk: int, calibration: Path | None) -> Tags: ...
+    def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> Tags: ...
 
 
 class Service:
     """A dispatcher of requests to a backend, inside the worker process."""
 
-    def __init__(self, open_work: Callable[[Setup], Work]) -> None:
-        self._open_work = open_work
-        self._setup: Setup | None = None
-        self._work: Work | None = None
+    def __init__(self, open_backend: Callable[[WorkerConfig], Backend]) -> None:
+        self._open_backend = open_backend
+        self._setup: WorkerConfig | None = None
+        self._backend: Backend | None = None
 
     def answer(self, request: Request) -> bytes:
         """Return the reply frame for a request. Every exception becomes an error reply."""
         try:
-            return frame(encode_reply(self._answer(request)))
+            return encode_frame(encode_reply(self._dispatch(request)))
         except FieldcamError as error:
-            return frame(encode_reply(error))
+            return encode_frame(encode_reply(error))
         except Exception as error:  # This is the process boundary, so no caller could report it.
             traceback.print_exc()
-            sentence = f"The analysis failed: {type(error).__name__}: {error}."
+            message = f"The analysis failed: {type(error).__name__}: {error}."
             hint = "The photo is saved. Please report this with the analysis log."
-            return frame(encode_reply(AnalysisFailed(sentence, hint)))
+            return encode_frame(encode_reply(AnalysisError(message, hint)))
 
-    def _answer(self, request: Request) -> Answer:
+    def _dispatch(self, request: Request) -> Answer:
         match request:
             case WarmUp(setup):
-                self._setup, self._work = setup, None
-                self._opened().warm_up()
-            case Analyse(saved, expectation):
-                return self._opened().analyse(saved, expectation)
-            case FindTags(image, shrunk, calibration):
-                return self._opened().look(image, shrunk, calibration)
+                self._setup, self._backend = setup, None
+                self._get_backend().warm_up()
+            case Analyze(saved, expectation):
+                return self._get_backend().analyze(saved, expectation)
+            case FindTags(image, downsample, calibration):
+                return self._get_backend().find_tags(image, downsample, calibration)
         return None
 
-    def _opened(self) -> Work:
+    def _get_backend(self) -> Backend:
         """Return the backend, trying to open it on every request until that succeeds."""
-        if self._work is None:
+        if self._backend is None:
             assert self._setup is not None  # The app always sends `WarmUp` first.
-            self._work = self._open_work(self._setup)
-        return self._work
+            self._backend = self._open_backend(self._setup)
+        return self._backend

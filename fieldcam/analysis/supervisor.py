@@ -12,22 +12,24 @@ from pathlib import Path
 from time import monotonic
 from typing import Self
 
-from fieldcam.analysis.messages import Analyse, FindTags, Ping, Tags, WarmUp
-from fieldcam.analysis.process import KEPT, NO_ANSWER, AnalysisProcess, Wakeup
+from fieldcam.analysis.messages import Analyze, FindTags, Ping, Tags, WarmUp
+from fieldcam.analysis.process import INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT, Wakeup, WorkerProcess
 from fieldcam.analysis.queue import Listener, PairJob, PreviewJob, WorkQueue
-from fieldcam.codec.readings import EncodedReading
-from fieldcam.errors import AnalysisFailed, AnalysisOff, FieldcamError
+from fieldcam.codec.readings import EncodedResult
+from fieldcam.errors import AnalysisError, FieldcamError, WorkerStoppedError
 from fieldcam.safe_path import PYTHON
 from fieldcam.values import Expectation, SavedCapture
-from fieldcam.values.status import AnalysisState, AnalysisStatus, Limits, Setup
+from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 
-CHILD = (*PYTHON, "-m", "fieldcam.analysis.child")
+WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.analysis.child")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
-DEFAULTS = Limits()
-DEFECT = AnalysisOff("The analysis stopped because of an internal error.", KEPT)
+DEFAULT_LIMITS = WorkerLimits()
+INTERNAL_ERROR = WorkerStoppedError(
+    "The analysis stopped because of an internal error.", PHOTO_SAVED_HINT
+)
 
 
-def _deaf(status: AnalysisStatus) -> None:
+def _ignore_status(status: AnalysisStatus) -> None:
     """Ignore the event."""
 
 
@@ -36,22 +38,22 @@ class Supervisor:
 
     def __init__(
         self,
-        setup: Setup,
+        setup: WorkerConfig,
         log: Path | None = None,
-        listener: Listener = _deaf,
-        limits: Limits = DEFAULTS,
-        child: Sequence[str] = CHILD,
+        listener: Listener = _ignore_status,
+        limits: WorkerLimits = DEFAULT_LIMITS,
+        command: Sequence[str] = WORKER_COMMAND,
     ) -> None:
         """Start the supervisor thread.
 
         `listener` is called on that thread when the status changes, and must not block. `log`
         receives the process's output.
         """
-        self._setup, self._log, self._limits, self._child = setup, log, limits, child
+        self._setup, self._log, self._limits, self._command = setup, log, limits, command
         self._wakeup = Wakeup()
         self._queue = WorkQueue(self._wakeup, listener, limits.tries)
         self._lifecycle = threading.Lock()
-        self._process: AnalysisProcess | None = None
+        self._process: WorkerProcess | None = None
         self._start()
 
     def submit(
@@ -61,20 +63,22 @@ class Supervisor:
         *,
         urgent: bool = False,
         again: bool = False,
-    ) -> Future[EncodedReading]:
+    ) -> Future[EncodedResult]:
         """Queue a pair and return a future for its result.
 
         An urgent pair goes to the front of the queue. A pair that crashed the process too often is
         rejected unless `again` is set.
         """
-        pair = PairJob(Analyse(saved, expectation))
+        pair = PairJob(Analyze(saved, expectation))
         self._queue.submit(pair, urgent, again)
         return pair.future
 
-    def look(self, image: Path, shrunk: int, calibration: Path | None = None) -> Future[Tags]:
+    def find_tags(
+        self, image: Path, downsample: int, calibration: Path | None = None
+    ) -> Future[Tags]:
         """Return a future for a preview's tags in its own pixels. A newer preview cancels it."""
-        preview = PreviewJob(FindTags(image, shrunk, calibration))
-        self._queue.look(preview)
+        preview = PreviewJob(FindTags(image, downsample, calibration))
+        self._queue.submit_preview(preview)
         return preview.future
 
     @property
@@ -83,7 +87,7 @@ class Supervisor:
         return self._queue.status
 
     @property
-    def answers(self) -> bool:
+    def is_responsive(self) -> bool:
         """Whether the process has responded within its longest timeout.
 
         This is also true after the worker has stopped, because the status shows that and captures
@@ -93,7 +97,7 @@ class Supervisor:
         if process is None or self.status.state is AnalysisState.STOPPED:
             return True
         longest_s = self._limits.first_pair_s + self._limits.ping_every_s
-        return monotonic() - process.heard_s <= longest_s
+        return monotonic() - process.last_output_s <= longest_s
 
     def restart(self) -> None:
         """Restart a stopped worker with its crash counts reset. Otherwise do nothing."""
@@ -131,71 +135,71 @@ class Supervisor:
 
     def _run(self) -> None:
         window = RestartWindow(self._limits.restarts, self._limits.span_s)
-        reason = DEFECT
+        reason = INTERNAL_ERROR
         try:
-            while (ending := self._live()) is None and window.allow():
-                self._queue.enter(AnalysisState.RESTARTING)
-            reason = ending or _given_up(self._limits)
+            while (stop_reason := self._run_process()) is None and window.allow():
+                self._queue.set_state(AnalysisState.RESTARTING)
+            reason = stop_reason or _make_restart_limit_error(self._limits)
         finally:
             self._queue.shut(reason)
 
-    def _live(self) -> AnalysisOff | None:
+    def _run_process(self) -> WorkerStoppedError | None:
         """Run one process until it ends. Return the reason to stop, or None to restart."""
         try:
-            with AnalysisProcess(self._child, self._log, self._wakeup) as process:
+            with WorkerProcess(self._command, self._log, self._wakeup) as process:
                 self._process = process
                 self._serve(process)
-        except AnalysisOff as off:
-            return off
-        except AnalysisFailed as lost:
-            self._queue.note(lost.message)
+        except WorkerStoppedError as stopped:
+            return stopped
+        except AnalysisError as error:
+            self._queue.record_error(error.message)
         return None
 
-    def _serve(self, process: AnalysisProcess) -> None:
+    def _serve(self, process: WorkerProcess) -> None:
         deadline_s = self._limits.first_pair_s
         reply = process.ask(WarmUp(self._setup), deadline_s)
         if isinstance(reply, FieldcamError):
-            self._queue.note(reply.message)
+            self._queue.record_error(reply.message)
         while True:
             process.check()
             if (preview := self._queue.take_preview()) is not None:
-                self._look(process, preview, deadline_s)
+                self._run_preview(process, preview, deadline_s)
                 continue  # Work that arrived in the meantime triggers another wakeup.
             pair = self._queue.take()
             if pair is None:
-                self._rest(process)
+                self._idle(process)
                 continue
-            self._read(process, pair, deadline_s)
+            self._run_pair(process, pair, deadline_s)
             deadline_s = self._limits.pair_s
 
-    def _rest(self, process: AnalysisProcess) -> None:
-        self._queue.enter(AnalysisState.READY)
-        if not process.rest(self._limits.ping_every_s):
+    def _idle(self, process: WorkerProcess) -> None:
+        self._queue.set_state(AnalysisState.READY)
+        if not process.wait_idle(self._limits.ping_every_s):
             process.ask(Ping(), self._limits.pair_s)
 
-    def _look(self, process: AnalysisProcess, preview: PreviewJob, deadline_s: float) -> None:
+    def _run_preview(self, process: WorkerProcess, preview: PreviewJob, deadline_s: float) -> None:
         """Handle a preview ahead of queued pairs, because it is fast and needed for aiming."""
         try:
             reply = process.ask(preview.request, deadline_s)
             if not isinstance(reply, tuple | FieldcamError):
-                raise AnalysisFailed(NO_ANSWER, KEPT)
-        except AnalysisFailed as lost:
-            preview.settle(lost)
+                raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
+        except AnalysisError as error:
+            preview.settle(error)
             raise
         preview.settle(reply)
 
-    def _read(self, process: AnalysisProcess, pair: PairJob, deadline_s: float) -> None:
-        self._queue.enter(AnalysisState.BUSY)
+    def _run_pair(self, process: WorkerProcess, pair: PairJob, deadline_s: float) -> None:
+        self._queue.set_state(AnalysisState.BUSY)
         try:
             reply = process.ask(pair.request, deadline_s)
-            if not isinstance(reply, EncodedReading | FieldcamError):
-                raise AnalysisFailed(NO_ANSWER, KEPT)
-        except AnalysisOff:
+            if not isinstance(reply, EncodedResult | FieldcamError):
+                raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
+        except WorkerStoppedError:
             raise  # All pending jobs are failed on shutdown.
-        except AnalysisFailed as lost:
-            self._queue.blame(lost)
+        except AnalysisError as error:
+            self._queue.record_crash(error)
             raise
-        self._queue.answer(reply)
+        self._queue.complete(reply)
 
 
 class RestartWindow:
@@ -218,8 +222,8 @@ class RestartWindow:
         return True
 
 
-def _given_up(limits: Limits) -> AnalysisOff:
-    return AnalysisOff(
+def _make_restart_limit_error(limits: WorkerLimits) -> WorkerStoppedError:
+    return WorkerStoppedError(
         f"The analysis crashed {limits.restarts + 1} times within {limits.span_s:g} s and"
         " has stopped.",
         "The photos are saved. Restart the analysis, or analyze them later.",

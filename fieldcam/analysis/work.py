@@ -8,19 +8,23 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.calibration.cameras import Camera, open_camera, own_camera
-from fieldcam.calibration.rectification import develop
+from fieldcam.calibration.cameras import (
+    CalibratedCamera,
+    load_cached_camera,
+    load_calibrated_camera,
+)
+from fieldcam.calibration.rectification import demosaic_pair
 from fieldcam.disk.image_headers import RAW_SUFFIXES
 from fieldcam.disk.raw_images import decode_raw
-from fieldcam.errors import CalibrationInvalid, ImageUnreadable
-from fieldcam.exchange.holes import torn_eyes
+from fieldcam.errors import CalibrationError, ImageReadError
+from fieldcam.exchange.holes import find_incomplete_sides
 from fieldcam.exchange.images import decode_image
 from fieldcam.models import find_models, verify_model
-from fieldcam.store.captures import CaptureContent, read_back
-from fieldcam.store.queries.lookups import cards_of
+from fieldcam.store.captures import CaptureContent, read_capture
+from fieldcam.store.queries.lookups import read_tag_size_mm
 from fieldcam.values import (
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     Expectation,
     ImageU8,
     SavedCapture,
@@ -28,42 +32,46 @@ from fieldcam.values import (
     StereoPair,
     TagPose,
 )
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.tags.detection import detect_tags
 
-_SMALL = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
+_WARM_UP_CALIBRATION = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
 
 
-class VisionWork:
+class VisionBackend:
     """A backend that analyzes saved pairs, caching networks and rectification maps."""
 
-    def __init__(self, setup: Setup) -> None:
+    def __init__(self, setup: WorkerConfig) -> None:
         self._setup = setup
 
     def warm_up(self) -> None:
         """Load both networks by analyzing a small blank pair."""
-        grey = np.full((_SMALL.height_px, _SMALL.width_px, 3), 90, np.uint8)
-        self._pipeline.analyse(StereoPair(grey, grey), _SMALL, settings=self._setup.settings)
-        _ = self.analyst
+        gray = np.full(
+            (_WARM_UP_CALIBRATION.height_px, _WARM_UP_CALIBRATION.width_px, 3), 90, np.uint8
+        )
+        self._pipeline.analyze(
+            StereoPair(gray, gray), _WARM_UP_CALIBRATION, settings=self._setup.settings
+        )
+        _ = self.analyzer
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         """Analyze a saved pair."""
-        return self.analyst.analyse(saved, expectation)
+        return self.analyzer.analyze(saved, expectation)
 
-    def look(
-        self, image: Path, shrunk: int, calibration: Path | None = None
+    def find_tags(
+        self, image: Path, downsample: int, calibration: Path | None = None
     ) -> tuple[TagPose, ...]:
         """Detect the tags in a preview, without correcting lens distortion."""
         try:
             content = image.read_bytes()
         except OSError as error:
-            raise ImageUnreadable(f"Cannot read the preview: {error.strerror}.") from error
+            raise ImageReadError(f"Cannot read the preview: {error.strerror}.") from error
         pixels = decode_raw(content, image.name)
-        size_px = pixels.shape[1] * shrunk, pixels.shape[0] * shrunk
-        camera = _described(calibration or self._setup.camera, size_px)
-        own = None if camera is None else _shrunk(camera, shrunk)
-        return detect_tags(pixels, own, self._setup.settings.tag_size_mm)
+        size_px = pixels.shape[1] * downsample, pixels.shape[0] * downsample
+        camera = _resolve_calibration(calibration or self._setup.camera, size_px)
+        scaled = None if camera is None else _downsample_calibration(camera, downsample)
+        return detect_tags(pixels, scaled, self._setup.settings.tag_size_mm)
 
     @functools.cached_property
     def _pipeline(self) -> Pipeline:
@@ -73,28 +81,30 @@ class VisionWork:
         return Pipeline.from_models(models)
 
     @functools.cached_property
-    def analyst(self) -> DirectAnalyst:
+    def analyzer(self) -> CaptureAnalyzer:
         """The analyzer, created on first use."""
-        return DirectAnalyst(self._pipeline, self._setup.camera, self._setup.settings)
+        return CaptureAnalyzer(self._pipeline, self._setup.camera, self._setup.settings)
 
 
-def _described(camera: Calibration | Path | None, size_px: tuple[int, int]) -> Calibration | None:
-    return own_camera(camera, size_px).calibration if isinstance(camera, Path) else camera
+def _resolve_calibration(
+    camera: Calibration | Path | None, size_px: tuple[int, int]
+) -> Calibration | None:
+    return load_cached_camera(camera, size_px).calibration if isinstance(camera, Path) else camera
 
 
-def _shrunk(camera: Calibration, times: int) -> Calibration:
+def _downsample_calibration(camera: Calibration, factor: int) -> Calibration:
     """Return the calibration of an image subsampled by `factor`, starting at pixel 0."""
     return replace(
         camera,
-        width_px=camera.width_px // times,
-        height_px=camera.height_px // times,
-        focal_px=camera.focal_px / times,
-        cx_px=camera.cx_px / times,
-        cy_px=camera.cy_px / times,
+        width_px=camera.width_px // factor,
+        height_px=camera.height_px // factor,
+        focal_px=camera.focal_px / factor,
+        cx_px=camera.cx_px / factor,
+        cy_px=camera.cy_px / factor,
     )
 
 
-class DirectAnalyst:
+class CaptureAnalyzer:
     """An analyzer that reloads each pair from disk, so that it sees what was saved."""
 
     def __init__(
@@ -102,49 +112,51 @@ class DirectAnalyst:
     ) -> None:
         """Use `camera` for pairs that have no calibration of their own."""
         self._pipeline = pipeline
-        self._camera = None if camera is None else open_camera(camera)
+        self._camera = None if camera is None else load_calibrated_camera(camera)
         self._settings = settings
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         """Analyze a saved pair."""
-        tag_size_mm = cards_of(saved.record, saved.key)
-        return self.read(read_back(saved), saved.calibration, tag_size_mm, expectation)
+        tag_size_mm = read_tag_size_mm(saved.record, saved.key)
+        return self.analyze_content(
+            read_capture(saved), saved.calibration, tag_size_mm, expectation
+        )
 
-    def read(
+    def analyze_content(
         self,
         content: CaptureContent,
         calibration: Path | None,
         tag_size_mm: float | None,
         expectation: Expectation,
-    ) -> ClusterReading:
+    ) -> AnalysisResult:
         """Analyze a pair that was loaded from disk on this or another machine.
 
         `calibration` is the pair's own calibration file, if any. `tag_size_mm` is the block's tag
         size, if it is set.
         """
-        raw, facts = content.raw(decode_stored), content.facts
+        raw, metadata = content.decode_pair(decode_stored), content.row
         files = {
-            "left": (Path(facts["left_file"]), raw.left),
-            "right": (Path(facts["right_file"]), raw.right),
+            "left": (Path(metadata["left_file"]), raw.left),
+            "right": (Path(metadata["right_file"]), raw.right),
         }
-        pair = replace(develop(raw), torn=torn_eyes(files))
-        camera = self._camera_of(calibration, pair.size_px)
+        pair = replace(demosaic_pair(raw), torn=find_incomplete_sides(files))
+        camera = self._get_camera(calibration, pair.size_px)
         pair = replace(pair, other_camera=camera.differs_from(raw.serials))
-        settings = self._settings_of(tag_size_mm)
-        return self._pipeline.analyse(
+        settings = self._get_settings(tag_size_mm)
+        return self._pipeline.analyze(
             camera.rectify(pair), camera.calibration, expectation, settings
         )
 
-    def _settings_of(self, tag_size_mm: float | None) -> Settings:
+    def _get_settings(self, tag_size_mm: float | None) -> Settings:
         if tag_size_mm is None:
             return self._settings
         return replace(self._settings, tag_size_mm=tag_size_mm)
 
-    def _camera_of(self, calibration: Path | None, size_px: tuple[int, int]) -> Camera:
+    def _get_camera(self, calibration: Path | None, size_px: tuple[int, int]) -> CalibratedCamera:
         if calibration is not None:
-            return own_camera(calibration, size_px)
+            return load_cached_camera(calibration, size_px)
         if self._camera is None:
-            raise CalibrationInvalid(
+            raise CalibrationError(
                 "The photo has no calibration.",
                 "Calibrate the camera with `fieldcam calibrate`.",
             )

@@ -3,18 +3,29 @@
 from collections.abc import Callable
 from pathlib import Path
 
-from fieldcam.app.field import walk_field
-from fieldcam.camera.finding import look_for_camera
-from fieldcam.errors import DeviceError, ImagesLost, RowsLost, StorageDamaged, StorageError
+from fieldcam.app.field import run_field_app
+from fieldcam.camera.finding import check_camera_present
+from fieldcam.errors import (
+    CorruptDatabaseError,
+    DeviceError,
+    MissingImagesError,
+    MissingRowsError,
+    StorageError,
+)
 from fieldcam.models import Models
-from fieldcam.store.folder import database_in
+from fieldcam.store.folder import find_database
 from fieldcam.store.recovery.lost_rows import check_images, check_rows
 from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.words import recovery_lines
-from fieldcam.tui.questions.offer import Choice, may_go_on, may_recover, offered
+from fieldcam.store.recovery.words import format_recovery
+from fieldcam.tui.questions.offer import (
+    StartChoice,
+    confirm_missing_images,
+    confirm_recovery,
+    offer_demo,
+)
 
 
-def begin(
+def launch_app(
     path: Path, networks: Callable[[], tuple[Models | None, list[str]]], demo: Callable[[], None]
 ) -> None:
     """Run the app, or the demo if there is no camera and the operator chooses it.
@@ -25,39 +36,39 @@ def begin(
     lines: list[str] = []
     try:
         check_rows(path)
-    except (RowsLost, StorageDamaged) as trouble:
-        lines = _recovered(path, trouble)
+    except (MissingRowsError, CorruptDatabaseError) as error:
+        lines = _offer_recovery(path, error)
     try:
         check_images(path)
-    except ImagesLost as trouble:
-        if not may_go_on(trouble):
+    except MissingImagesError as error:
+        if not confirm_missing_images(error):
             raise
-    no_camera = "" if database_in(path).exists() else _no_camera(path)
+    no_camera = "" if find_database(path).exists() else _get_camera_error(path)
     if no_camera:
-        choice = offered(no_camera)
+        choice = offer_demo(no_camera)
         if choice is None:
             return
-        if choice is Choice.DEMO:
+        if choice is StartChoice.DEMO:
             demo()
             return
     models, problems = networks()
     try:
-        walk_field(path, models, [*problems, *lines])
-    except StorageDamaged as trouble:
-        walk_field(path, models, [*problems, *_recovered(path, trouble)])
+        run_field_app(path, models, [*problems, *lines])
+    except CorruptDatabaseError as error:
+        run_field_app(path, models, [*problems, *_offer_recovery(path, error)])
 
 
-def _recovered(path: Path, trouble: StorageError) -> list[str]:
+def _offer_recovery(path: Path, error: StorageError) -> list[str]:
     """Offer recovery and return its messages, raising `error` if the operator declines."""
-    if not may_recover(trouble):
-        raise trouble
-    return list(recovery_lines(recover(path)))
+    if not confirm_recovery(error):
+        raise error
+    return list(format_recovery(recover(path)))
 
 
-def _no_camera(data: Path) -> str:
+def _get_camera_error(data: Path) -> str:
     """Return the reason why no camera is available, or an empty string if one is."""
     try:
-        look_for_camera(data)
+        check_camera_present(data)
     except DeviceError as error:
         return str(error)
     return ""

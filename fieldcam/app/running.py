@@ -6,28 +6,28 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from fieldcam.app.ahead import FollowingAhead
+from fieldcam.app.ahead import Precomputer
 from fieldcam.models import Models
 from fieldcam.session.live import LiveWalk
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.tui.app import TOGETHER, FieldcamApp
-from fieldcam.tui.ending import ended_by_signals
-from fieldcam.tui.environment import not_followed
-from fieldcam.tui.looks import chosen_look, in_theme
-from fieldcam.tui.own_keys import own_keys
-from fieldcam.tui.remembered import remember_theme, remembered_theme
-from fieldcam.tui.sound import VARIABLE, chosen_sound
-from fieldcam.tui.trick import Trick
-from fieldcam.unattended.service_manager import Word, service_manager
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.tui.app import BINDING_GROUPS, FieldcamApp
+from fieldcam.tui.ending import exit_on_signals
+from fieldcam.tui.environment import iter_variable_warnings
+from fieldcam.tui.looks import apply_theme, choose_appearance
+from fieldcam.tui.own_keys import load_custom_keys
+from fieldcam.tui.remembered import load_saved_theme, save_chosen_theme
+from fieldcam.tui.sound import VARIABLE, choose_sound
+from fieldcam.tui.trick import ExtraCommand
+from fieldcam.unattended.service_manager import ServiceState, get_service_manager
 from fieldcam.values.events import Listener
 from fieldcam.values.state import CameraState
 
-SWITCH_S = 0.001
+SWITCH_INTERVAL_S = 0.001
 """The GIL switch interval.
 
 Saving a capture acquires the GIL a dozen times, and each may wait this long for the screen.
 """
-COLLECT_AFTER = (700, 4, 25)
+GC_THRESHOLDS = (700, 4, 25)
 """The garbage collector's thresholds.
 
 Each screen has thousands of objects. With the defaults, every second capture triggers a full
@@ -36,53 +36,53 @@ leaves 0.2 MB of cycles until then.
 """
 
 
-def run(
+def run_app(
     start: Callable[[Listener], LiveWalk],
     lines: Sequence[str] = (),
-    tricks: Sequence[Trick] = (),
+    extra_commands: Sequence[ExtraCommand] = (),
     models: Models | None = None,
-    setup: SetUp | None = None,
+    setup: WalkSetup | None = None,
 ) -> None:
     """Run the app, and close the walk however the app ends.
 
     Raises:
         SignalInterrupt: If a signal ended it.
     """
-    sys.setswitchinterval(SWITCH_S)
-    look = chosen_look(os.environ)
-    if not look.colour:
+    sys.setswitchinterval(SWITCH_INTERVAL_S)
+    appearance = choose_appearance(os.environ)
+    if not appearance.color:
         # Textual reads this when the app is created.
         os.environ["NO_COLOR"] = "1"
-    look = in_theme(look, remembered_theme())
-    ahead, own = FollowingAhead(), own_keys(TOGETHER)
+    appearance = apply_theme(appearance, load_saved_theme())
+    precomputer, custom_keys = Precomputer(), load_custom_keys(BINDING_GROUPS)
     app = FieldcamApp(
-        lambda listener: start(ahead.beside(listener)),
-        lines=(*lines, *own.problems, *not_followed(os.environ)),
-        tricks=tricks,
+        lambda listener: start(precomputer.wrap(listener)),
+        lines=(*lines, *custom_keys.problems, *iter_variable_warnings(os.environ)),
+        extra_commands=extra_commands,
         models=models,
-        look=look,
+        appearance=appearance,
         setup=setup,
-        remember=remember_theme,
+        save_theme=save_chosen_theme,
     )
-    app.own_keymap = own.keymap
-    app.sound = chosen_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
-    app.manager = service_manager(os.environ)
+    app.custom_keymap = custom_keys.keymap
+    app.sound = choose_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
+    app.manager = get_service_manager(os.environ)
     gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
-    gc.set_threshold(*COLLECT_AFTER)
-    with ahead, ended_by_signals(app):
+    gc.set_threshold(*GC_THRESHOLDS)
+    with precomputer, exit_on_signals(app):
         try:
             app.run()
         finally:
-            app.manager.tell(Word.STOPPING)
+            app.manager.notify(ServiceState.STOPPING)
             if app.walk is not None:
                 if app.state is not None and app.state.camera is CameraState.EXPOSING:
-                    say("Finishing the current photo …")
+                    print_notice("Finishing the current photo …")
                 app.walk.close()
-    app.raise_defect()
+    app.raise_if_crashed()
 
 
-def say(sentence: str) -> None:
+def print_notice(message: str) -> None:
     """Print a message to stderr, outside the screens."""
     with suppress(OSError):  # The terminal may be closed.
-        sys.stderr.write(f"{sentence}\n")
+        sys.stderr.write(f"{message}\n")
         sys.stderr.flush()

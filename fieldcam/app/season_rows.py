@@ -11,17 +11,22 @@ from pathlib import Path
 import numpy as np
 
 from fieldcam.app.rendered import OPERATOR
-from fieldcam.calibration.rectified_file import rectified_file
-from fieldcam.codec.readings import parse_reading
+from fieldcam.calibration.rectified_file import format_rectified_calibration
+from fieldcam.codec.readings import parse_result
 from fieldcam.growth.noise import NOISE
-from fieldcam.session.set_up.planning import keep_route
+from fieldcam.session.set_up.planning import import_route
 from fieldcam.simulator import season
-from fieldcam.simulator.capture import FIRST_DAY, calibration_of
+from fieldcam.simulator.capture import FIRST_DAY, get_calibration
 from fieldcam.simulator.plan import BlockPlan, FruitletPlan
-from fieldcam.simulator.sketch import ClusterSketch, SketchedVisit, sketches, small_camera
+from fieldcam.simulator.sketch import (
+    ClusterSketch,
+    SketchedVisit,
+    downsample_calibration,
+    sketch_visits,
+)
 from fieldcam.store.clock import Moment
-from fieldcam.store.queries.blocks import trees
-from fieldcam.store.readings import reading_row
+from fieldcam.store.queries.blocks import get_trees
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
 from fieldcam.store.rows.judgements import Decision, Note, TagCorrection
 from fieldcam.store.rows.orchard import Block, BlockSetting, Spray
@@ -70,11 +75,11 @@ def write_season(path: Path) -> None:
     clock = SeasonClock()
     with open_store(path, DataKind.SIMULATED, clock) as store:
         store.sign_in(OPERATOR)
-        _Season(store, clock, season.season_block()).write()
+        _SeasonWriter(store, clock, season.plan_demo_block()).write()
 
 
 @dataclass(frozen=True, slots=True)
-class _Taken:
+class _SeasonCapture:
     """One capture of the season."""
 
     visit: int
@@ -83,50 +88,58 @@ class _Taken:
     sketch: ClusterSketch
 
 
-class _Season:
+class _SeasonWriter:
     """A writer of the season's rows in chronological order."""
 
     def __init__(self, store: Store, clock: SeasonClock, plan: BlockPlan) -> None:
         self._store, self._clock, self._plan = store, clock, plan
-        self._block = store.block(BLOCK)
-        self._camera = store.keep_calibration(rectified_file(small_camera(calibration_of(plan))))
+        self._block = store.ensure_block(BLOCK)
+        self._camera = store.save_calibration(
+            format_rectified_calibration(downsample_calibration(get_calibration(plan)))
+        )
 
     def write(self) -> None:
-        self._store.together(self._set_up)
-        taken = [each for index in range(len(self._plan.clusters)) for each in self._taken(index)]
+        self._store.transact(self._set_up)
+        taken = [
+            each
+            for index in range(len(self._plan.clusters))
+            for each in self._render_cluster(index)
+        ]
         for number, day in enumerate(season.DAYS):
             of_day = [each for each in taken if each.visit == number]
-            self._store.together(self._walk, FIRST_DAY + timedelta(days=day), of_day)
+            self._store.transact(self._write_visit, FIRST_DAY + timedelta(days=day), of_day)
 
     def _set_up(self) -> None:
         tags = [cluster.tag_id for cluster in self._plan.clusters]
-        stops = (PlannedStop(_tree(at), tag_id) for at, tag_id in enumerate(tags))
-        keep_route(self._store, self._block, PlannedRoute(tuple(stops), ()))
+        stops = (PlannedStop(_get_tree_label(at), tag_id) for at, tag_id in enumerate(tags))
+        import_route(self._store, self._block, PlannedRoute(tuple(stops), ()))
         self._store.append(*(BlockSetting(self._block, *each) for each in NUMBERS.items()))
-        for tree, girth_mm in zip(trees(self._store.database, self._block), GIRTHS_MM, strict=True):
+        for tree, girth_mm in zip(
+            get_trees(self._store.database, self._block), GIRTHS_MM, strict=True
+        ):
             self._store.append(BlockSetting(self._block, Setting.TRUNK_GIRTH_MM, girth_mm, tree))
         for day, spray in zip(season.SPRAY_DAYS, SPRAYS, strict=True):
             sprayed_on = (FIRST_DAY + timedelta(days=day)).date()
             self._store.append(Spray(self._block, sprayed_on, *spray))
 
-    def _taken(self, cluster: int) -> Iterator[_Taken]:
-        own, lost = self._plan.clusters[cluster].tag_id, season.LOST
+    def _render_cluster(self, cluster: int) -> Iterator[_SeasonCapture]:
+        own, lost = self._plan.clusters[cluster].tag_id, season.LOST_TAG
         tags = [own] * len(season.DAYS)
         if cluster == lost.cluster_index:
             tags[-1] = lost.new_tag_id
         visits = [SketchedVisit(day, tag) for day, tag in zip(season.DAYS, tags, strict=True)]
-        for number, sketch in enumerate(sketches(self._plan, cluster, visits)):
-            yield _Taken(number, cluster, sketch)
+        for number, sketch in enumerate(sketch_visits(self._plan, cluster, visits)):
+            yield _SeasonCapture(number, cluster, sketch)
 
-    def _walk(self, starts: datetime, taken: list[_Taken]) -> None:
+    def _write_visit(self, starts: datetime, taken: list[_SeasonCapture]) -> None:
         self._clock.at = starts
-        visit = self._store.visit(self._block, starts.date())
+        visit = self._store.ensure_visit(self._block, starts.date())
         self._store.append(Event(EventKind.VISIT_OPENED, visit))
         for each in taken:
             self._clock.at = each.sketch.raw.taken_at
-            self._keep(visit, each)
+            self._write_capture(visit, each)
 
-    def _keep(self, visit: EntryId, taken: _Taken) -> None:
+    def _write_capture(self, visit: EntryId, taken: _SeasonCapture) -> None:
         """Store a capture with its result and annotations."""
         store, sketch = self._store, taken.sketch
         tag_id = self._plan.clusters[taken.cluster].tag_id
@@ -136,38 +149,38 @@ class _Season:
             tag_expected=tag_id,
             shutter=self._clock(),
             calibration=self._camera,
-            position=season.position_of(taken.cluster, taken.visit),
+            position=season.simulate_position(taken.cluster, taken.visit),
         ).key
-        read = parse_reading(sketch.text)
-        (reading,) = store.append(reading_row(capture, read, 0.0))
-        if read.form.tag is not None and read.form.tag.id != tag_id:
+        encoded = parse_result(sketch.text)
+        (result_id,) = store.append(build_result_row(capture, encoded, 0.0))
+        if encoded.parsed.tag is not None and encoded.parsed.tag.id != tag_id:
             store.append(TagCorrection(capture, tag_id), why=LOST_NOTE)
         last = taken.visit == len(season.DAYS) - 1
         rows: list[Row] = []
         if not (last and taken.cluster == season.UNDECIDED):
             rows.append(Decision(capture, Action.ACCEPT))
-        if last and taken.cluster in season.BROWN:
+        if last and taken.cluster in season.FROST_CHECKED_CLUSTERS:
             rows.append(Note(FROST_NOTE, capture))
         if taken.cluster in CHECKED and taken.visit in (0, len(season.DAYS) - 1):
-            rows += self._by_caliper(reading, taken)
+            rows += self._iter_caliper_rows(result_id, taken)
         store.append(*rows)
 
-    def _by_caliper(self, reading: EntryId, taken: _Taken) -> Iterator[Row]:
+    def _iter_caliper_rows(self, result_id: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
         day, fruit = season.DAYS[taken.visit], taken.sketch.fruit
         tag_id = self._plan.clusters[taken.cluster].tag_id
         true = np.array([each.diameter_mm(day) for each in fruit])
         rng = np.random.default_rng([self._plan.seed, taken.cluster, day])
-        measured = true + NOISE[SizeSource.CALIPERS].drawn(rng, true)
+        measured = true + NOISE[SizeSource.CALIPERS].sample(rng, true)
         on = taken.sketch.raw.taken_at.date()
         for number, (each, size) in enumerate(zip(fruit, measured, strict=True)):
-            name = _name(each)
-            yield CaliperIdentity(reading, number, name)
+            name = _get_fruit_name(each)
+            yield CaliperIdentity(result_id, number, name)
             yield CaliperSize(self._block, tag_id, on, name, round(float(size), 2))
 
 
-def _tree(cluster: int) -> str:
+def _get_tree_label(cluster: int) -> str:
     return str(cluster // season.PER_TREE + 1)
 
 
-def _name(fruit: FruitletPlan) -> str:
+def _get_fruit_name(fruit: FruitletPlan) -> str:
     return str(fruit.id + 1)

@@ -7,7 +7,7 @@ import numpy as np
 
 from fieldcam.values import ImageU8
 
-FAMILIES = {
+MARKER_FAMILIES = {
     "ArUco original": cv2.aruco.DICT_ARUCO_ORIGINAL,
     "ArUco 4x4": cv2.aruco.DICT_4X4_1000,
     "ArUco 5x5": cv2.aruco.DICT_5X5_1000,
@@ -21,19 +21,19 @@ FAMILIES = {
 }
 
 
-def marker_counts(grey: ImageU8, least_side_px: float) -> dict[str, int]:
+def count_markers(gray: ImageU8, min_side_px: float) -> dict[str, int]:
     """Count the markers of each family in an (H, W) image, ignoring small ones."""
-    corners, _ids, _rejected, families = _detector().detectMarkersMultiDict(grey)
-    counts = dict.fromkeys(FAMILIES, 0)
+    corners, _ids, _rejected, families = _marker_detector().detectMarkersMultiDict(gray)
+    counts = dict.fromkeys(MARKER_FAMILIES, 0)
     for square, family in zip(corners, np.ravel(families) if len(corners) else (), strict=True):
         sides_px = np.linalg.norm(square[0] - np.roll(square[0], 1, axis=0), axis=1)
-        counts[list(FAMILIES)[int(family)]] += bool(sides_px.min() >= least_side_px)
+        counts[list(MARKER_FAMILIES)[int(family)]] += bool(sides_px.min() >= min_side_px)
     return counts
 
 
 @lru_cache(maxsize=1)
-def _detector() -> cv2.aruco.ArucoDetector:
+def _marker_detector() -> cv2.aruco.ArucoDetector:
     parameters = cv2.aruco.DetectorParameters()
     parameters.errorCorrectionRate = 0.0
-    dictionaries = [cv2.aruco.getPredefinedDictionary(each) for each in FAMILIES.values()]
+    dictionaries = [cv2.aruco.getPredefinedDictionary(each) for each in MARKER_FAMILIES.values()]
     return cv2.aruco.ArucoDetector(dictionaries, parameters)

@@ -8,9 +8,9 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.calibration.aruco_families import marker_counts
-from fieldcam.errors import BadInput
-from fieldcam.images.grey import as_grey
+from fieldcam.calibration.aruco_families import count_markers
+from fieldcam.errors import InputError
+from fieldcam.images.grey import as_gray
 from fieldcam.values import ImageU8
 
 Pixels = npt.NDArray[np.float32]
@@ -36,17 +36,17 @@ MIN_MARKERS, MIN_MARKER_PX = 3, 10.0
 """The evidence needed to report that an image contains a marker family."""
 MIN_LINES = 3
 """The minimum number of corner columns and rows. Fewer are nearly collinear."""
-LOOKS = (cv2.CALIB_CB_NORMALIZE_IMAGE, 0)
+DETECTION_FLAGS = (cv2.CALIB_CB_NORMALIZE_IMAGE, 0)
 """The flags to try in turn.
 
 Normalization finds some boards at the edge of the flash's light but misses some in even light.
 """
-REFINED = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 40, 1e-3)
+SUBPIXEL_CRITERIA = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 40, 1e-3)
 NARROWEST_PX, WIDEST_PX = 2, 11
 """The limits of half the corner refinement window."""
 
 
-class Kind(StrEnum):
+class BoardKind(StrEnum):
     """The pattern on a board."""
 
     CHECKERBOARD = "checkerboard"
@@ -58,7 +58,7 @@ class Kind(StrEnum):
 class Board:
     """A flat board of black and white squares. Its corners are where four squares meet."""
 
-    kind: Kind
+    kind: BoardKind
     columns: int
     """The number of squares, not corners."""
     rows: int
@@ -67,12 +67,12 @@ class Board:
     def __post_init__(self) -> None:
         sides = self.columns, self.rows
         if not all(MIN_SQUARES <= side <= MAX_SQUARES for side in sides):
-            raise BadInput(
+            raise InputError(
                 f"A board of {self.columns} x {self.rows} squares cannot be used.",
                 f"Use {MIN_SQUARES} to {MAX_SQUARES} squares per side.",
             )
-        if self.kind is Kind.CHECKERBOARD and self.columns == self.rows:
-            raise BadInput(
+        if self.kind is BoardKind.CHECKERBOARD and self.columns == self.rows:
+            raise InputError(
                 "A checkerboard with equal numbers of columns and rows has an ambiguous"
                 " orientation.",
                 "Use unequal numbers, such as 9x6, or a ChArUco board.",
@@ -91,18 +91,18 @@ class Board:
         return (flat * self.square_mm).astype(np.float32)
 
     @cached_property
-    def older_charuco(self) -> cv2.aruco.CharucoBoard:
+    def legacy_charuco(self) -> cv2.aruco.CharucoBoard:
         """The pattern used before OpenCV 4.6, which differs only for an even number of rows."""
-        board = self._drawn()
+        board = self._make_charuco()
         board.setLegacyPattern(True)
         return board
 
     @cached_property
     def charuco(self) -> cv2.aruco.CharucoBoard:
         """The OpenCV board object."""
-        return self._drawn()
+        return self._make_charuco()
 
-    def _drawn(self) -> cv2.aruco.CharucoBoard:
+    def _make_charuco(self) -> cv2.aruco.CharucoBoard:
         marker_mm = self.square_mm * MARKER_CELLS / SQUARE_CELLS
         needed = self.columns * self.rows // 2
         family = next(family for count, family in MARKERS if count >= needed)
@@ -117,7 +117,7 @@ class Corners:
 
     ids: Ids
     """(N,)"""
-    places_px: Pixels
+    positions_px: Pixels
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -133,68 +133,68 @@ class BoardView:
 
 def find_corners(board: Board, image: ImageU8) -> Corners:
     """Detect board corners in an (H, W) or (H, W, 3) image, without undistorting them."""
-    grey = as_grey(image)
-    if board.kind is Kind.CHARUCO:
-        return _find_charuco(board, grey)
-    return _find_checkerboard(board, grey)
+    gray = as_gray(image)
+    if board.kind is BoardKind.CHARUCO:
+        return _find_charuco(board, gray)
+    return _find_checkerboard(board, gray)
 
 
-def seen_markers(image: ImageU8) -> str:
+def detect_marker_family(image: ImageU8) -> str:
     """Return the most common marker family in an image, or "" if there are too few markers."""
-    grey = as_grey(image)
-    counts = marker_counts(grey, MIN_MARKER_PX)
+    gray = as_gray(image)
+    counts = count_markers(gray, MIN_MARKER_PX)
     family = max(counts, key=lambda name: counts[name])
     return family if counts[family] >= MIN_MARKERS else ""
 
 
-def match_eyes(board: Board, name: str, left: Corners, right: Corners) -> BoardView | None:
+def match_corners(board: Board, name: str, left: Corners, right: Corners) -> BoardView | None:
     """Return the corners common to both images, or None if they cannot determine a pose."""
-    if board.kind is Kind.CHECKERBOARD and _opposed(left, right):
+    if board.kind is BoardKind.CHECKERBOARD and _is_reversed(left, right):
         # A checkerboard has no marked first corner, so the corner order may be reversed.
-        right = Corners(right.ids, np.ascontiguousarray(right.places_px[::-1]))
+        right = Corners(right.ids, np.ascontiguousarray(right.positions_px[::-1]))
     ids, of_left, of_right = np.intersect1d(left.ids, right.ids, return_indices=True)
-    lines = (len(np.unique(part)) for part in np.divmod(ids, board.grid[0]))
+    lines = (len(np.unique(divisor)) for divisor in np.divmod(ids, board.grid[0]))
     if min(lines) < MIN_LINES:
         return None
     return BoardView(
-        name, board.corners_mm[ids], left.places_px[of_left], right.places_px[of_right]
+        name, board.corners_mm[ids], left.positions_px[of_left], right.positions_px[of_right]
     )  # fmt: skip
 
 
-def _find_checkerboard(board: Board, grey: ImageU8) -> Corners:
-    for look in LOOKS:
-        found, places = cv2.findChessboardCornersSB(grey, board.grid, flags=look)
+def _find_checkerboard(board: Board, gray: ImageU8) -> Corners:
+    for flags in DETECTION_FLAGS:
+        found, positions = cv2.findChessboardCornersSB(gray, board.grid, flags=flags)
         if found:
-            return _refined(board, grey, np.arange(len(board.corners_mm)), places, 5)
-    return _nothing()
+            return _refine_corners(board, gray, np.arange(len(board.corners_mm)), positions, 5)
+    return _no_corners()
 
 
-def _find_charuco(board: Board, grey: ImageU8) -> Corners:
+def _find_charuco(board: Board, gray: ImageU8) -> Corners:
     """Try both patterns. Before OpenCV 4.6, boards with even rows began with the other color."""
-    for pattern in (board.charuco, board.older_charuco):
-        places, ids, _, _ = cv2.aruco.CharucoDetector(pattern).detectBoard(grey)
+    for pattern in (board.charuco, board.legacy_charuco):
+        positions, ids, _, _ = cv2.aruco.CharucoDetector(pattern).detectBoard(gray)
         if ids is not None and len(ids) >= MIN_LINES:
             # A wider window would include the markers.
             known = np.asarray(ids, np.intp).ravel()
-            return _refined(board, grey, known, places, SQUARE_CELLS + 1)
-    return _nothing()
+            return _refine_corners(board, gray, known, positions, SQUARE_CELLS + 1)
+    return _no_corners()
 
 
-def _nothing() -> Corners:
+def _no_corners() -> Corners:
     return Corners(np.zeros(0, np.intp), np.zeros((0, 2), np.float32))
 
 
-def _opposed(left: Corners, right: Corners) -> bool:
+def _is_reversed(left: Corners, right: Corners) -> bool:
     """Return whether the corner order is reversed between the two images."""
     if not (len(left.ids) and len(right.ids)):
         return False
-    ways = (eye.places_px[-1] - eye.places_px[0] for eye in (left, right))
-    return bool(np.dot(*ways) < 0)
+    directions = (corners.positions_px[-1] - corners.positions_px[0] for corners in (left, right))
+    return bool(np.dot(*directions) < 0)
 
 
-def _spacing_px(board: Board, ids: Ids, places: Pixels) -> float:
+def _spacing_px(board: Board, ids: Ids, positions: Pixels) -> float:
     """Return the smallest distance between adjacent corners, or 0 if none are adjacent."""
-    at = dict(zip(ids.tolist(), places.astype(np.float64), strict=True))
+    at = dict(zip(ids.tolist(), positions.astype(np.float64), strict=True))
     columns = board.grid[0]
     gaps = [
         float(np.linalg.norm(at[other] - at[each]))
@@ -205,10 +205,12 @@ def _spacing_px(board: Board, ids: Ids, places: Pixels) -> float:
     return min(gaps, default=0.0)
 
 
-def _refined(board: Board, grey: ImageU8, ids: Ids, places: npt.ArrayLike, part: int) -> Corners:
+def _refine_corners(
+    board: Board, gray: ImageU8, ids: Ids, positions: npt.ArrayLike, divisor: int
+) -> Corners:
     """Refine each corner within a window of 1 / `divisor` of the corner spacing."""
-    start = np.ascontiguousarray(np.reshape(places, (-1, 2)), np.float32)
-    half_px = _spacing_px(board, ids, start) / part
+    start = np.ascontiguousarray(np.reshape(positions, (-1, 2)), np.float32)
+    half_px = _spacing_px(board, ids, start) / divisor
     half = round(min(max(half_px, NARROWEST_PX), WIDEST_PX))
-    found = cv2.cornerSubPix(grey, start, (half, half), (-1, -1), REFINED)
+    found = cv2.cornerSubPix(gray, start, (half, half), (-1, -1), SUBPIXEL_CRITERIA)
     return Corners(ids, np.asarray(found, np.float32).reshape(-1, 2))

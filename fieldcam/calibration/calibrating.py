@@ -14,17 +14,17 @@ import numpy as np
 from fieldcam.calibration.boards import (
     MARKER_FAMILY,
     Board,
+    BoardKind,
     BoardView,
-    Kind,
+    detect_marker_family,
     find_corners,
-    match_eyes,
-    seen_markers,
+    match_corners,
 )
-from fieldcam.calibration.coverage import Coverage, SeenBoard, coverage
-from fieldcam.calibration.rectifying import rectified_rig, rows_off_px
+from fieldcam.calibration.coverage import Coverage, PosedView, compute_coverage
+from fieldcam.calibration.rectifying import compute_rectified_rig, compute_row_errors_px
 from fieldcam.calibration.rig import StereoRig
-from fieldcam.calibration.solving import Judged, RawStereo, solve
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.calibration.solving import RawStereo, ViewFit, solve
+from fieldcam.errors import CalibrationError
 from fieldcam.values import ImageU8
 
 POOR_PX, POOR_ROWS_PX = 0.5, 0.5
@@ -46,7 +46,7 @@ class BoardPair:
 
 
 @dataclass(frozen=True, slots=True)
-class UnseenBoard:
+class FailedDetection:
     """A pair in which the board was not detected in both images."""
 
     name: str
@@ -57,7 +57,7 @@ class UnseenBoard:
     """The marker family in the left image, if a ChArUco board was expected and not found."""
 
     @property
-    def why(self) -> str:
+    def reason(self) -> str:
         """The reason for the failure, such as `only the left camera sees the board`."""
         if self.by_left and self.by_right:
             return "the two images have too few corners in common"
@@ -67,11 +67,11 @@ class UnseenBoard:
 
 
 @dataclass(frozen=True, slots=True)
-class Looked:
+class BoardDetections:
     """The board detections in all pairs."""
 
     views: tuple[BoardView, ...]
-    unseen: tuple[UnseenBoard, ...]
+    unseen: tuple[FailedDetection, ...]
     size_px: tuple[int, int]
 
 
@@ -79,32 +79,32 @@ class Looked:
 class ViewReport:
     """One view of the board with its reprojection and epipolar errors."""
 
-    judged: Judged
+    fit: ViewFit
     rows_px: float
     """The RMS row difference between the rectified images."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Calibrated:
+class CalibrationResult:
     """A solved calibration with its quality measures."""
 
     board: Board
     camera: RawStereo
     rig: StereoRig
     views: tuple[ViewReport, ...]
-    unseen: tuple[UnseenBoard, ...]
+    unseen: tuple[FailedDetection, ...]
     coverage: Coverage
     """The coverage of the views that were used."""
 
     @property
     def kept(self) -> tuple[ViewReport, ...]:
         """The views used in the solution."""
-        return tuple(each for each in self.views if not each.judged.why_dropped)
+        return tuple(each for each in self.views if not each.fit.drop_reason)
 
     @property
     def rms_px(self) -> float:
         """The median over views of the worse camera's RMS reprojection error."""
-        return median(each.judged.worst_px for each in self.kept)
+        return median(each.fit.worst_px for each in self.kept)
 
     @property
     def rows_px(self) -> float:
@@ -124,64 +124,68 @@ class Calibrated:
             )
         if self.rows_px > POOR_ROWS_PX:
             yield f"The epipolar error is {self.rows_px:.2f} px. Are the pairs synchronized?"
-        missing = self.coverage.missing_words
+        missing = self.coverage.missing_hints
         if missing:
             yield f"No view shows the board {'; '.join(missing)}."
 
 
-def see(board: Board, pair: BoardPair) -> BoardView | UnseenBoard:
+def detect_board(board: Board, pair: BoardPair) -> BoardView | FailedDetection:
     """Detect the board in one pair."""
     left, right = find_corners(board, pair.left), find_corners(board, pair.right)
-    if view := match_eyes(board, pair.name, left, right):
+    if view := match_corners(board, pair.name, left, right):
         return view
     by_left, by_right = bool(len(left.ids)), bool(len(right.ids))
-    no_board = board.kind is Kind.CHARUCO and not (by_left or by_right)
-    return UnseenBoard(pair.name, by_left, by_right, seen_markers(pair.left) if no_board else "")
+    no_board = board.kind is BoardKind.CHARUCO and not (by_left or by_right)
+    return FailedDetection(
+        pair.name, by_left, by_right, detect_marker_family(pair.left) if no_board else ""
+    )
 
 
-def look(board: Board, pairs: Iterable[BoardPair]) -> Looked:
+def detect_boards(board: Board, pairs: Iterable[BoardPair]) -> BoardDetections:
     """Detect the board in all pairs, raising CalibrationError if their sizes differ."""
-    found: list[BoardView | UnseenBoard] = []
+    found: list[BoardView | FailedDetection] = []
     size_px: tuple[int, int] | None = None
     for pair in pairs:
         if size_px is not None and pair.size_px != size_px:
-            raise CalibrationInvalid(
+            raise CalibrationError(
                 f"{pair.name} is {pair.size_px[0]} x {pair.size_px[1]} pixels, but the"
                 f" previous pairs are {size_px[0]} x {size_px[1]}.",
                 "Use images from one camera with the same settings.",
             )
         size_px = pair.size_px
-        found.append(see(board, pair))
+        found.append(detect_board(board, pair))
     if size_px is None:
-        raise CalibrationInvalid("There are no pairs.")
-    return Looked(
+        raise CalibrationError("There are no pairs.")
+    return BoardDetections(
         tuple(each for each in found if isinstance(each, BoardView)),
-        tuple(each for each in found if isinstance(each, UnseenBoard)),
+        tuple(each for each in found if isinstance(each, FailedDetection)),
         size_px,
     )
 
 
-def calibrate(board: Board, looked: Looked) -> Calibrated:
+def calibrate(board: Board, detections: BoardDetections) -> CalibrationResult:
     """Calibrate from the detections, raising CalibrationError if they are insufficient."""
-    if not looked.views:
-        _refuse_unseen(board, looked.unseen)
-    solution = solve(looked.views, looked.size_px)
-    rig = rectified_rig(solution.camera)
+    if not detections.views:
+        _raise_no_views(board, detections.unseen)
+    solution = solve(detections.views, detections.size_px)
+    rig = compute_rectified_rig(solution.camera)
     views = tuple(
-        ViewReport(judged, float(np.sqrt((rows_off_px(rig, judged.view) ** 2).mean())))
-        for judged in solution.views
+        ViewReport(fit, float(np.sqrt((compute_row_errors_px(rig, fit.view) ** 2).mean())))
+        for fit in solution.views
     )
-    seen = [SeenBoard(each.view.left_px, each.view.right_px, each.pose) for each in solution.kept]
-    covered = coverage(seen, looked.size_px)
-    return Calibrated(board, solution.camera, rig, views, looked.unseen, covered)
+    seen = [PosedView(each.view.left_px, each.view.right_px, each.pose) for each in solution.kept]
+    covered = compute_coverage(seen, detections.size_px)
+    return CalibrationResult(board, solution.camera, rig, views, detections.unseen, covered)
 
 
-def _refuse_unseen(board: Board, unseen: tuple[UnseenBoard, ...]) -> None:
-    ever = UnseenBoard("", any(e.by_left for e in unseen), any(e.by_right for e in unseen))
-    raise CalibrationInvalid(f"No pair can be used: {ever.why}.", _looked_for(board, unseen))
+def _raise_no_views(board: Board, unseen: tuple[FailedDetection, ...]) -> None:
+    ever = FailedDetection("", any(e.by_left for e in unseen), any(e.by_right for e in unseen))
+    raise CalibrationError(
+        f"No pair can be used: {ever.reason}.", _format_board_hint(board, unseen)
+    )
 
 
-def _looked_for(board: Board, unseen: tuple[UnseenBoard, ...]) -> str:
+def _format_board_hint(board: Board, unseen: tuple[FailedDetection, ...]) -> str:
     wanted = (
         f"Expected a {board.kind} board of {board.columns} x {board.rows} squares (not"
         " corners). Specify another with --board and --squares."

@@ -11,7 +11,7 @@ from fieldcam.values import Calibration, StereoPair
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Camera:
+class CalibratedCamera:
     """A calibration and the rectifier that produces matching pairs."""
 
     calibration: Calibration
@@ -29,17 +29,19 @@ class Camera:
         return pair if self.rectifier is None else self.rectifier.rectify(pair)
 
 
-def open_camera(source: Calibration | Path, size_px: tuple[int, int] | None = None) -> Camera:
+def load_calibrated_camera(
+    source: Calibration | Path, size_px: tuple[int, int] | None = None
+) -> CalibratedCamera:
     """Load a calibrated camera, using `size_px` if the file lacks the image size."""
     if isinstance(source, Calibration):
-        return Camera(source)
+        return CalibratedCamera(source)
     found, serials = load_camera(source, size_px), read_serials(source)
     if isinstance(found, Calibration):
-        return Camera(found, serials=serials)
-    return Camera(found.rectified, Rectifier(found), serials)
+        return CalibratedCamera(found, serials=serials)
+    return CalibratedCamera(found.rectified, Rectifier(found), serials)
 
 
 @lru_cache(maxsize=4)
-def own_camera(calibration: Path, size_px: tuple[int, int]) -> Camera:
+def load_cached_camera(calibration: Path, size_px: tuple[int, int]) -> CalibratedCamera:
     """Load a calibrated camera from a file that never changes, caching the result."""
-    return open_camera(calibration, size_px)
+    return load_calibrated_camera(calibration, size_px)

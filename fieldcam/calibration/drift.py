@@ -29,7 +29,7 @@ def tag_disparity_px(match: TagMatch) -> float:
     return float((left - right)[:, 0].mean())
 
 
-def tag_size_error(
+def compute_tag_size_error(
     match: TagMatch, calibration: Calibration, tag_size_mm: float = TAG_SIZE_MM
 ) -> float | None:
     """Return the triangulated tag side's (measured - printed) / printed.
@@ -41,12 +41,12 @@ def tag_size_error(
     disparity_px = left[:, 0] - right[:, 0]
     if (disparity_px <= 0).any():
         return None
-    points_mm = calibration.points_mm(left, calibration.range_mm(disparity_px))
+    points_mm = calibration.back_project(left, calibration.range_mm(disparity_px))
     sides_mm = np.linalg.norm(points_mm - np.roll(points_mm, 1, axis=0), axis=1)
     return float(sides_mm.mean()) / tag_size_mm - 1.0
 
 
-def unbiased(size_error: float) -> float:
+def remove_size_bias(size_error: float) -> float:
     """Remove the gamma bias, leaving the error of the calibration or the printed tag.
 
     This value, not the raw error, agrees with a caliper measurement of the tag.
@@ -54,11 +54,11 @@ def unbiased(size_error: float) -> float:
     return size_error - TAG_SIZE_BIAS
 
 
-def size_off(size_error: float | None) -> float:
+def compute_excess_size_error(size_error: float | None) -> float:
     """Return the absolute tag size error that light bleed cannot explain."""
     if size_error is None:
         return 1.0
-    off = unbiased(size_error)
+    off = remove_size_bias(size_error)
     return off if off > 0 else max(-off - BLEEDING, 0.0)
 
 

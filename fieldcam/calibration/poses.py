@@ -9,9 +9,9 @@ import numpy as np
 
 from fieldcam.calibration.boards import Pixels
 from fieldcam.calibration.formats.documents import Array
-from fieldcam.calibration.rig import pinhole
+from fieldcam.calibration.rig import make_camera_matrix
 
-USUAL_FOCAL = 1.2
+TYPICAL_FOCAL_RATIO = 1.2
 """A typical focal length in image widths, used before calibration."""
 FLAT_DEG, TILTED_DEG = 10.0, 15.0
 
@@ -30,23 +30,23 @@ class Tilt(StrEnum):
 class BoardPose:
     """A board's pose in a camera frame: `rotation @ point + translation_mm`."""
 
-    turn: Array
+    rotation: Array
     """(3, 3)"""
-    place_mm: Array
+    translation_mm: Array
     """(3,)"""
-    middle_mm: Array
+    center_mm: Array
     """The (3,) centroid of the visible corners."""
 
     @property
     def range_mm(self) -> float:
         """The depth of the board's center in the left camera."""
-        return float(self.middle_mm[2])
+        return float(self.center_mm[2])
 
     @property
     def normal(self) -> Array:
         """The (3,) unit normal, pointing toward the camera."""
-        normal = self.turn[:, 2]
-        return -normal if normal @ self.middle_mm > 0 else normal
+        normal = self.rotation[:, 2]
+        return -normal if normal @ self.center_mm > 0 else normal
 
     @property
     def tilt_deg(self) -> float:
@@ -66,33 +66,37 @@ class BoardPose:
         return Tilt.LOWER if y < 0 else Tilt.UPPER
 
 
-def board_pose(board_mm: Pixels, turn: Array, place_mm: Array) -> BoardPose:
+def make_board_pose(board_mm: Pixels, rotation: Array, translation_mm: Array) -> BoardPose:
     """Build a pose from a rotation vector and a translation, each reshapable to (3,)."""
-    matrix = np.asarray(cv2.Rodrigues(turn.reshape(3))[0], np.float64)
-    place = place_mm.reshape(3)
-    return BoardPose(matrix, place, matrix @ board_mm.mean(axis=0) + place)
+    matrix = np.asarray(cv2.Rodrigues(rotation.reshape(3))[0], np.float64)
+    translation = translation_mm.reshape(3)
+    return BoardPose(matrix, translation, matrix @ board_mm.mean(axis=0) + translation)
 
 
 def find_pose(
-    board_mm: Pixels, places_px: Pixels, camera_matrix: Array, distortion: Array
+    board_mm: Pixels, corners_px: Pixels, camera_matrix: Array, distortion: Array
 ) -> BoardPose | None:
     """Estimate the pose from (N, 3) corners seen at (N, 2) pixels, or return None."""
     try:
-        found, turn, place = cv2.solvePnP(board_mm, places_px, camera_matrix, distortion)
+        found, rotation, translation = cv2.solvePnP(board_mm, corners_px, camera_matrix, distortion)
     except cv2.error:
         return None
     if not found:
         return None
-    return board_pose(board_mm, np.asarray(turn, np.float64), np.asarray(place, np.float64))
+    return make_board_pose(
+        board_mm, np.asarray(rotation, np.float64), np.asarray(translation, np.float64)
+    )
 
 
-def usual_pose(board_mm: Pixels, places_px: Pixels, size_px: tuple[int, int]) -> BoardPose | None:
+def estimate_rough_pose(
+    board_mm: Pixels, corners_px: Pixels, size_px: tuple[int, int]
+) -> BoardPose | None:
     """Estimate a rough pose from (N, 3) corners at (N, 2) pixels, assuming a typical lens."""
-    matrix = centred(USUAL_FOCAL * size_px[0], size_px)
-    return find_pose(board_mm, places_px, matrix, np.zeros(5))
+    matrix = make_centered_matrix(TYPICAL_FOCAL_RATIO * size_px[0], size_px)
+    return find_pose(board_mm, corners_px, matrix, np.zeros(5))
 
 
-def centred(focal_px: float, size_px: tuple[int, int]) -> Array:
+def make_centered_matrix(focal_px: float, size_px: tuple[int, int]) -> Array:
     """Return a (3, 3) camera matrix with the principal point at the image center."""
     width, height = size_px
-    return pinhole(focal_px, (width - 1) / 2, (height - 1) / 2)
+    return make_camera_matrix(focal_px, (width - 1) / 2, (height - 1) / 2)

@@ -5,7 +5,7 @@ from dataclasses import replace
 import cv2
 import numpy as np
 
-from fieldcam.calibration.rig import EyeLens, StereoRig
+from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.images.pixels import check_size
 from fieldcam.values import FloatMap, ImageU8, PixelFormat, RawPair, StereoPair
 
@@ -27,7 +27,7 @@ def demosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     return np.asarray(cv2.cvtColor(image, DEMOSAIC[pixel_format]), np.uint8)
 
 
-def develop(raw: RawPair) -> StereoPair:
+def demosaic_pair(raw: RawPair) -> StereoPair:
     """Convert both raw images to RGB without rectifying them."""
     return StereoPair(demosaic(raw.left, raw.pixel_format), demosaic(raw.right, raw.pixel_format))
 
@@ -37,8 +37,8 @@ class Rectifier:
 
     def __init__(self, rig: StereoRig) -> None:
         self.rig = rig
-        self._left = _maps(rig, rig.left)
-        self._right = _maps(rig, rig.right)
+        self._left = _compute_maps(rig, rig.left)
+        self._right = _compute_maps(rig, rig.right)
 
     def rectify(self, pair: StereoPair) -> StereoPair:
         """Rectify a pair. Pixels outside the raw images are black."""
@@ -49,9 +49,14 @@ class Rectifier:
         )
 
 
-def _maps(rig: StereoRig, eye: EyeLens) -> Maps:
+def _compute_maps(rig: StereoRig, lens: RigLens) -> Maps:
     columns, rows = cv2.initUndistortRectifyMap(
-        eye.camera_matrix, eye.distortion, eye.rotation, rig.projection, rig.size_px, cv2.CV_32FC1
+        lens.camera_matrix,
+        lens.distortion,
+        lens.rotation,
+        rig.projection,
+        rig.size_px,
+        cv2.CV_32FC1,
     )
     return np.asarray(columns, np.float32), np.asarray(rows, np.float32)
 

@@ -5,7 +5,7 @@ import json
 from fieldcam.values import Calibration
 
 
-def rectified_file(camera: Calibration) -> bytes:
+def format_rectified_calibration(camera: Calibration) -> bytes:
     """Serialize a rectified camera as the right camera's ROS CameraInfo.
 
     P holds the focal length, the principal point and -f b. The output is JSON, which is also valid

@@ -5,20 +5,20 @@ import numpy as np
 
 from fieldcam.calibration.boards import BoardView, Pixels
 from fieldcam.calibration.formats.documents import Array
-from fieldcam.calibration.rig import BASELINE_RANGE_MM, EyeLens, StereoRig
+from fieldcam.calibration.rig import BASELINE_RANGE_MM, RigLens, StereoRig
 from fieldcam.calibration.solving import Lens, RawStereo
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.errors import CalibrationError
 from fieldcam.values import Calibration
 
 
-def rectified_rig(camera: RawStereo) -> StereoRig:
+def compute_rectified_rig(camera: RawStereo) -> StereoRig:
     """Compute a rectification in which every pixel lies inside the raw images.
 
     Raises:
         CalibrationError: If the cameras are not arranged as a horizontal stereo pair.
     """
     _check_baseline(camera)
-    left_turn, right_turn, projection, *_ = cv2.stereoRectify(
+    left_rotation, right_rotation, projection, *_ = cv2.stereoRectify(
         camera.left.camera_matrix,
         camera.left.distortion,
         camera.right.camera_matrix,
@@ -30,8 +30,8 @@ def rectified_rig(camera: RawStereo) -> StereoRig:
         alpha=0,
     )
     return StereoRig(
-        _eye(camera.left, left_turn),
-        _eye(camera.right, right_turn),
+        _make_rectified_lens(camera.left, left_rotation),
+        _make_rectified_lens(camera.right, right_rotation),
         Calibration(
             width_px=camera.size_px[0],
             height_px=camera.size_px[1],
@@ -43,9 +43,12 @@ def rectified_rig(camera: RawStereo) -> StereoRig:
     )
 
 
-def rows_off_px(rig: StereoRig, view: BoardView) -> Array:
+def compute_row_errors_px(rig: StereoRig, view: BoardView) -> Array:
     """Return the (N,) rectified row differences, left minus right, of a view's corners."""
-    left, right = _placed(rig, rig.left, view.left_px), _placed(rig, rig.right, view.right_px)
+    left, right = (
+        _rectify_points(rig, rig.left, view.left_px),
+        _rectify_points(rig, rig.right, view.right_px),
+    )
     return np.asarray((left - right)[:, 1], np.float64)
 
 
@@ -53,30 +56,30 @@ def _check_baseline(camera: RawStereo) -> None:
     """Check that the left camera is at x = -baseline in the right camera's frame."""
     x_mm, y_mm, z_mm = camera.translation_mm
     if abs(x_mm) < max(abs(y_mm), abs(z_mm)):
-        raise CalibrationInvalid(
+        raise CalibrationError(
             "The cameras are not side by side in these images.",
             "Check that left and right come from the same rig and that neither is rotated.",
         )
     if x_mm > 0:
-        raise CalibrationInvalid(
+        raise CalibrationError(
             "The cameras are swapped: the left images were taken by the right camera.",
             "Check the cables or the file names.",
         )
     shortest, longest = BASELINE_RANGE_MM
     if not shortest <= camera.baseline_mm <= longest:
-        raise CalibrationInvalid(
+        raise CalibrationError(
             f"The baseline is {camera.baseline_mm:.1f} mm, outside {shortest:g} to {longest:g} mm.",
             "Measure one square of the board and pass its side with --square-mm.",
         )
 
 
-def _eye(lens: Lens, turn: object) -> EyeLens:
-    return EyeLens(lens.camera_matrix, lens.distortion, np.asarray(turn, np.float64))
+def _make_rectified_lens(lens: Lens, rotation: object) -> RigLens:
+    return RigLens(lens.camera_matrix, lens.distortion, np.asarray(rotation, np.float64))
 
 
-def _placed(rig: StereoRig, eye: EyeLens, places_px: Pixels) -> Array:
+def _rectify_points(rig: StereoRig, lens: RigLens, points_px: Pixels) -> Array:
     """Return the (N, 2) rectified positions of raw pixels."""
     found = cv2.undistortPoints(
-        places_px, eye.camera_matrix, eye.distortion, R=eye.rotation, P=rig.projection
+        points_px, lens.camera_matrix, lens.distortion, R=lens.rotation, P=rig.projection
     )
     return np.asarray(found, np.float64).reshape(-1, 2)

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.calibration.formats.documents import MILLIMETRES_PER_UNIT, Array, CalibrationDocument
+from fieldcam.calibration.formats.documents import MM_PER_UNIT, Array, CalibrationDocument
 from fieldcam.values import Calibration
 
 BASELINE_RANGE_MM = (10.0, 1000.0)
 """A baseline outside this range means that the file's length unit was misinterpreted."""
-MAX_UNSAID_MM = 100.0
+MAX_UNITLESS_BASELINE_MM = 100.0
 """The longest baseline accepted if OpenCV's T has no unit, because 0.6 could be meters or squares.
 """
 
@@ -21,7 +21,7 @@ FOCAL_TOLERANCE = 1e-4
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class EyeLens:
+class RigLens:
     """The intrinsics and rectifying rotation of one camera."""
 
     camera_matrix: Array
@@ -36,8 +36,8 @@ class EyeLens:
 class StereoRig:
     """The two cameras of a stereo rig and their rectified calibration."""
 
-    left: EyeLens
-    right: EyeLens
+    left: RigLens
+    right: RigLens
     rectified: Calibration
 
     @property
@@ -49,10 +49,10 @@ class StereoRig:
     def projection(self) -> Array:
         """The (3, 3) camera matrix of both rectified cameras, in pixels."""
         camera = self.rectified
-        return pinhole(camera.focal_px, camera.cx_px, camera.cy_px)
+        return make_camera_matrix(camera.focal_px, camera.cx_px, camera.cy_px)
 
 
-def pinhole(focal_px: float, cx_px: float, cy_px: float) -> Array:
+def make_camera_matrix(focal_px: float, cx_px: float, cy_px: float) -> Array:
     """Return the (3, 3) camera matrix for square pixels."""
     return np.array([(focal_px, 0, cx_px), (0, focal_px, cy_px), (0, 0, 1)], np.float64)
 
@@ -61,14 +61,14 @@ def projection_focal_px(document: CalibrationDocument, projection: Array, name: 
     """Return the focal length of a rectified (3, 4) projection matrix."""
     focal, focal_y = float(projection[0, 0]), float(projection[1, 1])
     if focal <= 0 or focal_y <= 0:
-        raise document.refuse(f"has a focal length of {min(focal, focal_y):g} px in {name}.")
+        raise document.make_error(f"has a focal length of {min(focal, focal_y):g} px in {name}.")
     if abs(focal - focal_y) > FOCAL_TOLERANCE * focal:
-        raise document.refuse(
+        raise document.make_error(
             f"has two focal lengths in {name}: {focal:g} and {focal_y:g} px.",
             "A rectified camera must have equal focal lengths.",
         )
     if abs(projection[0, 1]) > FOCAL_TOLERANCE * focal or projection[2, 2] == 0:
-        raise document.refuse(f"has an entry {name} that does not describe a rectified camera.")
+        raise document.make_error(f"has an entry {name} that does not describe a rectified camera.")
     return focal
 
 
@@ -76,8 +76,8 @@ def projection_baseline_mm(document: CalibrationDocument, projection: Array, nam
     """Return the baseline in mm from the right (3, 4) projection, where P[0, 3] = -f b."""
     if projection[0, 3] == 0:
         if projection[1, 3] != 0:
-            raise document.refuse("describes a vertical stereo pair, which is not supported.")
-        raise document.refuse(
+            raise document.make_error("describes a vertical stereo pair, which is not supported.")
+        raise document.make_error(
             f"has no baseline: the fourth number of its {name} is 0.",
             "This is the left camera's file. Use the right camera's.",
         )
@@ -87,9 +87,9 @@ def projection_baseline_mm(document: CalibrationDocument, projection: Array, nam
 def check_translation(document: CalibrationDocument, translation: Array) -> None:
     """Validate the (3,) translation T from the left to the right frame, whose x is -b."""
     if abs(translation[0]) < abs(translation[1]):
-        raise document.refuse("describes a vertical stereo pair, which is not supported.")
+        raise document.make_error("describes a vertical stereo pair, which is not supported.")
     length = float(np.copysign(np.linalg.norm(translation), -translation[0]))
-    check_baseline(document, length, None if document.text("units") else MAX_UNSAID_MM)
+    check_baseline(document, length, None if document.text("units") else MAX_UNITLESS_BASELINE_MM)
 
 
 def check_baseline(
@@ -100,28 +100,26 @@ def check_baseline(
     Raises:
         CalibrationError: If it is implausible or longer than `longest_mm`.
     """
-    baseline_mm = length * document.millimetres_per_unit()
+    baseline_mm = length * document.mm_per_unit()
     if baseline_mm < 0:
-        raise document.refuse(
+        raise document.make_error(
             f"puts the right camera {-baseline_mm:g} mm to the left of the left camera.",
             "Are the two cameras swapped?",
         )
     shortest, longest = BASELINE_RANGE_MM[0], longest_mm or BASELINE_RANGE_MM[1]
     if shortest <= baseline_mm <= longest:
         return baseline_mm
-    raise document.refuse(
+    raise document.make_error(
         f"has a baseline of {baseline_mm:g} mm, outside {shortest:g} to {longest:g} mm.",
-        _which_unit(length),
+        _suggest_units(length),
     )
 
 
-def _which_unit(length: float) -> str:
+def _suggest_units(length: float) -> str:
     """Suggest units in which the baseline would be plausible."""
     shortest, longest = BASELINE_RANGE_MM
     fitting = [
-        unit
-        for unit in ("m", "cm", "mm")
-        if shortest <= length * MILLIMETRES_PER_UNIT[unit] <= longest
+        unit for unit in ("m", "cm", "mm") if shortest <= length * MM_PER_UNIT[unit] <= longest
     ]
     squares = (
         f"If {length:.4g} is in squares of the calibration board, add the square size, as"
@@ -136,8 +134,8 @@ def _which_unit(length: float) -> str:
 
 def assemble_rig(
     document: CalibrationDocument,
-    left: EyeLens,
-    right: EyeLens,
+    left: RigLens,
+    right: RigLens,
     projections: tuple[Array, Array],
     size_px: tuple[int, int],
 ) -> StereoRig:
@@ -150,9 +148,11 @@ def assemble_rig(
     focal_px = projection_focal_px(document, left_projection, "the left projection")
     right_focal_px = projection_focal_px(document, right_projection, "the right projection")
     if abs(focal_px - right_focal_px) > FOCAL_TOLERANCE * focal_px:
-        raise document.refuse("has different focal lengths for the two rectified cameras.")
+        raise document.make_error("has different focal lengths for the two rectified cameras.")
     if left_projection[0, 3] != 0 and right_projection[0, 3] == 0:
-        raise document.refuse("has the cameras swapped: the baseline is in the left projection.")
+        raise document.make_error(
+            "has the cameras swapped: the baseline is in the left projection."
+        )
     return StereoRig(
         left,
         right,

@@ -16,11 +16,11 @@ import numpy as np
 from fieldcam.calibration.boards import BoardView, Pixels
 from fieldcam.calibration.fisheye import fits_fisheye
 from fieldcam.calibration.formats.documents import Array
-from fieldcam.calibration.poses import BoardPose, board_pose, find_pose, usual_pose
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.calibration.poses import BoardPose, estimate_rough_pose, find_pose, make_board_pose
+from fieldcam.errors import CalibrationError
 
 MIN_VIEWS = 8
-TURNED_DEG = 12.0
+MIN_TILT_SPREAD_DEG = 12.0
 """The minimum angle between the two most differently tilted views.
 
 Less cannot determine the focal length.
@@ -28,20 +28,20 @@ Less cannot determine the focal length.
 FLOOR_PX, TIMES_MEDIAN = 0.3, 3.0
 """A view is dropped if its error exceeds both this floor and this multiple of the median."""
 MAX_ROUNDS = 10
-ROUGH_PX = 1.5
+MAX_RMS_PX = 1.5
 """A larger median reprojection error means that the views are inconsistent."""
-DOUBTFUL_PX, GOOD_PX = 0.4, 0.25
+SUSPECT_RMS_PX, GOOD_PX = 0.4, 0.25
 """Upper limits on the reprojection error of a normal lens, for the stereo and single-camera fits.
 """
-UNSURE_FOCAL = 0.01
+MAX_FOCAL_SD = 0.01
 """The largest acceptable relative standard deviation of the focal length."""
-FLAT_AND_PAIRED = (
+INCONSISTENT_VIEWS_HINT = (
     "Is the board flat and mounted on something rigid, and are the pairs synchronized?"
 )
 # A 45-degree lens cannot constrain three radial terms: the third would absorb the other two.
 LENS_FLAGS = cv2.CALIB_FIX_K3
-BOTH_FLAGS = LENS_FLAGS | cv2.CALIB_USE_INTRINSIC_GUESS
-ENDED = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 30, 1e-7)
+STEREO_FLAGS = LENS_FLAGS | cv2.CALIB_USE_INTRINSIC_GUESS
+SOLVER_CRITERIA = (cv2.TERM_CRITERIA_COUNT + cv2.TERM_CRITERIA_EPS, 30, 1e-7)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -76,7 +76,7 @@ class RawStereo:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Judged:
+class ViewFit:
     """One view and its reprojection errors."""
 
     view: BoardView
@@ -84,7 +84,7 @@ class Judged:
     """The board's pose in the left camera's frame."""
     left_rms_px: float
     right_rms_px: float
-    why_dropped: str = ""
+    drop_reason: str = ""
     """The reason why the view was dropped, or empty if it was used."""
 
     @property
@@ -98,12 +98,12 @@ class Solution:
     """The solved camera and all views in their input order."""
 
     camera: RawStereo
-    views: tuple[Judged, ...]
+    views: tuple[ViewFit, ...]
 
     @property
-    def kept(self) -> tuple[Judged, ...]:
+    def kept(self) -> tuple[ViewFit, ...]:
         """The views used in the solution."""
-        return tuple(each for each in self.views if not each.why_dropped)
+        return tuple(each for each in self.views if not each.drop_reason)
 
 
 def solve(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
@@ -115,13 +115,15 @@ def solve(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
     """
     _check_variety(views, size_px)
     try:
-        found = _solve_agreeing(views, size_px)
-    except CalibrationInvalid as error:
+        found = _solve_without_outliers(views, size_px)
+    except CalibrationError as error:
         if _is_fisheye(views, size_px):
-            raise _fisheye() from error
+            raise _make_fisheye_error() from error
         raise
-    if median(each.worst_px for each in found.kept) > DOUBTFUL_PX and _is_fisheye(views, size_px):
-        raise _fisheye()
+    if median(each.worst_px for each in found.kept) > SUSPECT_RMS_PX and _is_fisheye(
+        views, size_px
+    ):
+        raise _make_fisheye_error()
     return found
 
 
@@ -129,76 +131,86 @@ def _is_fisheye(views: Sequence[BoardView], size_px: tuple[int, int]) -> bool:
     boards, left = [view.board_mm for view in views], [view.left_px for view in views]
     try:
         rms_px, *_ = cv2.calibrateCamera(
-            boards, left, size_px, np.eye(3), np.zeros(5), flags=LENS_FLAGS, criteria=ENDED
+            boards,
+            left,
+            size_px,
+            np.eye(3),
+            np.zeros(5),
+            flags=LENS_FLAGS,
+            criteria=SOLVER_CRITERIA,
         )
     except cv2.error:
         return False
     return rms_px > GOOD_PX and fits_fisheye(boards, left, size_px, rms_px)
 
 
-def _fisheye() -> CalibrationInvalid:
-    return CalibrationInvalid(
+def _make_fisheye_error() -> CalibrationError:
+    return CalibrationError(
         "The lens has fisheye distortion, which fieldcam cannot calibrate.",
         "More images will not help. Use a lens with a narrower field of view.",
     )
 
 
-def _solve_agreeing(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
+def _solve_without_outliers(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
     kept = tuple(range(len(views)))
     for _ in range(MAX_ROUNDS):
-        camera, judged = _solve_and_judge(views, kept, size_px)
-        limit_px = max(FLOOR_PX, TIMES_MEDIAN * median(judged[i].worst_px for i in kept))
-        agreeing = tuple(i for i, each in enumerate(judged) if each.worst_px <= limit_px)
+        camera, fits = _solve_and_evaluate(views, kept, size_px)
+        limit_px = max(FLOOR_PX, TIMES_MEDIAN * median(fits[i].worst_px for i in kept))
+        agreeing = tuple(i for i, each in enumerate(fits) if each.worst_px <= limit_px)
         if agreeing == kept:
             break
         _check_count(len(agreeing), len(views))
         kept = agreeing
-    _check_camera(camera, median(judged[i].worst_px for i in kept))
+    _check_camera(camera, median(fits[i].worst_px for i in kept))
     dropped = set(range(len(views))) - set(kept)
     return Solution(
         camera,
         tuple(
-            replace(each, why_dropped=_why(camera, each.view, limit_px)) if i in dropped else each
-            for i, each in enumerate(judged)
+            replace(each, drop_reason=_explain_outlier(camera, each.view, limit_px))
+            if i in dropped
+            else each
+            for i, each in enumerate(fits)
         ),
     )
 
 
 def _check_variety(views: Sequence[BoardView], size_px: tuple[int, int]) -> None:
     _check_count(len(views), len(views))
-    poses = (usual_pose(view.board_mm, view.left_px, size_px) for view in views)
+    poses = (estimate_rough_pose(view.board_mm, view.left_px, size_px) for view in views)
     normals = [pose.normal for pose in poses if pose is not None]
     least = min((float(a @ b) for a, b in combinations(normals, 2)), default=1.0)
-    if least > np.cos(np.radians(TURNED_DEG)):
-        raise CalibrationInvalid(
+    if least > np.cos(np.radians(MIN_TILT_SPREAD_DEG)):
+        raise CalibrationError(
             "The board is tilted the same way in all views.",
             "Tilt it by 20 to 40 degrees, with a different edge toward the camera each time.",
         )
 
 
-def _check_count(agreeing: int, of: int) -> None:
+def _check_count(agreeing: int, total: int) -> None:
     if agreeing >= MIN_VIEWS:
         return
-    if of >= MIN_VIEWS:
-        raise CalibrationInvalid(
-            f"Only {agreeing} of {of} views agree with each other; {MIN_VIEWS} are needed.",
-            FLAT_AND_PAIRED,
+    if total >= MIN_VIEWS:
+        raise CalibrationError(
+            f"Only {agreeing} of {total} views agree with each other; {MIN_VIEWS} are needed.",
+            INCONSISTENT_VIEWS_HINT,
         )
-    raise CalibrationInvalid(
-        f"Both cameras see the board in {of} of the pairs. At least {MIN_VIEWS} are needed,"
+    raise CalibrationError(
+        f"Both cameras see the board in {total} of the pairs. At least {MIN_VIEWS} are needed,"
         " and 20 are recommended.",
         "Take more photos with the board visible to both cameras.",
     )
 
 
-def _solve_and_judge(
+def _solve_and_evaluate(
     views: Sequence[BoardView], kept: Sequence[int], size_px: tuple[int, int]
-) -> tuple[RawStereo, list[Judged]]:
+) -> tuple[RawStereo, list[ViewFit]]:
     """Solve with the kept views, and compute the errors of all views."""
     camera, poses = _solve_all([views[i] for i in kept], size_px)
     known = dict(zip(kept, poses, strict=True))
     return camera, [
-        _judged(camera, view, known.get(i) or _pose(camera.left, view.board_mm, view.left_px))
+        _evaluate_view(
+            camera, view, known.get(i) or _require_pose(camera.left, view.board_mm, view.left_px)
+        )
         for i, view in enumerate(views)
     ]
 
@@ -208,48 +220,48 @@ def _solve_all(
 ) -> tuple[RawStereo, tuple[BoardPose, ...]]:
     """Solve with all given views, returning the camera and each view's board pose."""
     boards = [view.board_mm for view in views]
-    eyes = [view.left_px for view in views], [view.right_px for view in views]
+    sides = [view.left_px for view in views], [view.right_px for view in views]
     try:
-        left, right = (_solve_lens(boards, places, size_px) for places in eyes)
-        _, k1, d1, k2, d2, rotation, translation, _, _, turns, moves, _ = (
+        left, right = (_solve_lens(boards, corners, size_px) for corners in sides)
+        _, k1, d1, k2, d2, rotation, translation, _, _, rotations, translations, _ = (
             cv2.stereoCalibrateExtended(
-                boards, *eyes, left.camera_matrix, left.distortion, right.camera_matrix,
+                boards, *sides, left.camera_matrix, left.distortion, right.camera_matrix,
                 right.distortion, size_px, np.eye(3), np.zeros((3, 1)),
-                flags=BOTH_FLAGS, criteria=ENDED,
+                flags=STEREO_FLAGS, criteria=SOLVER_CRITERIA,
             )
         )  # fmt: skip
     except cv2.error as error:
-        raise _unsolved() from error
+        raise _make_solver_error() from error
     camera = RawStereo(
-        _lens(k1, d1, left.focal_sigma_px),
-        _lens(k2, d2, right.focal_sigma_px),
+        _make_lens(k1, d1, left.focal_sigma_px),
+        _make_lens(k2, d2, right.focal_sigma_px),
         np.asarray(rotation, np.float64),
         np.asarray(translation, np.float64).reshape(3),
         size_px,
     )
-    poses = zip(boards, turns, moves, strict=True)
-    return camera, tuple(board_pose(b, np.asarray(t), np.asarray(m)) for b, t, m in poses)
+    poses = zip(boards, rotations, translations, strict=True)
+    return camera, tuple(make_board_pose(b, np.asarray(t), np.asarray(m)) for b, t, m in poses)
 
 
 def _solve_lens(
-    boards: Sequence[Pixels], places: Sequence[Pixels], size_px: tuple[int, int]
+    boards: Sequence[Pixels], corners: Sequence[Pixels], size_px: tuple[int, int]
 ) -> Lens:
     """Calibrate a single camera."""
     _, matrix, distortion, _, _, sigmas, _, _ = cv2.calibrateCameraExtended(
-        boards, places, size_px, np.eye(3), np.zeros(5), flags=LENS_FLAGS, criteria=ENDED
+        boards, corners, size_px, np.eye(3), np.zeros(5), flags=LENS_FLAGS, criteria=SOLVER_CRITERIA
     )
-    return _lens(matrix, distortion, float(np.ravel(sigmas)[0]))
+    return _make_lens(matrix, distortion, float(np.ravel(sigmas)[0]))
 
 
-def _lens(matrix: object, distortion: object, focal_sigma_px: float) -> Lens:
-    own = np.asarray(matrix, np.float64), np.asarray(distortion, np.float64).ravel()
-    if not all(np.isfinite(numbers).all() for numbers in own):
-        raise _unsolved()
-    return Lens(*own, focal_sigma_px)
+def _make_lens(matrix: object, distortion: object, focal_sigma_px: float) -> Lens:
+    arrays = np.asarray(matrix, np.float64), np.asarray(distortion, np.float64).ravel()
+    if not all(np.isfinite(numbers).all() for numbers in arrays):
+        raise _make_solver_error()
+    return Lens(*arrays, focal_sigma_px)
 
 
-def _unsolved() -> CalibrationInvalid:
-    return CalibrationInvalid(
+def _make_solver_error() -> CalibrationError:
+    return CalibrationError(
         "The solver found no camera that fits these views.",
         "Check the numbers of squares, and tilt the board differently in each view.",
     )
@@ -257,28 +269,28 @@ def _unsolved() -> CalibrationInvalid:
 
 def _check_camera(camera: RawStereo, rms_px: float) -> None:
     """Raise CalibrationError if the solution is too inaccurate to use."""
-    if rms_px > ROUGH_PX:
-        raise CalibrationInvalid(
+    if rms_px > MAX_RMS_PX:
+        raise CalibrationError(
             f"The views are inconsistent: the best reprojection error is {rms_px:.1f} px.",
-            FLAT_AND_PAIRED,
+            INCONSISTENT_VIEWS_HINT,
         )
     for name, lens in (("left", camera.left), ("right", camera.right)):
         focal_px = float(lens.camera_matrix[0, 0])
-        if lens.focal_sigma_px > UNSURE_FOCAL * focal_px:
-            raise CalibrationInvalid(
+        if lens.focal_sigma_px > MAX_FOCAL_SD * focal_px:
+            raise CalibrationError(
                 f"The {name} camera's focal length is too uncertain: {focal_px:.0f} ±"
                 f" {lens.focal_sigma_px:.0f} px.",
                 "Take more photos with the board tilted by 20 to 40 degrees.",
             )
 
 
-def _judged(camera: RawStereo, view: BoardView, pose: BoardPose) -> Judged:
+def _evaluate_view(camera: RawStereo, view: BoardView, pose: BoardPose) -> ViewFit:
     right = BoardPose(
-        camera.rotation @ pose.turn,
-        camera.rotation @ pose.place_mm + camera.translation_mm,
-        camera.rotation @ pose.middle_mm + camera.translation_mm,
+        camera.rotation @ pose.rotation,
+        camera.rotation @ pose.translation_mm + camera.translation_mm,
+        camera.rotation @ pose.center_mm + camera.translation_mm,
     )
-    return Judged(
+    return ViewFit(
         view,
         pose,
         _rms_px(camera.left, view.board_mm, view.left_px, pose),
@@ -286,27 +298,31 @@ def _judged(camera: RawStereo, view: BoardView, pose: BoardPose) -> Judged:
     )
 
 
-def _why(camera: RawStereo, view: BoardView, limit_px: float) -> str:
+def _explain_outlier(camera: RawStereo, view: BoardView, limit_px: float) -> str:
     """Explain why a view was dropped by fitting each camera's corners separately."""
-    eyes = (camera.left, view.left_px), (camera.right, view.right_px)
-    for lens, places in eyes:
-        pose = _pose(lens, view.board_mm, places)
-        if _rms_px(lens, view.board_mm, places, pose) > limit_px:
+    sides = (camera.left, view.left_px), (camera.right, view.right_px)
+    for lens, corners in sides:
+        pose = _require_pose(lens, view.board_mm, corners)
+        if _rms_px(lens, view.board_mm, corners, pose) > limit_px:
             return "the corners do not fit a flat board (blurred, occluded or bent)"
     return "the board moved between the left and right image"
 
 
-def _pose(lens: Lens, board_mm: Pixels, places_px: Pixels) -> BoardPose:
-    pose = find_pose(board_mm, places_px, lens.camera_matrix, lens.distortion)
+def _require_pose(lens: Lens, board_mm: Pixels, corners_px: Pixels) -> BoardPose:
+    pose = find_pose(board_mm, corners_px, lens.camera_matrix, lens.distortion)
     if pose is None:
-        raise _unsolved()
+        raise _make_solver_error()
     return pose
 
 
-def _rms_px(lens: Lens, board_mm: Pixels, places_px: Pixels, pose: BoardPose) -> float:
+def _rms_px(lens: Lens, board_mm: Pixels, corners_px: Pixels, pose: BoardPose) -> float:
     """Return the RMS reprojection error of the corners."""
     expected, _ = cv2.projectPoints(
-        board_mm, cv2.Rodrigues(pose.turn)[0], pose.place_mm, lens.camera_matrix, lens.distortion
+        board_mm,
+        cv2.Rodrigues(pose.rotation)[0],
+        pose.translation_mm,
+        lens.camera_matrix,
+        lens.distortion,
     )
-    off = np.asarray(expected, np.float64).reshape(-1, 2) - places_px
+    off = np.asarray(expected, np.float64).reshape(-1, 2) - corners_px
     return float(np.sqrt((off**2).sum(axis=1).mean()))

@@ -4,10 +4,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from statistics import median
 
-from fieldcam.calibration.drift import DRIFT_SIZE, size_off, unbiased
-from fieldcam.values import TAG_SIZE_MM, ClusterReading
+from fieldcam.calibration.drift import DRIFT_SIZE, compute_excess_size_error, remove_size_bias
+from fieldcam.values import TAG_SIZE_MM, AnalysisResult
 
-MIN_PICTURES = 3
+MIN_CAPTURES = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,19 +26,21 @@ class TagSizes:
     @property
     def drift(self) -> float | None:
         """The median bias-corrected error, or None if there are too few captures."""
-        if len(self.errors) < MIN_PICTURES:
+        if len(self.errors) < MIN_CAPTURES:
             return None
-        return unbiased(median(self.errors))
+        return remove_size_bias(median(self.errors))
 
     @property
     def drifted(self) -> bool:
         """Whether a capture with the median error would need confirmation."""
-        return self.drift is not None and size_off(median(self.errors)) > DRIFT_SIZE
+        return (
+            self.drift is not None and compute_excess_size_error(median(self.errors)) > DRIFT_SIZE
+        )
 
 
-def tag_sizes(readings: Iterable[ClusterReading]) -> TagSizes:
+def collect_tag_sizes(results: Iterable[AnalysisResult]) -> TagSizes:
     """Collect tag size errors from results, newest first, that share the newest tag size."""
-    known = [each for each in readings if each.tag_size_error is not None]
+    known = [each for each in results if each.tag_size_error is not None]
     printed_mm = known[0].settings.tag_size_mm if known else TAG_SIZE_MM
     same = (each for each in known if each.settings.tag_size_mm == printed_mm)
     errors = (each.tag_size_error for each in same)

@@ -14,17 +14,17 @@ import yaml
 
 from fieldcam.calibration.formats.documents import (
     CALIBRATION_NAMES,
-    MILLIMETRES_PER_UNIT,
+    MM_PER_UNIT,
     SERIALS,
     Array,
 )
-from fieldcam.calibration.rig import EyeLens, StereoRig
+from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.calibration.solving import RawStereo
 
-_METRE = MILLIMETRES_PER_UNIT["m"]
+_MM_PER_METER = MM_PER_UNIT["m"]
 
 
-def calibration_files(
+def format_calibration_files(
     camera: RawStereo, rig: StereoRig, serials: tuple[str, str] | None = None
 ) -> dict[str, bytes]:
     """Return the contents of the calibration files, by file name.
@@ -34,7 +34,7 @@ def calibration_files(
         rig: Its rectification.
         serials: The left and right serial numbers, if they are known.
     """
-    baseline_m = rig.rectified.baseline_mm / _METRE
+    baseline_m = rig.rectified.baseline_mm / _MM_PER_METER
     intrinsics = {
         "M1": camera.left.camera_matrix,
         "D1": camera.left.distortion[None],
@@ -43,18 +43,20 @@ def calibration_files(
     }
     extrinsics = {
         "R": camera.rotation,
-        "T": camera.translation_mm[:, None] / _METRE,
+        "T": camera.translation_mm[:, None] / _MM_PER_METER,
         "R1": rig.left.rotation,
         "R2": rig.right.rotation,
         "P1": _projection(rig, 0.0),
         "P2": _projection(rig, baseline_m),
     }
     return {
-        "left.yml": _camera_info(rig, rig.left, 0.0),
-        "right.yml": _camera_info(rig, rig.right, baseline_m),
-        "intrinsics.yml": _opencv(rig.size_px, intrinsics),
-        "extrinsics.yml": _opencv(rig.size_px, extrinsics),
-        CALIBRATION_NAMES[0]: _opencv(rig.size_px, {**intrinsics, **extrinsics}, serials),
+        "left.yml": _format_camera_info(rig, rig.left, 0.0),
+        "right.yml": _format_camera_info(rig, rig.right, baseline_m),
+        "intrinsics.yml": _format_opencv_yaml(rig.size_px, intrinsics),
+        "extrinsics.yml": _format_opencv_yaml(rig.size_px, extrinsics),
+        CALIBRATION_NAMES[0]: _format_opencv_yaml(
+            rig.size_px, {**intrinsics, **extrinsics}, serials
+        ),
     }
 
 
@@ -64,23 +66,23 @@ def _projection(rig: StereoRig, baseline_m: float) -> Array:
     return np.column_stack((rig.projection, offset))
 
 
-def _camera_info(rig: StereoRig, eye: EyeLens, baseline_m: float) -> bytes:
+def _format_camera_info(rig: StereoRig, lens: RigLens, baseline_m: float) -> bytes:
     """Format a CameraInfo as `rostopic echo` does, with row-major matrices."""
     width, height = rig.size_px
     entries = {
         "height": height,
         "width": width,
         "distortion_model": "plumb_bob",
-        "D": eye.distortion.tolist(),
-        "K": eye.camera_matrix.ravel().tolist(),
-        "R": eye.rotation.ravel().tolist(),
+        "D": lens.distortion.tolist(),
+        "K": lens.camera_matrix.ravel().tolist(),
+        "R": lens.rotation.ravel().tolist(),
         "P": _projection(rig, baseline_m).ravel().tolist(),
     }
     text: str = yaml.safe_dump(entries, sort_keys=False, default_flow_style=None, width=1000)
     return text.encode("ascii")
 
 
-def _opencv(
+def _format_opencv_yaml(
     size_px: tuple[int, int],
     matrices: Mapping[str, Array],
     serials: tuple[str, str] | None = None,

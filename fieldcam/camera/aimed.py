@@ -16,20 +16,20 @@ from typing import Protocol, Self
 import numpy as np
 
 from fieldcam.camera.preview import Preview
-from fieldcam.errors import CameraUnplugged, CaptureTimeout
+from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
 from fieldcam.values import Calibration, ImageU8, RawPair
 
 SLOW_S = 5.0
 """A slow camera times out after this long, whatever the deadline."""
 FLASH_S = 0.8
 """The flash's recharge time."""
-WALK_UP_S, FARTHEST = 3.0, 1.7
+APPROACH_S, APPROACH_START_RATIO = 3.0, 1.7
 """The duration of the simulated approach to a cluster, and its starting distance as a multiple."""
-SHRUNK = 3
+PREVIEW_DOWNSAMPLE = 3
 """At this downsampling, a tag at 60 cm is still 26 px wide, or three pixels per cell."""
 
 
-class Mishap(StrEnum):
+class CameraFault(StrEnum):
     """A fault to inject into the next capture."""
 
     UNPLUGGED = "unplugged"
@@ -39,24 +39,24 @@ class Mishap(StrEnum):
     DARK = "dark"
     BLURRED = "blurred"
     MISPAIRED = "mispaired"
-    SWAPPED_EYES = "swapped_eyes"
+    SWAPPED_CAMERAS = "swapped_eyes"
 
 
-OF_THE_CABLE = (Mishap.UNPLUGGED, Mishap.SLOW)
+CONNECTION_FAULTS = (CameraFault.UNPLUGGED, CameraFault.SLOW)
 """The faults that prevent a capture. The others degrade it and match simulator faults by value."""
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class CaptureRequest:
     """A capture to produce."""
 
     tag_id: int
     view: int
     """The zero-based index of the capture for this cluster."""
-    spoiled: Mishap | None = None
+    fault: CameraFault | None = None
 
 
-class PictureSource(Protocol):
+class CaptureSource(Protocol):
     """A source of captures for a virtual camera."""
 
     @property
@@ -70,29 +70,29 @@ class PictureSource(Protocol):
         """The tags of all clusters, in walking order."""
         ...
 
-    def make(self, wanted: Wanted) -> RawPair:
+    def make(self, request: CaptureRequest) -> RawPair:
         """Produce a capture, blocking until it is ready."""
         ...
 
 
-class AimedCamera:
+class VirtualCamera:
     """A camera that captures its current cluster and prefetches that one and the next.
 
     It can be reopened after it is closed.
     """
 
-    def __init__(self, pictures: PictureSource, taken: Mapping[int, int] | None = None) -> None:
+    def __init__(self, source: CaptureSource, taken: Mapping[int, int] | None = None) -> None:
         """Continue from `taken`, the number of earlier captures of each tag."""
-        self._pictures = pictures
+        self._source = source
         self._lock = threading.Lock()
-        self._maker: ThreadPoolExecutor | None = None
-        self._ahead: dict[Wanted, Future[RawPair]] = {}
+        self._executor: ThreadPoolExecutor | None = None
+        self._prefetched: dict[CaptureRequest, Future[RawPair]] = {}
         self._views: Counter[int] = Counter(taken)
-        self._aim = pictures.tag_ids[0]
-        self._mishap: Mishap | None = None
-        self._pulled: Future[RawPair] = Future()
+        self._aim = source.tag_ids[0]
+        self._fault: CameraFault | None = None
+        self._disconnected: Future[RawPair] = Future()
         self._pressed: Callable[[], None] | None = None
-        self._approached, self._approached_s = Wanted(-1, 0), 0.0
+        self._approached, self._approached_s = CaptureRequest(-1, 0), 0.0
         self._flashed_s = float("-inf")
 
     notes: tuple[str, ...] = ()
@@ -100,57 +100,57 @@ class AimedCamera:
     @property
     def serials(self) -> tuple[str, str]:
         """The serial numbers of the left and right cameras."""
-        return self._pictures.serials
+        return self._source.serials
 
     @property
     def calibration(self) -> Calibration | None:
         """The source's calibration, if it has one."""
-        return self._pictures.calibration
+        return self._source.calibration
 
     @property
     def tag_ids(self) -> tuple[int, ...]:
         """The tags of all available clusters, in walking order."""
-        return self._pictures.tag_ids
+        return self._source.tag_ids
 
     def open(self) -> Self:
         """Open the camera, raising CameraUnpluggedError while that fault is active."""
         with self._lock:
             self._check_cable()
-            self._maker = self._maker or ThreadPoolExecutor(1, thread_name_prefix="pictures")
-            self._make_ahead(self._aim, self._following)
+            self._executor = self._executor or ThreadPoolExecutor(1, thread_name_prefix="pictures")
+            self._prefetch(self._aim, self._next_tag)
         return self
 
     def aim(self, tag_id: int | None) -> None:
         """Move to a cluster, or stay at the current one if `tag_id` is None."""
         with self._lock:
-            if tag_id in self._pictures.tag_ids:
+            if tag_id in self._source.tag_ids:
                 self._aim = tag_id
-            self._make_ahead(self._aim, self._following)
+            self._prefetch(self._aim, self._next_tag)
 
-    def make_first(self, tag_id: int, deadline_s: float) -> None:
+    def prefetch_first(self, tag_id: int, deadline_s: float) -> None:
         """Wait until the first capture is prepared, so that the shutter responds at once."""
         self.aim(tag_id)
         self.open()
         with self._lock:
-            making = self._ahead[self._wanted(self._aim)]
-        wait((making,), deadline_s)
+            pending = self._prefetched[self._make_request(self._aim)]
+        wait((pending,), deadline_s)
 
-    def misbehave(self, mishap: Mishap | None) -> None:
+    def inject_fault(self, fault: CameraFault | None) -> None:
         """Set the fault to inject, or clear it with None."""
         with self._lock:
-            self._mishap = mishap
-            if mishap is Mishap.UNPLUGGED and not self._pulled.done():
-                self._pulled.set_exception(_unplugged())
-            elif mishap is not Mishap.UNPLUGGED:
-                self._pulled = Future()
-            self._make_ahead(self._aim, self._following)
+            self._fault = fault
+            if fault is CameraFault.UNPLUGGED and not self._disconnected.done():
+                self._disconnected.set_exception(_make_unplugged_error())
+            elif fault is not CameraFault.UNPLUGGED:
+                self._disconnected = Future()
+            self._prefetch(self._aim, self._next_tag)
 
     def press(self) -> None:
         """Simulate a press of the camera's shutter button."""
         if self._pressed is not None:
             self._pressed()
 
-    def attend(self) -> None:
+    def check_connected(self) -> None:
         """Raise CameraUnpluggedError while that fault is active."""
         with self._lock:
             self._check_cable()
@@ -163,35 +163,35 @@ class AimedCamera:
         """Return the next capture as seen on approach, or None while it is being prepared."""
         with self._lock:
             self._check_cable()
-            wanted = self._wanted(self._aim)
-            making = self._ahead.get(wanted)
-        if making is None or not making.done():
+            request = self._make_request(self._aim)
+            pending = self._prefetched.get(request)
+        if pending is None or not pending.done():
             return None
-        if wanted != self._approached:
-            self._approached, self._approached_s = wanted, monotonic()
-        left = walked_up(making.result().left, monotonic() - self._approached_s)
-        return Preview(left, SHRUNK, monotonic() - self._flashed_s > FLASH_S)
+        if request != self._approached:
+            self._approached, self._approached_s = request, monotonic()
+        left = simulate_approach(pending.result().left, monotonic() - self._approached_s)
+        return Preview(left, PREVIEW_DOWNSAMPLE, monotonic() - self._flashed_s > FLASH_S)
 
     def capture(self, deadline_s: float) -> RawPair:
         """Return the next view of the current cluster."""
         with self._lock:
             self._check_cable()
-            deadline_s = min(deadline_s, SLOW_S) if self._mishap is Mishap.SLOW else deadline_s
-            pulled, making = self._pulled, self._fire()
-        done, _ = wait((pulled, making), deadline_s, FIRST_COMPLETED)
+            deadline_s = min(deadline_s, SLOW_S) if self._fault is CameraFault.SLOW else deadline_s
+            disconnected, pending = self._disconnected, self._fire()
+        done, _ = wait((disconnected, pending), deadline_s, FIRST_COMPLETED)
         if not done:
-            sentence = f"The camera delivered no photo within {deadline_s:g} s."
-            raise CaptureTimeout(sentence, "Retake the photo.")
+            message = f"The camera delivered no photo within {deadline_s:g} s."
+            raise CaptureTimeoutError(message, "Retake the photo.")
         self._flashed_s = monotonic()
-        return (pulled if pulled in done else making).result()
+        return (disconnected if disconnected in done else pending).result()
 
     def close(self) -> None:
         """Stop prefetching. The source's owner is responsible for closing it."""
         with self._lock:
-            if self._maker is not None:
-                self._maker.shutdown(wait=False, cancel_futures=True)
-            self._maker = None
-            self._ahead.clear()
+            if self._executor is not None:
+                self._executor.shutdown(wait=False, cancel_futures=True)
+            self._executor = None
+            self._prefetched.clear()
 
     def __enter__(self) -> Self:
         return self.open()
@@ -200,65 +200,65 @@ class AimedCamera:
         self.close()
 
     @property
-    def _following(self) -> int:
-        tags = self._pictures.tag_ids
+    def _next_tag(self) -> int:
+        tags = self._source.tag_ids
         return tags[(tags.index(self._aim) + 1) % len(tags)]
 
     def _check_cable(self) -> None:
-        if self._mishap is Mishap.UNPLUGGED:
-            raise _unplugged()
+        if self._fault is CameraFault.UNPLUGGED:
+            raise _make_unplugged_error()
 
     def _fire(self) -> Future[RawPair]:
         """Return a future for the capture, which never completes if the camera is slow."""
-        wanted, mishap = self._wanted(self._aim), self._mishap
-        self._mishap = None
-        if mishap is Mishap.SLOW:
+        request, fault = self._make_request(self._aim), self._fault
+        self._fault = None
+        if fault is CameraFault.SLOW:
             return Future()
-        making = self._ahead.pop(wanted, None) or self._make(wanted)
+        pending = self._prefetched.pop(request, None) or self._make(request)
         self._views[self._aim] += 1
         # The operator will most likely move on to the next cluster.
-        self._make_ahead(self._following, self._aim)
-        return making
+        self._prefetch(self._next_tag, self._aim)
+        return pending
 
-    def _make(self, wanted: Wanted) -> Future[RawPair]:
-        if self._maker is None:
-            raise CameraUnplugged("The camera was closed.")
-        return self._maker.submit(self._pictures.make, wanted)
+    def _make(self, request: CaptureRequest) -> Future[RawPair]:
+        if self._executor is None:
+            raise CameraUnpluggedError("The camera was closed.")
+        return self._executor.submit(self._source.make, request)
 
-    def _make_ahead(self, *tag_ids: int) -> None:
+    def _prefetch(self, *tag_ids: int) -> None:
         """Prefetch these clusters in order, canceling captures that are no longer needed."""
-        if self._maker is None:
+        if self._executor is None:
             return
-        wanted = [self._wanted(tag_id) for tag_id in dict.fromkeys(tag_ids)]
-        for unwanted in [each for each in self._ahead if each not in wanted]:
-            self._ahead.pop(unwanted).cancel()
-        for each in wanted:
-            if each not in self._ahead:
-                self._ahead[each] = self._make(each)
+        request = [self._make_request(tag_id) for tag_id in dict.fromkeys(tag_ids)]
+        for unwanted in [each for each in self._prefetched if each not in request]:
+            self._prefetched.pop(unwanted).cancel()
+        for each in request:
+            if each not in self._prefetched:
+                self._prefetched[each] = self._make(each)
 
-    def _wanted(self, tag_id: int) -> Wanted:
+    def _make_request(self, tag_id: int) -> CaptureRequest:
         """Build a request, applying the fault only to the current cluster."""
-        spoils = tag_id == self._aim and self._mishap not in (None, *OF_THE_CABLE)
-        return Wanted(tag_id, self._views[tag_id], self._mishap if spoils else None)
+        has_fault = tag_id == self._aim and self._fault not in (None, *CONNECTION_FAULTS)
+        return CaptureRequest(tag_id, self._views[tag_id], self._fault if has_fault else None)
 
 
-def walked_up(picture: ImageU8, seconds: float) -> ImageU8:
+def simulate_approach(image: ImageU8, seconds: float) -> ImageU8:
     """Downsample an (H, W, ...) image, zooming out during the first seconds of approach."""
-    away = 1 + (FARTHEST - 1) * max(0.0, 1 - seconds / WALK_UP_S)
-    height, width = picture.shape[:2]
-    rows, columns = (_sampled(length, away) for length in (height, width))
-    return np.ascontiguousarray(picture[rows[:, None], columns])
+    away = 1 + (APPROACH_START_RATIO - 1) * max(0.0, 1 - seconds / APPROACH_S)
+    height, width = image.shape[:2]
+    rows, columns = (_sample_indices(length, away) for length in (height, width))
+    return np.ascontiguousarray(image[rows[:, None], columns])
 
 
-def _sampled(length: int, away: float) -> np.ndarray[tuple[int], np.dtype[np.intp]]:
+def _sample_indices(length: int, away: float) -> np.ndarray[tuple[int], np.dtype[np.intp]]:
     """Return the row or column indices to sample, repeating the border when zoomed out."""
-    places = np.arange(length // SHRUNK) * SHRUNK
-    middle = (length - 1) / 2
-    seen = np.clip(np.round(middle + (places - middle) * away), 0, length - 1)
+    indices = np.arange(length // PREVIEW_DOWNSAMPLE) * PREVIEW_DOWNSAMPLE
+    center = (length - 1) / 2
+    seen = np.clip(np.round(center + (indices - center) * away), 0, length - 1)
     return np.asarray(seen, np.intp)
 
 
-def _unplugged() -> CameraUnplugged:
-    return CameraUnplugged(
+def _make_unplugged_error() -> CameraUnpluggedError:
+    return CameraUnpluggedError(
         "The camera is unplugged.", "Check its cable. It reconnects automatically."
     )

@@ -9,9 +9,9 @@ from multiprocessing import get_context
 from multiprocessing.connection import Connection
 from typing import Any, Generic, TypeVar, cast
 
-from fieldcam.errors import CameraUnplugged, FieldcamError
-from fieldcam.parentage import die_with
-from fieldcam.safe_path import keep_children_safe
+from fieldcam.errors import CameraUnpluggedError, FieldcamError
+from fieldcam.parentage import exit_with_parent
+from fieldcam.safe_path import enable_safe_path
 from fieldcam.values import RawPair
 
 NICENESS = 5
@@ -26,42 +26,42 @@ Prepare = Callable[..., tuple[About, Make]]
 """A function, run once in the subprocess, that returns metadata and a capture function."""
 
 
-class PictureProcess(Generic[About]):
+class CaptureProcess(Generic[About]):
     """A subprocess that produces captures one at a time. Any thread may call it."""
 
     def __init__(self, prepare: Prepare[About], *arguments: object) -> None:
         """Start the subprocess and wait until it is ready, raising any error from `prepare`."""
-        keep_children_safe()
+        enable_safe_path()
         context = get_context("spawn")
-        self._connection, theirs = context.Pipe()
+        self._connection, child_end = context.Pipe()
         self._lock = threading.Lock()
         self._process = context.Process(
-            target=_serve, args=(theirs, os.getpid(), prepare, *arguments), daemon=True
+            target=_serve, args=(child_end, os.getpid(), prepare, *arguments), daemon=True
         )
         self._process.start()
-        theirs.close()
-        self.about = cast(About, self._received())
+        child_end.close()
+        self.metadata = cast(About, self._receive())
 
-    def picture(self, request: object) -> RawPair:
+    def request_capture(self, request: object) -> RawPair:
         """Produce a capture, blocking until it is ready."""
         with self._lock:
             try:
                 self._connection.send(request)
             except OSError as error:
-                raise CameraUnplugged("The camera process has exited.") from error
-            return cast(RawPair, self._received())
+                raise CameraUnpluggedError("The camera process has exited.") from error
+            return cast(RawPair, self._receive())
 
     def close(self) -> None:
         """Kill the subprocess, even in the middle of a capture."""
         self._process.kill()
         self._process.join()
 
-    def _received(self) -> object:
+    def _receive(self) -> object:
         """Receive a reply from the trusted subprocess, raising it if it is an error."""
         try:
             answer: object = self._connection.recv()
         except (EOFError, OSError) as error:
-            raise CameraUnplugged("The camera process has exited.") from error
+            raise CameraUnpluggedError("The camera process has exited.") from error
         if isinstance(answer, FieldcamError):
             raise answer
         return answer
@@ -71,25 +71,25 @@ def _serve(
     connection: Connection, parent_pid: int, prepare: Prepare[Any], *arguments: object
 ) -> None:
     """Run the subprocess, which exits whenever the app does."""
-    die_with(parent_pid)
+    exit_with_parent(parent_pid)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    nothing = os.open(os.devnull, os.O_RDWR)
+    devnull = os.open(os.devnull, os.O_RDWR)
     for stream in (1, 2):
-        os.dup2(nothing, stream)  # The terminal belongs to the app.
+        os.dup2(devnull, stream)  # The terminal belongs to the app.
     try:
-        about, make = prepare(*arguments)
+        metadata, make = prepare(*arguments)
     except FieldcamError as error:
         connection.send(error)
         return
-    connection.send(about)
+    connection.send(metadata)
     with suppress(EOFError):
-        connection.send(_answer(make, connection.recv()))
+        connection.send(_make_or_error(make, connection.recv()))
         os.nice(NICENESS)
         while True:
-            connection.send(_answer(make, connection.recv()))
+            connection.send(_make_or_error(make, connection.recv()))
 
 
-def _answer(make: Make, request: object) -> RawPair | FieldcamError:
+def _make_or_error(make: Make, request: object) -> RawPair | FieldcamError:
     try:
         return make(request)
     except FieldcamError as error:

@@ -9,18 +9,18 @@ from time import perf_counter
 
 import numpy as np
 
-from fieldcam.camera.port import DEADLINE_S, FlashStereoDevice
+from fieldcam.camera.port import CAPTURE_TIMEOUT_S, FlashStereoDevice
 from fieldcam.disk.durable import write_durably
 from fieldcam.errors import StorageError
 from fieldcam.exchange.capture_folder import VIEW_FILE, CaptureFile, recording_day
 from fieldcam.values import ImageU8, RawPair, ReasonCode, StereoPair
 
-CLIPPED_FROM = 255
+SATURATED = 255
 """A pixel with this value is saturated."""
 
 
 @dataclass(frozen=True, slots=True)
-class EyeLight:
+class Brightness:
     """The brightness of one raw image."""
 
     mean: float
@@ -29,7 +29,7 @@ class EyeLight:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Grabbed:
+class GrabbedPair:
     """A pair that was captured and written."""
 
     raw: RawPair
@@ -37,15 +37,15 @@ class Grabbed:
     took_ms: float
     """The time from the command to the pair in memory, including the exposure."""
     saved_ms: float
-    left: EyeLight
-    right: EyeLight
-    eyes: ReasonCode | None
+    left: Brightness
+    right: Brightness
+    pairing_problem: ReasonCode | None
     """SWAPPED_CAMERAS or MISPAIRED if the images look swapped or out of sync."""
 
 
 def grab_pairs(
     camera: FlashStereoDevice, folder: Path, tag_id: int, count: int
-) -> Iterator[Grabbed]:
+) -> Iterator[GrabbedPair]:
     """Capture pairs one at a time, writing each before taking the next.
 
     View numbers continue from those already in the folder. A pair is never left with only one
@@ -55,50 +55,52 @@ def grab_pairs(
         DeviceError: If the camera fails.
         StorageError: If a pair cannot be written.
     """
-    from fieldcam.calibration.rectification import develop
+    from fieldcam.calibration.rectification import demosaic_pair
 
     for _ in range(count):
         started_s = perf_counter()
-        raw = camera.capture(DEADLINE_S)
+        raw = camera.capture(CAPTURE_TIMEOUT_S)
         taken_s = perf_counter()
-        pair = develop(raw)
-        file = _write(pair, raw.taken_at, folder, tag_id)
+        pair = demosaic_pair(raw)
+        file = _write_pair(pair, raw.taken_at, folder, tag_id)
         saved_s = perf_counter()
-        yield Grabbed(
+        yield GrabbedPair(
             raw,
             file,
             (taken_s - started_s) * 1000,
             (saved_s - taken_s) * 1000,
-            _light(raw.left),
-            _light(raw.right),
-            _out_of_order(pair),
+            _measure_brightness(raw.left),
+            _measure_brightness(raw.right),
+            _check_pairing(pair),
         )
 
 
-def _light(image: ImageU8) -> EyeLight:
-    return EyeLight(float(np.mean(image)), float(np.mean(image >= CLIPPED_FROM)))
+def _measure_brightness(image: ImageU8) -> Brightness:
+    return Brightness(float(np.mean(image)), float(np.mean(image >= SATURATED)))
 
 
-def _out_of_order(pair: StereoPair) -> ReasonCode | None:
+def _check_pairing(pair: StereoPair) -> ReasonCode | None:
     """Return the reason code if the images look swapped or do not match, or else None."""
-    from fieldcam.images.grey import as_grey
-    from fieldcam.vision.judging.eye_matches import match_eyes
-    from fieldcam.vision.judging.eyes import eyes_out_of_order
-    from fieldcam.vision.judging.quality import middle
+    from fieldcam.images.grey import as_gray
+    from fieldcam.vision.judging.eye_matches import match_patches
+    from fieldcam.vision.judging.eyes import judge_pairing
+    from fieldcam.vision.judging.quality import get_central_region
 
-    matches = match_eyes(as_grey(pair.left), as_grey(pair.right), middle(*pair.size_px))
-    finding = eyes_out_of_order(matches)
+    matches = match_patches(
+        as_gray(pair.left), as_gray(pair.right), get_central_region(*pair.size_px)
+    )
+    finding = judge_pairing(matches)
     return None if finding is None else finding[1].code
 
 
-def _write(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int) -> CaptureFile:
+def _write_pair(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int) -> CaptureFile:
     """Write a pair in color, because a raw file would not record its Bayer pattern."""
     from fieldcam.exchange.images import encode_png
 
     day = recording_day(taken_at.astimezone())
     view = _next_view(folder / day.isoformat(), tag_id)
     left, right = (
-        folder / day.isoformat() / f"{tag_id}_{view}_{eye}.png" for eye in ("left", "right")
+        folder / day.isoformat() / f"{tag_id}_{view}_{side}.png" for side in ("left", "right")
     )
     try:
         write_durably(left, encode_png(pair.left))

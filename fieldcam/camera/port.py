@@ -6,7 +6,7 @@ from typing import Protocol, Self
 from fieldcam.camera.preview import Preview
 from fieldcam.values import Calibration, RawPair
 
-DEADLINE_S = 5.0
+CAPTURE_TIMEOUT_S = 5.0
 """The timeout for a triggered pair."""
 
 
@@ -49,7 +49,7 @@ class FlashStereoDevice(Protocol):
         """
         ...
 
-    def attend(self) -> None:
+    def check_connected(self) -> None:
         """Raise CameraUnpluggedError if the idle camera was disconnected, without waking it."""
         ...
 

@@ -11,6 +11,6 @@ class Preview:
 
     left: ImageU8
     """(h, w) grayscale or (h, w, 3) RGB."""
-    shrunk: int
+    downsample: int
     """The downsampling factor. Pixel 0 of the preview is pixel 0 of the full image."""
     flash_ready: bool

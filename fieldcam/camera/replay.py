@@ -2,14 +2,14 @@
 
 from collections.abc import Callable, Sequence
 
-from fieldcam.camera.aimed import Wanted
-from fieldcam.camera.beside import PictureProcess
+from fieldcam.camera.aimed import CaptureRequest
+from fieldcam.camera.beside import CaptureProcess
 from fieldcam.exchange.capture_folder import CaptureFile
 from fieldcam.values import Calibration, PixelFormat, RawPair
 from fieldcam.values.pictures import REPLAY_SERIALS
 
 
-class ReplayProcess(PictureProcess[None]):
+class ReplayProcess(CaptureProcess[None]):
     """A subprocess that decodes recorded pairs."""
 
     def __init__(self) -> None:
@@ -19,7 +19,7 @@ class ReplayProcess(PictureProcess[None]):
 class RecordedDay:
     """The capture source for one recorded day, which cycles through each tag's views."""
 
-    def __init__(self, process: PictureProcess[None], captures: Sequence[CaptureFile]) -> None:
+    def __init__(self, process: CaptureProcess[None], captures: Sequence[CaptureFile]) -> None:
         """Use the day's `captures`, which are sorted by tag and view."""
         self._process = process
         self._views: dict[int, list[CaptureFile]] = {}
@@ -41,10 +41,10 @@ class RecordedDay:
         """The recorded tags."""
         return tuple(self._views)
 
-    def make(self, wanted: Wanted) -> RawPair:
+    def make(self, request: CaptureRequest) -> RawPair:
         """Load the requested view."""
-        views = self._views[wanted.tag_id]
-        return self._process.picture(views[wanted.view % len(views)])
+        views = self._views[request.tag_id]
+        return self._process.request_capture(views[request.view % len(views)])
 
 
 def _prepare() -> tuple[None, Callable[[CaptureFile], RawPair]]:

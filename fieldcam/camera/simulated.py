@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from datetime import date
 from typing import TYPE_CHECKING, Self
 
-from fieldcam.camera.aimed import Wanted
-from fieldcam.camera.beside import PictureProcess
+from fieldcam.camera.aimed import CaptureRequest
+from fieldcam.camera.beside import CaptureProcess
 from fieldcam.camera.preview import Preview
-from fieldcam.errors import CameraUnplugged, CaptureTimeout, ExtraMissing
+from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, MissingExtraError
 from fieldcam.values import Calibration, RawPair
 
 if TYPE_CHECKING:
@@ -45,10 +45,10 @@ class SimulatedCamera:
     notes: tuple[str, ...] = ()
 
     def __init__(self, block: BlockPlan, visits: Iterable[SimulatedVisit]) -> None:
-        from fieldcam.simulator import calibration_of
+        from fieldcam.simulator import get_calibration
 
         self._block = block
-        self._calibration = calibration_of(block)
+        self._calibration = get_calibration(block)
         self._planned = deque(visits)
         self._renderer = ThreadPoolExecutor(1, thread_name_prefix="orchard")
         self._rendering: Future[SimulatedCapture] | None = None
@@ -69,17 +69,17 @@ class SimulatedCamera:
     def last(self) -> SimulatedCapture:
         """The most recent capture, with its ground truth."""
         if self._last is None:
-            raise CameraUnplugged("The simulated camera has not taken a photo yet.")
+            raise CameraUnpluggedError("The simulated camera has not taken a photo yet.")
         return self._last
 
     def capture(self, deadline_s: float) -> RawPair:
         """Return the walk's next capture."""
         if self._rendering is None:
-            raise CameraUnplugged("The simulated walk has no more photos.")
+            raise CameraUnpluggedError("The simulated walk has no more photos.")
         try:
             self._last = self._rendering.result(timeout=deadline_s)
         except FutureTimeout as error:
-            raise CaptureTimeout(
+            raise CaptureTimeoutError(
                 f"The simulated orchard rendered no pair within {deadline_s:g} s."
             ) from error
         self._render_ahead()
@@ -89,7 +89,7 @@ class SimulatedCamera:
         """Return None, because this camera is not aimed."""
         return None
 
-    def attend(self) -> None:
+    def check_connected(self) -> None:
         """Do nothing, because this camera cannot be unplugged."""
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
@@ -115,34 +115,34 @@ class SimulatedCamera:
 
 def plan_block(seed: int, clusters: int) -> BlockPlan:
     """Plan a simulated block, raising MissingExtraError if the simulator is not installed."""
-    with _needing_the_extra():
+    with _require_simulator():
         from fieldcam.simulator import BlockPlan
     return BlockPlan.plan(seed=seed, clusters=clusters)
 
 
 def plan_season() -> BlockPlan:
     """Plan the demo season's block."""
-    with _needing_the_extra():
-        from fieldcam.simulator.season import season_block
-    return season_block()
+    with _require_simulator():
+        from fieldcam.simulator.season import plan_demo_block
+    return plan_demo_block()
 
 
 @contextmanager
-def _needing_the_extra() -> Iterator[None]:
+def _require_simulator() -> Iterator[None]:
     try:
         yield
     except ModuleNotFoundError as error:
-        raise ExtraMissing(
+        raise MissingExtraError(
             f"The simulated orchard needs the module {error.name}.",
             "Install it with: pip install 'fieldcam[simulator]'",
         ) from error
 
 
 def _render(block: BlockPlan, visit: SimulatedVisit) -> SimulatedCapture:
-    from fieldcam.simulator import Faults, Spoiling, capture
+    from fieldcam.simulator import FaultKind, Faults, render_capture
 
-    faults = Faults(Spoiling(visit.fault))
-    return capture(block, visit.cluster_index, visit.day, view=visit.view, faults=faults)
+    faults = Faults(FaultKind(visit.fault))
+    return render_capture(block, visit.cluster_index, visit.day, view=visit.view, faults=faults)
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,13 +154,13 @@ class SimulatedRow:
     first_day: date
 
 
-class OrchardProcess(PictureProcess[SimulatedRow]):
+class OrchardProcess(CaptureProcess[SimulatedRow]):
     """A subprocess that plans a block and renders its captures one at a time."""
 
     def __init__(self, plan: Callable[[], BlockPlan]) -> None:
         """Start the subprocess, which calls `plan`."""
         super().__init__(_prepare, plan)
-        self.row = self.about
+        self.row = self.metadata
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,11 +185,11 @@ class OrchardDay:
         """The block's tags in walking order."""
         return self.orchard.row.tag_ids
 
-    def make(self, wanted: Wanted) -> RawPair:
+    def make(self, request: CaptureRequest) -> RawPair:
         """Render the requested capture."""
-        index = self.tag_ids.index(wanted.tag_id)
-        fault = "none" if wanted.spoiled is None else wanted.spoiled.value
-        return self.orchard.picture(SimulatedVisit(index, self.day, wanted.view, fault))
+        index = self.tag_ids.index(request.tag_id)
+        fault = "none" if request.fault is None else request.fault.value
+        return self.orchard.request_capture(SimulatedVisit(index, self.day, request.view, fault))
 
 
 def _prepare(
@@ -197,13 +197,13 @@ def _prepare(
 ) -> tuple[SimulatedRow, Callable[[SimulatedVisit], RawPair]]:
     """Plan the block inside the subprocess."""
     block = plan()
-    return row_of_block(block), lambda visit: _render(block, visit).raw
+    return describe_block(block), lambda visit: _render(block, visit).raw
 
 
-def row_of_block(block: BlockPlan) -> SimulatedRow:
+def describe_block(block: BlockPlan) -> SimulatedRow:
     """Return the facts about a block that need no rendering."""
-    from fieldcam.simulator import calibration_of
+    from fieldcam.simulator import get_calibration
     from fieldcam.simulator.capture import FIRST_DAY
 
     tag_ids = tuple(cluster.tag_id for cluster in block.clusters)
-    return SimulatedRow(tag_ids, calibration_of(block), FIRST_DAY.date())
+    return SimulatedRow(tag_ids, get_calibration(block), FIRST_DAY.date())

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import NoReturn
 
 from fieldcam.cli.console import narrate
-from fieldcam.decimals import decimal
-from fieldcam.errors import BadInput
+from fieldcam.decimals import parse_decimal
+from fieldcam.errors import InputError
 from fieldcam.models import Precision
 from fieldcam.values import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
 from fieldcam.values.plausibility import PlausibleRange
-from fieldcam.words import is_name, normalize_name
+from fieldcam.words import is_valid_name, normalize_name
 
 Subparsers = argparse._SubParsersAction  # argparse has no public name for this type.
 Handler = Callable[[argparse.Namespace], None]
@@ -27,7 +27,7 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Raise InputError with a pointer to the help."""
-        raise BadInput(f"{_sentence(message)}", f"See `{self.prog} --help`.")
+        raise InputError(f"{_punctuate(message)}", f"See `{self.prog} --help`.")
 
 
 def add_command(commands: Subparsers[Parser], name: str, summary: str, handler: Handler) -> Parser:
@@ -36,12 +36,16 @@ def add_command(commands: Subparsers[Parser], name: str, summary: str, handler: 
     parser.set_defaults(handler=handler)
     # SUPPRESS keeps a default from overwriting `fieldcam --data DIR size …`.
     parser.add_argument(
-        "--data", type=folder_name, default=argparse.SUPPRESS, metavar="DIR", help="the data folder"
+        "--data",
+        type=parse_folder,
+        default=argparse.SUPPRESS,
+        metavar="DIR",
+        help="the data folder",
     )
     return parser
 
 
-def folder_name(text: str) -> Path:
+def parse_folder(text: str) -> Path:
     """Parse a folder path. An empty one, as from an unset variable, is rejected."""
     if not text:
         raise argparse.ArgumentTypeError("the folder name is empty.")
@@ -58,7 +62,7 @@ def add_group(
 
 def add_block(parser: Parser, which: str, required: bool = False) -> None:
     """Add `--block` with `which` as its help text."""
-    parser.add_argument("--block", type=name, required=required, metavar="NAME", help=which)
+    parser.add_argument("--block", type=parse_name, required=required, metavar="NAME", help=which)
 
 
 def add_blank(parser: Parser) -> None:
@@ -95,14 +99,14 @@ def add_networks(parser: Parser) -> None:
     )
     which.add_argument(
         "--precision",
-        type=_shipped_in,
+        type=_parse_precision,
         dest="models",
         metavar="|".join(Precision),
         help="use the bundled networks in this precision (default: the fastest on this CPU)",
     )
 
 
-def _shipped_in(precision: str) -> Path:
+def _parse_precision(precision: str) -> Path:
     try:
         return Precision(precision).folder
     except ValueError:
@@ -131,22 +135,22 @@ def add_paper(parser: Parser) -> None:
     )
 
 
-def positive_number(text: str) -> float:
+def parse_positive_number(text: str) -> float:
     """Parse a finite number greater than zero."""
     try:
-        value = decimal(text)
-    except BadInput as error:
+        value = parse_decimal(text)
+    except InputError as error:
         raise argparse.ArgumentTypeError(str(error)) from error
     if not math.isfinite(value) or value <= 0:
         raise argparse.ArgumentTypeError(f"{text!r} is not a number greater than zero")
     return value
 
 
-def plausible_number(plausible: PlausibleRange) -> Callable[[str], float]:
+def make_plausible_parser(plausible: PlausibleRange) -> Callable[[str], float]:
     """Return an argparse type for a positive number that warns outside the given range."""
 
     def parse(text: str) -> float:
-        return warn_if_implausible(positive_number(text), plausible)
+        return warn_if_implausible(parse_positive_number(text), plausible)
 
     return parse
 
@@ -158,27 +162,27 @@ def warn_if_implausible(value: float, plausible: PlausibleRange) -> float:
     return value
 
 
-def positive_count(text: str) -> int:
+def parse_positive_count(text: str) -> int:
     """Parse an integer of at least one."""
-    return _whole_number(text, 1)
+    return _parse_integer(text, 1)
 
 
-def count(text: str) -> int:
+def parse_count(text: str) -> int:
     """Parse an integer of at least zero."""
-    return _whole_number(text, 0)
+    return _parse_integer(text, 0)
 
 
-def port_number(text: str) -> int:
+def parse_port(text: str) -> int:
     """Parse a TCP port, where 0 means any free port."""
-    found = _whole_number(text, 0)
+    found = _parse_integer(text, 0)
     if found > HIGHEST_PORT:
         raise argparse.ArgumentTypeError(f"{text!r} is not a port: the highest is {HIGHEST_PORT}")
     return found
 
 
-def tag_id(text: str) -> int:
+def parse_tag_id(text: str) -> int:
     """Parse a tag36h11 ID."""
-    found = _whole_number(text, 0)
+    found = _parse_integer(text, 0)
     if found > HIGHEST_TAG_ID:
         raise argparse.ArgumentTypeError(
             f"{text!r} is not a tag36h11 ID: the highest is {HIGHEST_TAG_ID}"
@@ -186,15 +190,15 @@ def tag_id(text: str) -> int:
     return found
 
 
-def name(text: str) -> str:
+def parse_name(text: str) -> str:
     """Parse and normalize the name of a block or device (an argparse type)."""
     normalized = normalize_name(text)
-    if not is_name(normalized):
+    if not is_valid_name(normalized):
         raise argparse.ArgumentTypeError(f"{text!r} is not a valid name")
     return normalized
 
 
-def day(text: str) -> date:
+def parse_day(text: str) -> date:
     """Parse an ISO 8601 date."""
     try:
         return date.fromisoformat(text)
@@ -202,12 +206,12 @@ def day(text: str) -> date:
         raise argparse.ArgumentTypeError(f"{text!r} is not a date such as 2026-05-21") from error
 
 
-def _whole_number(text: str, least: int) -> int:
+def _parse_integer(text: str, least: int) -> int:
     if not (text.isascii() and text.isdigit() and len(text) < 10 and int(text) >= least):
         raise argparse.ArgumentTypeError(f"{text!r} is not a whole number of at least {least}")
     return int(text)
 
 
-def _sentence(message: str) -> str:
+def _punctuate(message: str) -> str:
     text = message[:1].upper() + message[1:]
     return text if text.endswith(".") else f"{text}."

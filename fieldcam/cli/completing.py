@@ -6,34 +6,34 @@ import argparse
 from collections.abc import Iterator
 from pathlib import Path
 
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, folder_name
+from fieldcam.cli.arguments import Parser, Subparsers, add_command, parse_folder
 from fieldcam.cli.console import emit
 
 SHELLS = ("bash", "zsh", "fish")
-_OF_FILES = (Path, folder_name)
+_PATH_TYPES = (Path, parse_folder)
 """The argument types that name files and folders."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `completion` command."""
-    parser = add_command(commands, "completion", "print a shell completion script", _completion)
+    parser = add_command(commands, "completion", "print a shell completion script", _run_completion)
     parser.add_argument("shell", choices=SHELLS, help="the shell to print the script for")
 
 
-def _completion(arguments: argparse.Namespace) -> None:
+def _run_completion(arguments: argparse.Namespace) -> None:
     import shtab
 
     parser: Parser = arguments.whole_parser
-    for action in _actions(parser):
-        if action.type in _OF_FILES:
+    for action in _iter_actions(parser):
+        if action.type in _PATH_TYPES:
             setattr(action, "complete", shtab.FILE)  # noqa: B010 (argparse does not know it)
     emit(shtab.complete(parser, arguments.shell).rstrip())
 
 
-def _actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
+def _iter_actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
     """Yield the arguments of a command and all its subcommands."""
     for action in parser._actions:
         yield action
         if isinstance(action, argparse._SubParsersAction):
             for command in action.choices.values():
-                yield from _actions(command)
+                yield from _iter_actions(command)

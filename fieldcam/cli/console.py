@@ -8,43 +8,43 @@ from contextlib import contextmanager, suppress
 from shutil import get_terminal_size
 from typing import Any
 
-from fieldcam.errors import OutputLost
+from fieldcam.errors import OutputError
 
 _NO_BREAK = "\N{NO-BREAK SPACE}"
 JUSTIFIERS = {"<": str.ljust, ">": str.rjust}
 
 
-def at_a_terminal() -> bool:
+def is_terminal() -> bool:
     """Return whether all standard streams are a terminal that can show the app."""
     drawable = os.environ.get("TERM", "") not in ("", "dumb", "unknown")
     return drawable and all(stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr))
 
 
-def screen_width() -> int | None:
+def get_screen_width() -> int | None:
     """Return the terminal width of stdout, or None for a file or pipe."""
     return get_terminal_size().columns if sys.stdout.isatty() else None
 
 
 def emit(text: str) -> None:
     """Print a line of the result."""
-    with _output():
-        sys.stdout.write(f"{_printable_lines(text)}\n")
+    with _translate_output_errors():
+        sys.stdout.write(f"{_sanitize_lines(text)}\n")
 
 
 def flush() -> None:
     """Flush stdout, raising OutputError if the result could not be written."""
-    with _output():
+    with _translate_output_errors():
         sys.stdout.flush()
 
 
 @contextmanager
-def _output() -> Iterator[None]:
+def _translate_output_errors() -> Iterator[None]:
     try:
         yield
     except BrokenPipeError:
         raise
     except OSError as error:
-        raise OutputLost(f"Cannot write the result: {error.strerror}.") from error
+        raise OutputError(f"Cannot write the result: {error.strerror}.") from error
 
 
 def emit_json(document: Mapping[str, Any]) -> None:
@@ -64,31 +64,31 @@ def narrate(text: str) -> None:
     """Print a progress or status message to stderr."""
     # The terminal may have been closed.
     with suppress(OSError):
-        sys.stderr.write(f"{_printable_lines(text)}\n")
+        sys.stderr.write(f"{_sanitize_lines(text)}\n")
         sys.stderr.flush()
 
 
-def can_be_asked() -> bool:
+def is_interactive() -> bool:
     """Return whether stdin is a terminal."""
     return sys.stdin is not None and sys.stdin.isatty()
 
 
-def says_yes(question: str) -> bool:
+def confirm(question: str) -> bool:
     """Ask for confirmation of an irreversible action, which requires typing "yes"."""
     narrate(f"{question} Type yes:")
     return sys.stdin.readline().strip().lower() == "yes"
 
 
-def printable(text: str) -> str:
+def sanitize(text: str) -> str:
     """Replace control characters in a line of untrusted text, such as a device name."""
     return "".join(each if each.isprintable() or each == _NO_BREAK else "?" for each in text)
 
 
-def _printable_lines(text: str) -> str:
-    return "\n".join(map(printable, text.split("\n")))
+def _sanitize_lines(text: str) -> str:
+    return "\n".join(map(sanitize, text.split("\n")))
 
 
-def table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
+def format_table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
     """Format a table. `alignment` has a < or > for each column."""
     widths = [max(len(row[i]) for row in rows) for i in range(len(alignment))]
     return [

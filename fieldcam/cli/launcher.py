@@ -12,8 +12,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from types import FrameType
 
-from fieldcam.errors import FieldcamError, ScreenCrashed, ScreenLost
-from fieldcam.parentage import die_with
+from fieldcam.errors import FieldcamError, UiCrashedError, UiKilledError
+from fieldcam.parentage import exit_with_parent
 
 RESET = (
     "\x1b[<u"  # Keyboard protocol.
@@ -22,14 +22,14 @@ RESET = (
     "\x1b[?1004l\x1b[?2004l\x1b[?2026l\x1b[?2048l"
     "\x1b[?1049l\x1b[?7h\x1b[?25h\x1b[0m"  # Main screen, line wrap, cursor and default colors.
 )
-_FOR_THE_SCREENS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+_FORWARDED_SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 _CRASHES = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
-_KEPT = "All saved data is safe. Start again to continue where you stopped."
+_RESTART_HINT = "All saved data is safe. Start again to continue where you stopped."
 _launched = False
 """Whether this process was started by a launcher."""
 
 
-def launch(screens: Callable[[], None]) -> None:
+def launch(run_ui: Callable[[], None]) -> None:
     """Run the UI in a forked process. Both processes return when it ends.
 
     Call this before starting any thread. A nested call runs the UI directly. If the subprocess
@@ -41,48 +41,48 @@ def launch(screens: Callable[[], None]) -> None:
     """
     global _launched
     if _launched or not sys.stdin.isatty():
-        screens()
+        run_ui()
         return
     terminal, launcher = sys.stdin.fileno(), os.getpid()
     before = termios.tcgetattr(terminal)
     for stream in (sys.stdout, sys.stderr):
         stream.flush()
-    signal.pthread_sigmask(signal.SIG_BLOCK, _FOR_THE_SCREENS)
+    signal.pthread_sigmask(signal.SIG_BLOCK, _FORWARDED_SIGNALS)
     child = os.fork()
     if child == 0:
         _launched = True
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, _FOR_THE_SCREENS)
-        die_with(launcher, signal.SIGTERM)
-        screens()
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, _FORWARDED_SIGNALS)
+        exit_with_parent(launcher, signal.SIGTERM)
+        run_ui()
         return
-    status = _outlive(child, terminal)
+    status = _wait_for_child(child, terminal)
     with suppress(termios.error):  # A closed terminal needs no restoring.
         if os.WIFSIGNALED(status) or termios.tcgetattr(terminal) != before:
-            _put_in_order(terminal, before)
+            _restore_terminal(terminal, before)
     if os.WIFSIGNALED(status):
-        raise _lost(os.WTERMSIG(status))
+        raise _make_signal_error(os.WTERMSIG(status))
     if code := os.waitstatus_to_exitcode(status):
         sys.exit(code)  # The subprocess has reported the error.
 
 
-def _lost(number: int) -> FieldcamError:
+def _make_signal_error(number: int) -> FieldcamError:
     name = signal.strsignal(number)
     if number in _CRASHES:
-        return ScreenCrashed(f"The app crashed ({name}).", _KEPT)
-    sentence = f"The app was killed by another program or by the system ({name})."
-    return ScreenLost(sentence, _KEPT, number)
+        return UiCrashedError(f"The app crashed ({name}).", _RESTART_HINT)
+    message = f"The app was killed by another program or by the system ({name})."
+    return UiKilledError(message, _RESTART_HINT, number)
 
 
-def _outlive(child: int, terminal: int) -> int:
+def _wait_for_child(child: int, terminal: int) -> int:
     """Wait for the subprocess, forwarding signals to it, and return its wait status."""
 
-    def hand_on(number: int, frame: FrameType | None) -> None:
+    def forward(number: int, frame: FrameType | None) -> None:
         if number != signal.SIGINT or not _sends_interrupts(terminal):
             os.kill(child, number)
 
-    for number in _FOR_THE_SCREENS:
-        signal.signal(number, hand_on)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, _FOR_THE_SCREENS)
+    for number in _FORWARDED_SIGNALS:
+        signal.signal(number, forward)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, _FORWARDED_SIGNALS)
     while True:
         _, status = os.waitpid(child, os.WUNTRACED)
         if not os.WIFSTOPPED(status):
@@ -100,7 +100,7 @@ def _sends_interrupts(terminal: int) -> bool:
         return False
 
 
-def _put_in_order(terminal: int, before: list[int | list[bytes | int]]) -> None:
+def _restore_terminal(terminal: int, before: list[int | list[bytes | int]]) -> None:
     signal.signal(signal.SIGTTOU, signal.SIG_IGN)
     # Discard pending mouse reports, so that they do not reach the shell.
     termios.tcflush(terminal, termios.TCIFLUSH)

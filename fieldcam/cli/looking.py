@@ -12,17 +12,17 @@ from fieldcam.cli.console import narrate
 if TYPE_CHECKING:
     from fieldcam.store.read_only import ReadOnlyStore
 
-READ_AGAIN = "Run `fieldcam recover` to analyze their photos again."
+RECOVER_HINT = "Run `fieldcam recover` to analyze their photos again."
 
 
 @contextmanager
-def looked_at(data: Path | None) -> Iterator[ReadOnlyStore]:
+def open_data(data: Path | None) -> Iterator[ReadOnlyStore]:
     """Open the `--data` folder read-only, warning on stderr about corrupted results."""
-    from fieldcam.store.folder import data_path
+    from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.read_only import open_read_only
-    from fieldcam.store.seals import damage_sentence
+    from fieldcam.store.seals import format_corrupt_results
 
-    with closing(open_read_only(data_path(data))) as store:
-        if store.damaged:
-            narrate(f"{damage_sentence(store.damaged)} {READ_AGAIN}")
+    with closing(open_read_only(resolve_data_path(data))) as store:
+        if store.corrupt:
+            narrate(f"{format_corrupt_results(store.corrupt)} {RECOVER_HINT}")
         yield store

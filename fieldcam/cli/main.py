@@ -23,16 +23,16 @@ from fieldcam.cli import (
     tag_cards,
     units,
 )
-from fieldcam.cli.arguments import Parser, folder_name
+from fieldcam.cli.arguments import Parser, parse_folder
 from fieldcam.cli.cameras import calibrate
 from fieldcam.cli.cameras import commands as cameras
 from fieldcam.cli.console import flush, narrate
 from fieldcam.cli.keeping import backing_up, recovering, verifying
 from fieldcam.cli.office import command_group as office
 from fieldcam.cli.over_days import evaluating, exporting, growth, reprocessing
-from fieldcam.disk.defects import recorded
-from fieldcam.errors import OF_SIGNALS, ExitCode, FieldcamError, OutputLost, Stopped
-from fieldcam.safe_path import keep_children_safe
+from fieldcam.disk.defects import log_internal_error
+from fieldcam.errors import SIGNAL_EXIT_BASE, ExitCode, FieldcamError, OutputError, SignalInterrupt
+from fieldcam.safe_path import enable_safe_path
 
 GROUPS = (
     sizing,
@@ -62,17 +62,17 @@ GROUPS = (
 
 def entry_point() -> None:
     """Run the installed command and exit with its status."""
-    keep_children_safe()
+    enable_safe_path()
     sys.exit(main())
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one command and return its exit status."""
     _open_closed_streams()
-    _replace_unknown_letters()
+    _tolerate_encoding_errors()
     try:
         return _run(argv)
-    except OutputLost as error:
+    except OutputError as error:
         _discard_output()
         narrate(f"fieldcam: {error}")
         return error.exit_code
@@ -81,15 +81,17 @@ def main(argv: Sequence[str] | None = None) -> int:
         return error.exit_code
     except KeyboardInterrupt as end:
         narrate("fieldcam: stopped.")
-        return OF_SIGNALS + (end.number if isinstance(end, Stopped) else signal.SIGINT)
+        return SIGNAL_EXIT_BASE + (
+            end.number if isinstance(end, SignalInterrupt) else signal.SIGINT
+        )
     except BrokenPipeError:
         # The reader closed the pipe, as `| head` does. Python would report that again when flushing
         # at exit.
         _discard_output()
         return ExitCode.OK
     except Exception as error:  # The operator must never see a traceback.
-        narrate(f"fieldcam: {recorded(error)}")
-        return ExitCode.DEFECT
+        narrate(f"fieldcam: {log_internal_error(error)}")
+        return ExitCode.INTERNAL
 
 
 def _run(argv: Sequence[str] | None) -> int:
@@ -110,7 +112,7 @@ def _open_closed_streams() -> None:
             setattr(sys, name, Path(os.devnull).open("w"))  # noqa: SIM115 (it is the stream)
 
 
-def _replace_unknown_letters() -> None:
+def _tolerate_encoding_errors() -> None:
     """Replace characters that stdout cannot encode, as in camera or file names."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
@@ -130,7 +132,7 @@ def build_parser() -> Parser:
     parser.add_argument("--version", action="version", version=f"fieldcam {__version__}")
     parser.add_argument(
         "--data",
-        type=folder_name,
+        type=parse_folder,
         metavar="DIR",
         help="the data folder (default: FIELDCAM_DATA, or the user's data folder)",
     )

@@ -7,29 +7,29 @@ from pathlib import Path
 from typing import Any
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json
-from fieldcam.cli.console import emit, emit_either, emit_json, narrate, table
+from fieldcam.cli.console import emit, emit_either, emit_json, format_table, narrate
 from fieldcam.cli.networks import check_network
-from fieldcam.errors import ModelMissing
+from fieldcam.errors import ModelError
 from fieldcam.models import (
     ModelFile,
     NetworkRole,
     add_model,
-    described,
-    description_of,
+    describe_model,
     find_models,
+    get_sidecar_path,
     verify_model,
 )
-from fieldcam.store.folder import data_path, data_path_if_any
+from fieldcam.store.folder import find_data_path, resolve_data_path
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `models` commands."""
     actions = add_group(commands, "models", "list, verify or replace the networks")
-    add_json(add_command(actions, "list", "list the networks in use", _list))
+    add_json(add_command(actions, "list", "list the networks in use", _run_list))
     add_json(
-        add_command(actions, "verify", "check the network files against their hashes", _verify)
+        add_command(actions, "verify", "check the network files against their hashes", _run_verify)
     )
-    add = add_command(actions, "add", "replace a bundled network with a custom one", _add)
+    add = add_command(actions, "add", "replace a bundled network with a custom one", _run_add)
     add.add_argument(
         "role",
         choices=[*map(str, NetworkRole)],
@@ -40,34 +40,36 @@ def register(commands: Subparsers[Parser]) -> None:
     add_json(add)
 
 
-def _list(arguments: argparse.Namespace) -> None:
-    models = find_models(data_path_if_any(arguments.data))
+def _run_list(arguments: argparse.Namespace) -> None:
+    models = find_models(find_data_path(arguments.data))
     if arguments.json:
-        emit_json({"models": [_entry(model) for model in models.files]})
+        emit_json({"models": [_model_to_dict(model) for model in models.files]})
         return
     rows = [("role", "from", "sha256", "file")]
     rows += [(m.role, m.origin, m.sha256[:12], str(m.path)) for m in models.files]
-    emit("\n".join(table(rows, "<<<<")))
-    narrate(models.honesty)
+    emit("\n".join(format_table(rows, "<<<<")))
+    narrate(models.notice)
 
 
-def _verify(arguments: argparse.Namespace) -> None:
-    models = find_models(data_path_if_any(arguments.data))
-    problems = {model.role: _problem(model) for model in models.files}
-    entries = [_entry(m) | {"problem": str(problems[m.role] or "") or None} for m in models.files]
-    lines = (f"{role}: {'not intact' if why else 'intact'}" for role, why in problems.items())
+def _run_verify(arguments: argparse.Namespace) -> None:
+    models = find_models(find_data_path(arguments.data))
+    problems = {model.role: _find_problem(model) for model in models.files}
+    entries = [
+        _model_to_dict(m) | {"problem": str(problems[m.role] or "") or None} for m in models.files
+    ]
+    lines = (f"{role}: {'not intact' if error else 'intact'}" for role, error in problems.items())
     emit_either(arguments.json, {"models": entries, "ok": not any(problems.values())}, lines)
     for problem in problems.values():
         if problem is not None:
             raise problem
 
 
-def _add(arguments: argparse.Namespace) -> None:
-    role, data = NetworkRole(arguments.role), data_path(arguments.data)
-    check_network(described(role, arguments.file, data), arguments.file)
+def _run_add(arguments: argparse.Namespace) -> None:
+    role, data = NetworkRole(arguments.role), resolve_data_path(arguments.data)
+    check_network(describe_model(role, arguments.file, data), arguments.file)
     added = add_model(role, arguments.file, data)
-    emit_either(arguments.json, _entry(added), [f"{added.role}: {added.path}"])
-    if not (description := description_of(arguments.file)).exists():
+    emit_either(arguments.json, _model_to_dict(added), [f"{added.role}: {added.path}"])
+    if not (description := get_sidecar_path(arguments.file)).exists():
         narrate(
             f"{description.name} was not found, so the previous network's settings were"
             " reused. Sizes will be wrong if they do not apply. Add the network again with"
@@ -75,15 +77,15 @@ def _add(arguments: argparse.Namespace) -> None:
         )
 
 
-def _problem(model: ModelFile) -> ModelMissing | None:
+def _find_problem(model: ModelFile) -> ModelError | None:
     try:
         verify_model(model)
-    except ModelMissing as error:
+    except ModelError as error:
         return error
     return None
 
 
-def _entry(model: ModelFile) -> dict[str, Any]:
+def _model_to_dict(model: ModelFile) -> dict[str, Any]:
     return {
         "role": model.role,
         "origin": model.origin,

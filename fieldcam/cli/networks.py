@@ -8,10 +8,10 @@ from shutil import copyfile
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
-from fieldcam.disk.durable import storage_error
-from fieldcam.errors import ModelMissing
+from fieldcam.disk.durable import to_storage_error
+from fieldcam.errors import ModelError
 from fieldcam.models import ModelFile, Models, find_models, verify_model
-from fieldcam.store.folder import data_path_if_any
+from fieldcam.store.folder import find_data_path
 
 if TYPE_CHECKING:
     from fieldcam.values import StereoPair
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from fieldcam.vision.stereo.matching import StereoMatcher
 
 
-def checked_models(data: Path | None, named: Path | None = None) -> Models:
+def load_verified_models(data: Path | None, named: Path | None = None) -> Models:
     """Return the networks in use or in the `named` folder, after verifying their hashes."""
-    models = find_models(data_path_if_any(data), named=named)
+    models = find_models(find_data_path(data), named=named)
     for model in models.files:
         verify_model(model)
     return models
@@ -29,7 +29,7 @@ def checked_models(data: Path | None, named: Path | None = None) -> Models:
 
 def check_network(model: ModelFile, source: Path) -> None:
     """Raise ModelError unless a file is a usable network without any neighboring files."""
-    from fieldcam.vision.self_test import drawn_pair
+    from fieldcam.vision.self_test import make_synthetic_pair
     from fieldcam.vision.trial import try_network
 
     with TemporaryDirectory() as folder:
@@ -37,25 +37,25 @@ def check_network(model: ModelFile, source: Path) -> None:
         try:
             copyfile(source, copy)
         except OSError as error:
-            raise storage_error(copy, error) from error
-        pair = drawn_pair()
+            raise to_storage_error(copy, error) from error
+        pair = make_synthetic_pair()
         try:
             try_network(replace(model, path=copy), pair)
-        except ModelMissing as error:
-            if _works(replace(model, path=source), pair):
-                raise ModelMissing(
+        except ModelError as error:
+            if _is_usable(replace(model, path=source), pair):
+                raise ModelError(
                     f"{source.name} stores its weights in separate files.",
                     "Export it as a single file.",
                 ) from error
             raise
 
 
-def _works(model: ModelFile, pair: StereoPair) -> bool:
+def _is_usable(model: ModelFile, pair: StereoPair) -> bool:
     from fieldcam.vision.trial import try_network
 
     try:
         try_network(model, pair)
-    except ModelMissing:
+    except ModelError:
         return False
     return True
 

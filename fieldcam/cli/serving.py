@@ -6,63 +6,63 @@ import argparse
 import os
 from pathlib import Path
 
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, port_number
-from fieldcam.cli.console import at_a_terminal, narrate
-from fieldcam.errors import BadInput, ExtraMissing, FieldcamError
+from fieldcam.cli.arguments import Parser, Subparsers, add_command, parse_port
+from fieldcam.cli.console import is_terminal, narrate
+from fieldcam.errors import FieldcamError, InputError, MissingExtraError
 from fieldcam.safe_path import PYTHON
-from fieldcam.store.folder import data_path
+from fieldcam.store.folder import resolve_data_path
 
 LOOPBACK = "127.0.0.1"
 PORT = 8000
-OTHER_SCREEN = "TEXTUAL_DRIVER"
+DRIVER_VARIABLE = "TEXTUAL_DRIVER"
 """Textual's variable that indicates output to a server instead of a terminal."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `follow` and `serve` commands."""
-    add_command(commands, "follow", "show a running walk in this terminal", _follow)
-    serve = add_command(commands, "serve", "show a running walk in a phone's browser", _serve)
+    add_command(commands, "follow", "show a running walk in this terminal", _run_follow)
+    serve = add_command(commands, "serve", "show a running walk in a phone's browser", _run_serve)
     serve.add_argument(
         "--host",
         default=LOOPBACK,
         metavar="ADDRESS",
         help="the address to listen on, or 0.0.0.0 for all; browsers then need a code",
     )
-    serve.add_argument("--port", type=port_number, default=PORT, metavar="N", help="8000")
+    serve.add_argument("--port", type=parse_port, default=PORT, metavar="N", help="8000")
 
 
-def _follow(arguments: argparse.Namespace) -> None:
-    if not (at_a_terminal() or OTHER_SCREEN in os.environ):
-        raise BadInput(
+def _run_follow(arguments: argparse.Namespace) -> None:
+    if not (is_terminal() or DRIVER_VARIABLE in os.environ):
+        raise InputError(
             "`fieldcam follow` needs an interactive terminal.",
             "Use `fieldcam serve` to show the walk in a browser.",
         )
-    from fieldcam.tui.follow_app import follow
+    from fieldcam.tui.follow_app import run_monitor
 
-    follow(data_path(arguments.data))
+    run_monitor(resolve_data_path(arguments.data))
 
 
-def _serve(arguments: argparse.Namespace) -> None:
+def _run_serve(arguments: argparse.Namespace) -> None:
     try:
-        from fieldcam.serving.addresses import is_for_this_machine_only, listen, page_address
+        from fieldcam.serving.addresses import get_page_url, is_loopback, listen
         from fieldcam.serving.gate import Gate
-        from fieldcam.serving.logs import keep_terminal_quiet
-        from fieldcam.serving.server import PhoneServer, run
+        from fieldcam.serving.logs import redirect_logs
+        from fieldcam.serving.server import PhoneServer, run_server
     except ImportError as error:
-        raise ExtraMissing(
+        raise MissingExtraError(
             "The web server is not installed.", "Install it with `pip install 'fieldcam[serve]'`."
         ) from error
-    data = data_path(arguments.data)
+    data = resolve_data_path(arguments.data)
     with listen(arguments.host, arguments.port) as listener:
-        narrate(f"Serving the walk at {page_address(listener)} (Ctrl+C stops).")
-        _say_what_is_missing(data)
-        keep_terminal_quiet(data)
-        gate = None if is_for_this_machine_only(listener) else Gate(_show_code)
+        narrate(f"Serving the walk at {get_page_url(listener)} (Ctrl+C stops).")
+        _warn_if_unreadable(data)
+        redirect_logs(data)
+        gate = None if is_loopback(listener) else Gate(_show_code)
         command = (*PYTHON, "-m", "fieldcam", "--data", str(data))
-        run(PhoneServer((*command, "follow"), gate), listener)
+        run_server(PhoneServer((*command, "follow"), gate), listener)
 
 
-def _say_what_is_missing(data: Path) -> None:
+def _warn_if_unreadable(data: Path) -> None:
     """Warn if the data folder cannot be opened, since a mistyped path would wait forever."""
     from fieldcam.store.read_only import open_read_only
 

@@ -15,22 +15,22 @@ from fieldcam.cli.arguments import (
     add_method,
     add_networks,
     add_stereo,
-    count,
-    tag_id,
+    parse_count,
+    parse_tag_id,
 )
-from fieldcam.cli.card_size import WHOSE_CARDS, add_tag_size, tag_size_of
-from fieldcam.cli.console import emit_either, narrate, table
+from fieldcam.cli.card_size import TAG_BLOCK_HELP, add_tag_size, resolve_tag_size
+from fieldcam.cli.console import emit_either, format_table, narrate
 from fieldcam.values import (
-    ClusterReading,
+    AnalysisResult,
     Flag,
     Fruitlet,
 )
-from fieldcam.words import or_dash
+from fieldcam.words import format_optional
 
 
-def register(commands: Subparsers[Parser]) -> None:
+def register_size(commands: Subparsers[Parser]) -> None:
     """Register the `size` command."""
-    size = add_command(commands, "size", "measure the fruitlets in one stereo pair", _size)
+    size = add_command(commands, "size", "measure the fruitlets in one stereo pair", _run_size)
     size.add_argument("left", type=Path, help="the left image")
     size.add_argument("right", type=Path, help="the right image")
     size.add_argument(
@@ -42,16 +42,16 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     size.add_argument("--rectify", action="store_true", help="rectify the images first")
     which = size.add_mutually_exclusive_group()
-    which.add_argument("--tag", type=tag_id, metavar="ID", help="the expected tag")
+    which.add_argument("--tag", type=parse_tag_id, metavar="ID", help="the expected tag")
     which.add_argument(
         "--without-tag",
         action="store_true",
         help="measure the cluster in the center, which has no tag",
     )
     add_tag_size(size)
-    add_block(size, WHOSE_CARDS)
+    add_block(size, TAG_BLOCK_HELP)
     size.add_argument(
-        "--expect", type=count, metavar="N", help="the number of fruitlets on the last visit"
+        "--expect", type=parse_count, metavar="N", help="the number of fruitlets on the last visit"
     )
     add_method(size)
     add_stereo(size)
@@ -63,7 +63,7 @@ def register(commands: Subparsers[Parser]) -> None:
     add_json(size)
 
 
-def _size(arguments: argparse.Namespace) -> None:
+def _run_size(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.images import check_png_target, write_png
 
     if arguments.overlay is not None:
@@ -79,7 +79,7 @@ def _size(arguments: argparse.Namespace) -> None:
         method=arguments.method,
         stereo=arguments.stereo,
         whole_image=arguments.whole_image,
-        tag_size_mm=tag_size_of(arguments),
+        tag_size_mm=resolve_tag_size(arguments),
         models=arguments.models,
         data=arguments.data,
     )
@@ -87,23 +87,23 @@ def _size(arguments: argparse.Namespace) -> None:
         write_png(arguments.overlay, result.overlay())
     if arguments.json:
         narrate(result.disclaimer)
-    lines = (*reading_lines(result.analysis), "", result.disclaimer)
+    lines = (*format_result(result.analysis), "", result.disclaimer)
     emit_either(arguments.json, result.to_dict(), lines)
 
 
-def reading_lines(reading: ClusterReading) -> list[str]:
+def format_result(result: AnalysisResult) -> list[str]:
     """Format a result as text."""
-    tag = reading.tag
+    tag = result.tag
     where = "no tag" if tag is None else f"tag {tag.id}"
     if tag is not None and tag.range_mm is not None:
         where += f" at {tag.range_mm:.0f} mm"
-    lines = [f"{reading.verdict.status.upper()}  {where}"]
-    lines += [f"  {reason.text}" for reason in reading.verdict.reasons]
-    if reading.target:
+    lines = [f"{result.verdict.status.upper()}  {where}"]
+    lines += [f"  {reason.text}" for reason in result.verdict.reasons]
+    if result.target:
         rows = [["fruitlet", "diameter mm", "±", "visible", "range mm", "note"]]
-        rows += [_row(fruitlet) for fruitlet in reading.target]
-        lines += ["", *table(rows, ">>>>><")]
-    others = [f for f in reading.fruitlets if not f.in_target]
+        rows += [_format_fruitlet(fruitlet) for fruitlet in result.target]
+        lines += ["", *format_table(rows, ">>>>><")]
+    others = [f for f in result.fruitlets if not f.in_target]
     lost = sum(Flag.NO_DEPTH in f.flags for f in others)
     if len(others) > lost:
         lines.append(f"{len(others) - lost} more outside the tagged cluster.")
@@ -112,12 +112,12 @@ def reading_lines(reading: ClusterReading) -> list[str]:
     return lines
 
 
-def _row(fruitlet: Fruitlet) -> list[str]:
+def _format_fruitlet(fruitlet: Fruitlet) -> list[str]:
     return [
         str(fruitlet.id),
-        or_dash(fruitlet.diameter_mm, ".2f"),
+        format_optional(fruitlet.diameter_mm, ".2f"),
         "" if fruitlet.sd_mm is None else f"{fruitlet.sd_mm:.2f}",
         f"{fruitlet.visible_fraction:.0%}",
-        or_dash(fruitlet.range_mm, ".0f"),
-        ", ".join(flag.told for flag in fruitlet.flags),
+        format_optional(fruitlet.range_mm, ".0f"),
+        ", ".join(flag.label for flag in fruitlet.flags),
     ]

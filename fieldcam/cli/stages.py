@@ -14,15 +14,15 @@ from fieldcam.cli.arguments import (
     add_command,
     add_json,
     add_stereo,
-    positive_count,
+    parse_positive_count,
 )
-from fieldcam.cli.card_size import WHOSE_CARDS, add_tag_size, tag_size_of
-from fieldcam.cli.console import emit, emit_json, narrate, table
-from fieldcam.cli.networks import checked_models, open_raft, open_segmenter
-from fieldcam.errors import BadInput
-from fieldcam.exchange.documents import each_rounded, rounded
+from fieldcam.cli.card_size import TAG_BLOCK_HELP, add_tag_size, resolve_tag_size
+from fieldcam.cli.console import emit, emit_json, format_table, narrate
+from fieldcam.cli.networks import load_verified_models, open_raft, open_segmenter
+from fieldcam.errors import InputError
+from fieldcam.exchange.documents import round_all, round_optional
 from fieldcam.values import FloatMap, Instance, Matcher, StereoPair, TagPose
-from fieldcam.words import number_of, or_dash
+from fieldcam.words import format_count, format_optional
 
 if TYPE_CHECKING:
     from fieldcam.values import Calibration, ImageU8
@@ -32,78 +32,79 @@ PIXEL_DIGITS = 2
 """A hundredth of a pixel, which is finer than any measurement."""
 
 
-def register(commands: Subparsers[Parser]) -> None:
+def register_stages(commands: Subparsers[Parser]) -> None:
     """Register the `tags`, `segment` and `disparity` commands."""
-    tags = add_command(commands, "tags", "detect the AprilTags in an image", _tags)
+    tags = add_command(commands, "tags", "detect the AprilTags in an image", _run_tags)
     tags.add_argument("image", type=Path, help="8-bit PNG, JPEG, PGM or PPM")
     tags.add_argument(
         "--calibration", type=Path, metavar="FILE", help="a calibration, to compute their range"
     )
     add_tag_size(tags)
-    add_block(tags, WHOSE_CARDS)
+    add_block(tags, TAG_BLOCK_HELP)
     add_json(tags)
 
-    segment = add_command(commands, "segment", "segment the fruitlets in an image", _segment)
+    segment = add_command(commands, "segment", "segment the fruitlets in an image", _run_segment)
     segment.add_argument("image", type=Path, help="8-bit PNG, JPEG, PGM or PPM")
     add_json(segment)
 
     disparity = add_command(
-        commands, "disparity", "compute the disparity of a rectified pair", _disparity
+        commands, "disparity", "compute the disparity of a rectified pair", _run_disparity
     )
     disparity.add_argument("left", type=Path, help="the rectified left image")
     disparity.add_argument("right", type=Path, help="the rectified right image")
     disparity.add_argument("out", type=Path, metavar="OUT.npy", help="float32, NaN where unknown")
     add_stereo(disparity)
     disparity.add_argument(
-        "--max-disparity", type=positive_count, metavar="N", help="the search limit in pixels"
+        "--max-disparity", type=parse_positive_count, metavar="N", help="the search limit in pixels"
     )
     add_json(disparity)
 
 
-def _tags(arguments: argparse.Namespace) -> None:
+def _run_tags(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.images import read_image
     from fieldcam.vision.tags.detection import detect_tags
-    from fieldcam.vision.tags.other_families import other_family
+    from fieldcam.vision.tags.other_families import detect_other_family
 
     image = read_image(arguments.image)
-    calibration = _calibration_for(image, arguments.calibration)
-    tags = detect_tags(image, calibration, tag_size_of(arguments))
+    calibration = _load_calibration(image, arguments.calibration)
+    tags = detect_tags(image, calibration, resolve_tag_size(arguments))
     if arguments.json:
-        emit_json({"tags": [_tag_entry(tag) for tag in tags]})
+        emit_json({"tags": [_tag_to_dict(tag) for tag in tags]})
         return
-    other = "" if tags else other_family(image)
+    other = "" if tags else detect_other_family(image)
     narrate(
-        f"{number_of(len(tags), 'tag')} found."
+        f"{format_count(len(tags), 'tag')} found."
         + (f" The image has a tag of the family {other}." if other else "")
     )
     rows = [["tag", "center x", "center y", "range mm"]]
     rows += [
-        [str(t.id), *(f"{v:.1f}" for v in t.center_px), or_dash(t.range_mm, ".1f")] for t in tags
+        [str(t.id), *(f"{v:.1f}" for v in t.center_px), format_optional(t.range_mm, ".1f")]
+        for t in tags
     ]
-    for line in table(rows, ">>>>") if tags else ():
+    for line in format_table(rows, ">>>>") if tags else ():
         emit(line)
 
 
-def _segment(arguments: argparse.Namespace) -> None:
+def _run_segment(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.images import read_image
 
-    models = checked_models(arguments.data)
+    models = load_verified_models(arguments.data)
     instances = open_segmenter(models).segment(read_image(arguments.image)).instances
-    narrate(models.honesty)
+    narrate(models.notice)
     if arguments.json:
-        emit_json({"instances": [_instance_entry(instance) for instance in instances]})
+        emit_json({"instances": [_instance_to_dict(instance) for instance in instances]})
         return
-    narrate(f"{number_of(len(instances), 'fruitlet')} found.")
+    narrate(f"{format_count(len(instances), 'fruitlet')} found.")
     rows = [["score", "area px", "x0", "y0", "x1", "y1"]]
     rows += [
         [f"{i.score:.2f}", str(i.visible.area_px), *(f"{v:.1f}" for v in i.box_px)]
         for i in instances
     ]
-    for line in table(rows, ">>>>>>") if instances else ():
+    for line in format_table(rows, ">>>>>>") if instances else ():
         emit(line)
 
 
-def _disparity(arguments: argparse.Namespace) -> None:
+def _run_disparity(arguments: argparse.Namespace) -> None:
     from fieldcam.exchange.images import read_pair
     from fieldcam.vision.stereo.matching import default_max_disparity, match_whole
 
@@ -111,11 +112,11 @@ def _disparity(arguments: argparse.Namespace) -> None:
     width_px = pair.size_px[0]
     bound = arguments.max_disparity or default_max_disparity(width_px)
     if bound > max(width_px, default_max_disparity(width_px)):
-        raise BadInput(f"--max-disparity {bound} exceeds the image width of {width_px} px.")
+        raise InputError(f"--max-disparity {bound} exceeds the image width of {width_px} px.")
     matcher = _open_matcher(arguments)
     disparity = match_whole(pair, matcher, bound).disparity_px
-    _save(arguments.out, disparity)
-    known = _known_share(disparity)
+    _save_disparity(arguments.out, disparity)
+    known = _compute_known_fraction(disparity)
     if arguments.json:
         emit_json({"out": str(arguments.out), "max_disparity": bound, "known_share": known})
     else:
@@ -127,43 +128,43 @@ def _open_matcher(arguments: argparse.Namespace) -> StereoMatcher:
 
     if arguments.stereo is Matcher.SGBM:
         return SgbmMatcher()
-    models = checked_models(arguments.data)
-    narrate(models.honesty)
+    models = load_verified_models(arguments.data)
+    narrate(models.notice)
     return open_raft(models)
 
 
-def _calibration_for(image: ImageU8, path: Path | None) -> Calibration | None:
+def _load_calibration(image: ImageU8, path: Path | None) -> Calibration | None:
     from fieldcam.calibration.formats.readers import load_rectified
-    from fieldcam.exchange.images import check_against
+    from fieldcam.exchange.images import check_matches_calibration
 
     if path is None:
         return None
     calibration = load_rectified(path, (image.shape[1], image.shape[0]))
-    check_against(calibration, image)
+    check_matches_calibration(calibration, image)
     return calibration
 
 
-def _tag_entry(tag: TagPose) -> dict[str, Any]:
+def _tag_to_dict(tag: TagPose) -> dict[str, Any]:
     return {
         "id": tag.id,
-        "center_px": each_rounded(tag.center_px, PIXEL_DIGITS),
-        "corners_px": [each_rounded(corner, PIXEL_DIGITS) for corner in tag.corners_px],
-        "range_mm": rounded(tag.range_mm, 1),
+        "center_px": round_all(tag.center_px, PIXEL_DIGITS),
+        "corners_px": [round_all(corner, PIXEL_DIGITS) for corner in tag.corners_px],
+        "range_mm": round_optional(tag.range_mm, 1),
     }
 
 
-def _instance_entry(instance: Instance) -> dict[str, Any]:
-    from fieldcam.vision.sizing.outline import pixel_outline
+def _instance_to_dict(instance: Instance) -> dict[str, Any]:
+    from fieldcam.vision.sizing.outline import trace_pixel_outline
 
     return {
-        "box_px": each_rounded(instance.box_px, PIXEL_DIGITS),
+        "box_px": round_all(instance.box_px, PIXEL_DIGITS),
         "score": round(float(instance.score), 4),
         "area_px": instance.visible.area_px,
-        "outline_px": pixel_outline(instance.visible).tolist(),
+        "outline_px": trace_pixel_outline(instance.visible).tolist(),
     }
 
 
-def _save(path: Path, disparity: FloatMap) -> None:
+def _save_disparity(path: Path, disparity: FloatMap) -> None:
     import numpy as np
 
     from fieldcam.disk.targets import write_target
@@ -173,7 +174,7 @@ def _save(path: Path, disparity: FloatMap) -> None:
     write_target(path, written.getvalue())
 
 
-def _known_share(disparity: FloatMap) -> float:
+def _compute_known_fraction(disparity: FloatMap) -> float:
     import numpy as np
 
     return float(np.isfinite(disparity).mean())

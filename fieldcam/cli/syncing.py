@@ -10,20 +10,20 @@ from typing import TYPE_CHECKING
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.console import emit, emit_json, narrate
-from fieldcam.cli.progress import follow
-from fieldcam.errors import BadInput, FieldcamError, RemoteUnreachable
-from fieldcam.words import number_of
+from fieldcam.cli.progress import show_updates
+from fieldcam.errors import FieldcamError, InputError, RemoteUnreachableError
+from fieldcam.words import format_count
 
 if TYPE_CHECKING:
     from fieldcam.sync.names import LogName
-    from fieldcam.sync.standing import HomeStanding, TargetStanding
-    from fieldcam.sync.taking import Taken
+    from fieldcam.sync.standing import RemoteStatus, SyncStatus
+    from fieldcam.sync.taking import PullResult
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `sync` command."""
     about = "push captures to a remote, or pull from one"
-    parser = add_command(commands, "sync", about, _sync)
+    parser = add_command(commands, "sync", about, _run_sync)
     add_json(parser)
     parser.add_argument(
         "target",
@@ -42,53 +42,55 @@ def register(commands: Subparsers[Parser]) -> None:
     )
 
 
-def _sync(arguments: argparse.Namespace) -> None:
-    from fieldcam.store.folder import data_path, kind_of
-    from fieldcam.sync.targets import existing_name, full_name
+def _run_sync(arguments: argparse.Namespace) -> None:
+    from fieldcam.store.folder import read_data_kind, resolve_data_path
+    from fieldcam.sync.targets import normalize_address, normalize_existing_address
 
-    data = data_path(arguments.data)
-    exchange, named = (_pull, existing_name) if arguments.pull else (_send, full_name)
+    data = resolve_data_path(arguments.data)
+    exchange, named = (
+        (_pull, normalize_existing_address) if arguments.pull else (_push, normalize_address)
+    )
     if arguments.forget:
         _forget(data, arguments.target)
     elif arguments.target is not None and not arguments.status:
         exchange(data, named(arguments.target))
     elif not arguments.status:
-        _with_each_known(exchange, data)
-    if arguments.target is None and not arguments.status and kind_of(data) is None:
+        _sync_all(exchange, data)
+    if arguments.target is None and not arguments.status and read_data_kind(data) is None:
         return  # A timer may run before the first walk.
-    standing = _standing(data)
+    status = _load_status(data)
     if arguments.json:
-        emit_json(_document(standing))
+        emit_json(_status_to_dict(status))
     else:
-        emit("\n".join(standing_lines(standing)))
+        emit("\n".join(format_status(status)))
 
 
 def _forget(data: Path, target: str | None) -> None:
-    from fieldcam.sync.memory import forget, known_targets
-    from fieldcam.sync.targets import full_name
+    from fieldcam.sync.memory import forget_remote, list_remotes
+    from fieldcam.sync.targets import normalize_address
 
     known = "Run `fieldcam sync --status` to list the known remotes."
     if target is None:
-        raise BadInput("--forget needs a TARGET.", known)
-    name = target if target in known_targets(data) else full_name(target)
-    if name not in known_targets(data):
-        raise BadInput(f"{name} is not a known remote.", known)
-    forget(data, name)
+        raise InputError("--forget needs a TARGET.", known)
+    name = target if target in list_remotes(data) else normalize_address(target)
+    if name not in list_remotes(data):
+        raise InputError(f"{name} is not a known remote.", known)
+    forget_remote(data, name)
     narrate(f"Forgot {name}. Nothing was deleted there.")
 
 
-def _with_each_known(exchange: Callable[[Path, str], None], data: Path) -> None:
+def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
     """Sync with all known remotes, continuing after errors. Unreachable ones are not errors."""
-    from fieldcam.sync.memory import known_targets
+    from fieldcam.sync.memory import list_remotes
 
-    targets = known_targets(data)
+    targets = list_remotes(data)
     if not targets:
         narrate("No remote is set up yet. Run `fieldcam sync TARGET` first.")
     failures = []
     for target in targets:
         try:
             exchange(data, target)
-        except RemoteUnreachable as error:
+        except RemoteUnreachableError as error:
             narrate(f"{target.removesuffix(':')}: {error}")
         except FieldcamError as error:
             narrate(f"Syncing with {target} failed.")
@@ -99,122 +101,122 @@ def _with_each_known(exchange: Callable[[Path, str], None], data: Path) -> None:
         raise failures[0]
 
 
-def _send(data: Path, target: str) -> None:
+def _push(data: Path, target: str) -> None:
     from fieldcam.store.store import open_store
-    from fieldcam.sync.places import memory_of
-    from fieldcam.sync.sending import send
-    from fieldcam.sync.targets import open_target
+    from fieldcam.sync.places import load_remote_state
+    from fieldcam.sync.sending import push_folder
+    from fieldcam.sync.targets import open_remote
 
-    transport = open_target(target)
+    transport = open_remote(target)
     with open_store(data) as store:
-        sent = follow(send(store.folder, store.database, transport, target), "picture")
-    lacks = memory_of(data, target, transport).lacking
+        sent = show_updates(push_folder(store.folder, store.database, transport, target), "picture")
+    lacks = load_remote_state(data, target, transport).lacking
     which = "all photos that are intact here" if lacks else "all photos"
-    place = target.removesuffix(":")
-    narrate(f"{place} has {which} (checked by name and size); {sent:,} new.")
+    label = target.removesuffix(":")
+    narrate(f"{label} has {which} (checked by name and size); {sent:,} new.")
     if Path(target).is_dir():
         narrate("The new files were verified. It is safe to unplug the drive.")
         narrate(f"Run `fieldcam backup {target}` to verify all files there.")
 
 
 def _pull(data: Path, target: str) -> None:
-    from fieldcam.store.folder import data_path_if_any, demo_beside, kind_of
+    from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
     from fieldcam.store.store import open_store
-    from fieldcam.sync.looking import look_at
-    from fieldcam.sync.places import memory_of
-    from fieldcam.sync.taking import kind_of_tree, take
-    from fieldcam.sync.targets import open_target
+    from fieldcam.sync.looking import refresh_remote_state
+    from fieldcam.sync.places import load_remote_state
+    from fieldcam.sync.taking import detect_data_kind, pull_remote
+    from fieldcam.sync.targets import open_remote
     from fieldcam.values import DataKind
 
-    transport = open_target(target)
-    memory_of(data, target, transport)
-    kind = kind_of(data) or kind_of_tree(transport) or DataKind.FIELD
-    if kind is DataKind.SIMULATED and data == data_path_if_any(None):
-        raise BadInput(
+    transport = open_remote(target)
+    load_remote_state(data, target, transport)
+    kind = read_data_kind(data) or detect_data_kind(transport) or DataKind.FIELD
+    if kind is DataKind.SIMULATED and data == find_data_path(None):
+        raise InputError(
             f"The photos on the remote are simulated, but {data} is for real ones.",
-            f"Use another folder: `fieldcam --data {demo_beside(data)} sync {target} --pull`.",
+            f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
     with open_store(data, kind) as store:
-        found = take(store, transport, lambda device: True)
-        look_at(store.folder.path, store.database, transport, target)
-    for line in taken_lines(found):
+        found = pull_remote(store, transport, lambda device: True)
+        refresh_remote_state(store.folder.path, store.database, transport, target)
+    for line in format_pull_result(found):
         narrate(line)
 
 
-def _standing(data: Path) -> HomeStanding:
-    from fieldcam.store.folder import database_in, known_data_folder
-    from fieldcam.store.read_only import reading_rows
-    from fieldcam.sync.standing import home_standing
+def _load_status(data: Path) -> SyncStatus:
+    from fieldcam.store.folder import find_database, open_existing_folder
+    from fieldcam.store.read_only import open_database_read_only
+    from fieldcam.sync.standing import compute_sync_status
 
-    folder = known_data_folder(data)
-    with reading_rows(database_in(folder.path)) as database:
-        return home_standing(database, folder.path)
+    folder = open_existing_folder(data)
+    with open_database_read_only(find_database(folder.path)) as database:
+        return compute_sync_status(database, folder.path)
 
 
-def standing_lines(standing: HomeStanding) -> Iterator[str]:
+def format_status(status: SyncStatus) -> Iterator[str]:
     """Format the overall sync status, followed by each remote's."""
     yield (
-        f"{number_of(standing.pictures, 'photo')}: {standing.confirmed:,} confirmed by an"
-        f" office, {standing.waiting:,} only on this disk."
+        f"{format_count(status.pictures, 'photo')}: {status.confirmed:,} confirmed by an"
+        f" office, {status.waiting:,} only on this disk."
     )
-    if standing.absent:
-        pictures = number_of(standing.absent, "picture")
-        yield f"{pictures} arrived without images, and no known remote has them."
-    yield f"This machine is device {standing.device[:8]}."
-    told = set[str]()
-    for each in standing.targets:
-        other = " (another drive)" if each.target in told else ""
-        told.add(each.target)
-        yield f"{each.target.removesuffix(':')}{other}: {_reached(each)}"
+    if status.absent:
+        photos = format_count(status.absent, "picture")
+        yield f"{photos} arrived without images, and no known remote has them."
+    yield f"This machine is device {status.device[:8]}."
+    seen = set[str]()
+    for each in status.targets:
+        other = " (another drive)" if each.target in seen else ""
+        seen.add(each.target)
+        yield f"{each.target.removesuffix(':')}{other}: {_format_reached(each)}"
         yield f"  {each.confirmed:,} confirmed, {each.sent:,} sent, {each.waiting:,} waiting"
         if each.shares_disk:
             yield "  on the same disk as the data folder, so it is not a backup"
-        yield from (f"  rejected: {why}" for why in each.refused)
+        yield from (f"  rejected: {reason}" for reason in each.refused)
         if each.lacking:
-            files = number_of(each.lacking, "image file")
+            files = format_count(each.lacking, "image file")
             yield f"  {files} missing or corrupted there: the next sync sends those that are"
             yield "  intact here, and `fieldcam verify` lists the others"
         if each.let_go:
-            files = number_of(each.let_go, "image file")
+            files = format_count(each.let_go, "image file")
             yield f"  {files} missing there: stored at the office and no longer here"
 
 
-def _reached(target: TargetStanding) -> str:
+def _format_reached(target: RemoteStatus) -> str:
     at = target.reached_at
     return "never reached" if at is None else f"last reached {at.astimezone():%d %b %Y %H:%M}"
 
 
-def taken_lines(found: Taken) -> Iterator[str]:
+def format_pull_result(found: PullResult) -> Iterator[str]:
     """Format the outcome of a pull."""
-    yield f"Received {number_of(found.new, 'record')} and {number_of(found.files, 'image')}."
+    yield f"Received {format_count(found.new, 'record')} and {format_count(found.files, 'image')}."
     if not found.devices:
         yield "No laptop has synced there. Is this the folder that they sync to?"
-    if found.contradicting:
-        rows = number_of(found.contradicting, "row")
+    if found.conflicts:
+        rows = format_count(found.conflicts, "row")
         yield f"Skipped {rows} because of conflicts with existing ones."
-    if found.damaged:
-        images = number_of(len(found.damaged), "image")
+    if found.corrupt:
+        images = format_count(len(found.corrupt), "image")
         yield f"{images} arrived corrupted. On a machine that has an intact copy, run"
         yield "`fieldcam backup` to that folder, or `fieldcam sync` to another remote."
-    for (device, why), logs in _together(found.refused).items():
+    for (device, reason), logs in _group_rejected(found.refused).items():
         rows = f"records {logs[0].first} to {logs[-1].last}"
-        yield f"Skipped from device {device[:8]}: {rows}; {why}."
-    for log, which in found.partly.items():
+        yield f"Skipped from device {device[:8]}: {rows}; {reason}."
+    for log, which in found.partial.items():
         yield f"Skipped from device {log.device[:8]}: {which}."
-    if found.strange:
-        yield f"Ignored {number_of(len(found.strange), 'file')} from another program."
+    if found.misnamed:
+        yield f"Ignored {format_count(len(found.misnamed), 'file')} from another program."
 
 
-def _together(refused: Mapping[LogName, str]) -> dict[tuple[str, str], list[LogName]]:
+def _group_rejected(refused: Mapping[LogName, str]) -> dict[tuple[str, str], list[LogName]]:
     """Group rejected logs by device and reason, so that each group takes one line."""
     found: dict[tuple[str, str], list[LogName]] = {}
-    for log, why in sorted(refused.items()):
-        found.setdefault((log.device, why), []).append(log)
+    for log, reason in sorted(refused.items()):
+        found.setdefault((log.device, reason), []).append(log)
     return found
 
 
-def _document(standing: HomeStanding) -> dict[str, object]:
-    document = asdict(standing)
+def _status_to_dict(status: SyncStatus) -> dict[str, object]:
+    document = asdict(status)
     for target in document["targets"]:
         at = target["reached_at"]
         target["reached_at"] = None if at is None else at.isoformat()

@@ -13,35 +13,33 @@ from fieldcam.cli.arguments import (
     add_command,
     add_json,
     add_paper,
-    positive_count,
-    tag_id,
+    parse_positive_count,
+    parse_tag_id,
 )
 from fieldcam.cli.card_size import add_tag_size
 from fieldcam.cli.console import emit_either, narrate
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.values import HIGHEST_TAG_ID, TAG_SIZE_MM
 
-HOW_TO_PRINT = (
-    "Print at 100% without fitting to the page, and check that the ruler measures 100 mm."
-)
+PRINT_HINT = "Print at 100% without fitting to the page, and check that the ruler measures 100 mm."
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `tags-print` command."""
     parser = add_command(
-        commands, "tags-print", "write a PDF of numbered tags at true size", _print
+        commands, "tags-print", "write a PDF of numbered tags at true size", _run_print
     )
     parser.add_argument("out", type=Path, metavar="OUT.pdf", help="the file to write")
     parser.add_argument(
         "--first",
-        type=tag_id,
+        type=parse_tag_id,
         default=0,
         metavar="N",
         help="the first tag number (default: %(default)s)",
     )
     parser.add_argument(
         "--count",
-        type=positive_count,
+        type=parse_positive_count,
         default=70,
         metavar="M",
         help="the number of tags (default: %(default)s)",
@@ -52,42 +50,42 @@ def register(commands: Subparsers[Parser]) -> None:
     add_json(parser)
 
 
-def _print(arguments: argparse.Namespace) -> None:
+def _run_print(arguments: argparse.Namespace) -> None:
     from fieldcam.disk.targets import check_target
 
     check_target(arguments.out, ".pdf", "the tags are written as PDF")
     last = arguments.first + arguments.count - 1
     if last > HIGHEST_TAG_ID:
-        raise BadInput(f"There is no tag {last}. The highest tag36h11 ID is {HIGHEST_TAG_ID}.")
+        raise InputError(f"There is no tag {last}. The highest tag36h11 ID is {HIGHEST_TAG_ID}.")
     if arguments.block is None:
-        _write(arguments, last, arguments.tag_size_mm or TAG_SIZE_MM)
+        _write_pdf(arguments, last, arguments.tag_size_mm or TAG_SIZE_MM)
     else:
         _print_for_block(arguments, last)
 
 
 def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
     """Write the tags and store their size as the block's setting."""
-    from fieldcam.session.set_up.named_block import card_size_mm, check_season, set_up_cards
-    from fieldcam.store.folder import data_path
+    from fieldcam.session.set_up.named_block import check_season, find_tag_size_mm, set_tag_size
+    from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.rows.orchard import Block
     from fieldcam.store.store import open_store
     from fieldcam.values import DataKind
 
-    with open_store(data_path(arguments.data), DataKind.FIELD) as store:
+    with open_store(resolve_data_path(arguments.data), DataKind.FIELD) as store:
         check_season(store.database, arguments.block, [date.today()])
-        size_mm = arguments.tag_size_mm or card_size_mm(store.database, arguments.block)
-        _write(arguments, last, size_mm)
-        set_up_cards(store, Block(arguments.block), size_mm)
+        size_mm = arguments.tag_size_mm or find_tag_size_mm(store.database, arguments.block)
+        _write_pdf(arguments, last, size_mm)
+        set_tag_size(store, Block(arguments.block), size_mm)
 
 
-def _write(arguments: argparse.Namespace, last: int, size_mm: float) -> None:
+def _write_pdf(arguments: argparse.Namespace, last: int, size_mm: float) -> None:
     from fieldcam.disk.targets import write_target
-    from fieldcam.report.pdf import pdf_document
-    from fieldcam.report.tag_sheets import Paper, SheetLayout, tag_sheets
+    from fieldcam.report.pdf import encode_pdf
+    from fieldcam.report.tag_sheets import Paper, SheetLayout, make_tag_sheets
 
     layout = SheetLayout(Paper[arguments.paper.upper()], size_mm)
-    sheets = tag_sheets(arguments.first, arguments.count, layout)
-    write_target(arguments.out, pdf_document(sheets, layout.paper))
+    sheets = make_tag_sheets(arguments.first, arguments.count, layout)
+    write_target(arguments.out, encode_pdf(sheets, layout.paper))
     document = {
         "file": str(arguments.out),
         "first": arguments.first,
@@ -102,7 +100,7 @@ def _write(arguments: argparse.Namespace, last: int, size_mm: float) -> None:
         f"Wrote tags {arguments.first}-{last} ({len(sheets)}"
         f" {'page' if len(sheets) == 1 else 'pages'}) to {arguments.out}."
     )
-    emit_either(arguments.json, document, [written, HOW_TO_PRINT])
+    emit_either(arguments.json, document, [written, PRINT_HINT])
     if arguments.block is None and size_mm != TAG_SIZE_MM:
         narrate(
             f"Set the block's tag size to {size_mm:g} mm: print with --block NAME, or enter"

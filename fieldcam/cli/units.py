@@ -18,104 +18,113 @@ from fieldcam.safe_path import PYTHON
 from fieldcam.unattended.unit_files import (
     RULES,
     UNITS,
-    Placing,
+    FileOutcome,
+    install_units,
     link_program,
-    put_in_place,
-    take_away,
-    unit_files,
+    load_unit_files,
+    uninstall_units,
     unlink_program,
 )
-from fieldcam.unattended.unit_news import keep_news, unit_sentence
+from fieldcam.unattended.unit_news import format_unit_message, save_unit_message
 
 SYSTEM = Path("/")
-HIDDEN = (Path("/home"), Path("/root"))
+INACCESSIBLE_FOLDERS = (Path("/home"), Path("/root"))
 """The units run as a separate user, who cannot access home folders."""
-NEXT = """\
+NEXT_STEPS = """\
 Nothing runs by itself yet. What is wanted, each with `sudo systemctl enable --now`:
   fieldcam-kiosk         the app on the whole screen (apt install cage foot seatd xwayland kbd)
   fieldcam-console       the app on the plain console, in place of the kiosk
   fieldcam-sync.timer    pictures that wait go home, four times an hour, on mains power
   fieldcam-verify.timer  every stored picture is checked, once a week"""
-UNSEEN = (
+INACCESSIBLE_WARNING = (
     "Only the camera's udev rule will work, because the units cannot access home folders but need"
 )
-ELSEWHERE = "Install fieldcam and its Python outside /home, such as in /opt, and run this again."
-STAYS = "The user fieldcam and all photos in /var/lib/fieldcam were kept."
+REINSTALL_HINT = (
+    "Install fieldcam and its Python outside /home, such as in /opt, and run this again."
+)
+DATA_KEPT_NOTICE = "The user fieldcam and all photos in /var/lib/fieldcam were kept."
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `systemd` commands."""
     actions = add_group(commands, "systemd", "run fieldcam automatically on this laptop")
-    install = add_command(actions, "install", "install the units and udev rules", _install)
-    remove = add_command(actions, "remove", "remove the installed files", _remove)
-    of = "the root folder of an offline system"
+    install = add_command(actions, "install", "install the units and udev rules", _run_install)
+    remove = add_command(actions, "remove", "remove the installed files", _run_remove)
+    root_help = "the root folder of an offline system"
     for command in (install, remove):
-        command.add_argument("--root", type=Path, default=SYSTEM, metavar="DIR", help=of)
-    add_command(actions, "print", "print the files that would be installed", _print)
-    tell = add_command(actions, "tell", "pass a unit's outcome to the app", _tell)
-    tell.add_argument("unit", help="the unit's name; systemd's MONITOR_ variables give the outcome")
+        command.add_argument("--root", type=Path, default=SYSTEM, metavar="DIR", help=root_help)
+    add_command(actions, "print", "print the files that would be installed", _run_print)
+    notify = add_command(actions, "tell", "pass a unit's outcome to the app", _run_notify)
+    notify.add_argument(
+        "unit", help="the unit's name; systemd's MONITOR_ variables give the outcome"
+    )
 
 
-def _install(arguments: argparse.Namespace) -> None:
-    root, program = arguments.root.absolute(), _program()
-    _check_rights(root, "install", program)
-    _report([*put_in_place(root, program), link_program(root, program)])
+def _run_install(arguments: argparse.Namespace) -> None:
+    root, program = arguments.root.absolute(), _get_program()
+    _check_permissions(root, "install", program)
+    _report([*install_units(root, program), link_program(root, program)])
     if root == SYSTEM:
-        _run("systemd-sysusers", "fieldcam.conf")
-        _run("systemd-tmpfiles", "--create", "fieldcam.conf")
+        _run_tool("systemd-sysusers", "fieldcam.conf")
+        _run_tool("systemd-tmpfiles", "--create", "fieldcam.conf")
         _reload()
-        narrate(NEXT)
-    narrate(f"To remove everything, run `{_as_root(root, 'remove', program)}`.")
+        narrate(NEXT_STEPS)
+    narrate(f"To remove everything, run `{_format_sudo(root, 'remove', program)}`.")
     for path in (program, Path(PYTHON[0]).resolve()):
-        if any(path.is_relative_to(folder) for folder in HIDDEN):
-            narrate(f"{UNSEEN} {path}. {ELSEWHERE}")
+        if any(path.is_relative_to(folder) for folder in INACCESSIBLE_FOLDERS):
+            narrate(f"{INACCESSIBLE_WARNING} {path}. {REINSTALL_HINT}")
             return
 
 
-def _remove(arguments: argparse.Namespace) -> None:
-    root, program = arguments.root.absolute(), _program()
-    _check_rights(root, "remove", program)
-    enabled = [file.place.name for file in unit_files() if "\n[Install]\n" in file.text]
-    _run("systemctl", "--quiet", f"--root={root}", "disable", *enabled)
+def _run_remove(arguments: argparse.Namespace) -> None:
+    root, program = arguments.root.absolute(), _get_program()
+    _check_permissions(root, "remove", program)
+    enabled = [file.path.name for file in load_unit_files() if "\n[Install]\n" in file.text]
+    _run_tool("systemctl", "--quiet", f"--root={root}", "disable", *enabled)
     if root == SYSTEM and _is_booted():
-        _run("systemctl", "stop", "fieldcam-*")
-    _report([*take_away(root), *unlink_program(root, program)])
+        _run_tool("systemctl", "stop", "fieldcam-*")
+    _report([*uninstall_units(root), *unlink_program(root, program)])
     if root == SYSTEM:
         _reload()
-        narrate(STAYS)
+        narrate(DATA_KEPT_NOTICE)
 
 
-def _print(arguments: argparse.Namespace) -> None:
-    emit("\n".join(f"# /{file.place}\n{file.text}" for file in unit_files(_program())).rstrip())
+def _run_print(arguments: argparse.Namespace) -> None:
+    emit(
+        "\n".join(
+            f"# /{file.path}\n{file.text}" for file in load_unit_files(_get_program())
+        ).rstrip()
+    )
 
 
-def _tell(arguments: argparse.Namespace) -> None:
-    sentence = unit_sentence(arguments.unit, os.environ, datetime.now())
-    keep_news(arguments.unit, sentence)
-    emit(sentence)
+def _run_notify(arguments: argparse.Namespace) -> None:
+    message = format_unit_message(arguments.unit, os.environ, datetime.now())
+    save_unit_message(arguments.unit, message)
+    emit(message)
 
 
-def _report(placings: Iterable[tuple[Path, Placing]]) -> None:
-    for path, fate in placings:
-        emit(f"{path}: {fate}")
+def _report(outcomes: Iterable[tuple[Path, FileOutcome]]) -> None:
+    for path, outcome in outcomes:
+        emit(f"{path}: {outcome}")
 
 
-def _program() -> Path:
+def _get_program() -> Path:
     """Return the path of this installation's `fieldcam` command."""
     return Path(PYTHON[0]).with_name("fieldcam")
 
 
-def _check_rights(root: Path, action: str, program: Path) -> None:
+def _check_permissions(root: Path, action: str, program: Path) -> None:
     """Raise StorageError unless the system folders are writable."""
     for folder in (root / UNITS, root / RULES):
-        there = next(each for each in (folder, *folder.parents) if each.exists())
-        if not os.access(there, os.W_OK):
+        existing = next(each for each in (folder, *folder.parents) if each.exists())
+        if not os.access(existing, os.W_OK):
             raise StorageError(
-                f"Writing to {there} requires root.", f"Run: {_as_root(root, action, program)}"
+                f"Writing to {existing} requires root.",
+                f"Run: {_format_sudo(root, action, program)}",
             )
 
 
-def _as_root(root: Path, action: str, program: Path) -> str:
+def _format_sudo(root: Path, action: str, program: Path) -> str:
     """Return the sudo command for an action."""
     other = () if root == SYSTEM else ("--root", str(root))
     return shlex.join(["sudo", str(program), "systemd", action, *other])
@@ -128,12 +137,12 @@ def _is_booted() -> bool:
 
 def _reload() -> None:
     if _is_booted():
-        _run("systemctl", "daemon-reload")
-        _run("udevadm", "control", "--reload")
-        _run("udevadm", "trigger", "--subsystem-match=usb")
+        _run_tool("systemctl", "daemon-reload")
+        _run_tool("udevadm", "control", "--reload")
+        _run_tool("udevadm", "trigger", "--subsystem-match=usb")
 
 
-def _run(tool: str, *arguments: str) -> None:
+def _run_tool(tool: str, *arguments: str) -> None:
     """Run a tool if it is installed, reporting a failure without raising."""
     if shutil.which(tool) is None:
         return

@@ -13,9 +13,9 @@ import numpy as np
 
 from fieldcam.codec import packing
 from fieldcam.values import (
-    READING_SCHEMA_VERSION,
+    RESULT_SCHEMA_VERSION,
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     DisparityWindow,
     Ellipse,
     Expectation,
@@ -34,24 +34,24 @@ XY = tuple[float, float]
 XYZ = tuple[float, float, float]
 
 
-class Form(msgspec.Struct, frozen=True, eq=False):
+class Schema(msgspec.Struct, frozen=True, eq=False):
     """The base class of JSON object schemas. Unknown fields are ignored."""
 
 
-def dump_form(form: msgspec.Struct) -> str:
+def dump_json(record: msgspec.Struct) -> str:
     """Serialize a struct as one line of ASCII JSON, raising ValueError for NaN or infinity."""
-    document = msgspec.to_builtins(form, enc_hook=_plain)
+    document = msgspec.to_builtins(record, enc_hook=_to_builtin)
     return json.dumps(document, separators=(",", ":"), allow_nan=False)
 
 
-def _plain(value: object) -> object:
+def _to_builtin(value: object) -> object:
     """Convert a NumPy scalar to a Python number."""
     if isinstance(value, np.generic):
         return value.item()
     raise TypeError(f"{type(value).__name__} is not JSON serializable")
 
 
-class TagForm(Form, frozen=True):
+class TagSchema(Schema, frozen=True):
     """The JSON schema of a `TagPose`."""
 
     id: int
@@ -62,16 +62,16 @@ class TagForm(Form, frozen=True):
     decision_margin: float
 
     @classmethod
-    def of(cls, tag: TagPose) -> Self:
+    def from_value(cls, tag: TagPose) -> Self:
         """Convert a tag pose to its stored format."""
-        return cls(**_fields(tag))
+        return cls(**_dataclass_to_dict(tag))
 
-    def value(self) -> TagPose:
+    def to_value(self) -> TagPose:
         """Return the tag pose."""
-        return TagPose(**_parts(self))
+        return TagPose(**_struct_to_dict(self))
 
 
-class SettingsForm(Form, frozen=True):
+class SettingsSchema(Schema, frozen=True):
     """The JSON schema of `Settings`."""
 
     method: Method
@@ -79,12 +79,12 @@ class SettingsForm(Form, frozen=True):
     whole_image: bool
     tag_size_mm: float
 
-    def value(self) -> Settings:
+    def to_value(self) -> Settings:
         """Return the settings."""
-        return Settings(**_parts(self))
+        return Settings(**_struct_to_dict(self))
 
 
-class MaskForm(Form, frozen=True):
+class MaskSchema(Schema, frozen=True):
     """The JSON schema of a `Mask`."""
 
     x0: int
@@ -95,7 +95,7 @@ class MaskForm(Form, frozen=True):
     """The output of `encode_mask`."""
 
     @classmethod
-    def of(cls, mask: Mask) -> Self:
+    def from_value(cls, mask: Mask) -> Self:
         """Run-length encode a mask."""
         height, width = mask.window.shape
         runs = packing.encode_mask(mask.window)
@@ -106,12 +106,12 @@ class MaskForm(Form, frozen=True):
         """The number of foreground pixels."""
         return sum(self.runs[1::2])
 
-    def value(self) -> Mask:
+    def to_value(self) -> Mask:
         """Decode the mask."""
         return Mask(self.x0, self.y0, packing.decode_mask(self.runs, self.width, self.height))
 
 
-class WindowForm(Form, frozen=True):
+class WindowSchema(Schema, frozen=True):
     """The JSON schema of a `DisparityWindow`."""
 
     x0: int
@@ -124,12 +124,12 @@ class WindowForm(Form, frozen=True):
     """The packed values from `encode_disparity`."""
 
     @classmethod
-    def of(cls, window: DisparityWindow) -> Self:
+    def from_value(cls, window: DisparityWindow) -> Self:
         """Pack a disparity window."""
         packed = packing.encode_disparity(window.disparity_px)
         return cls(x0=window.region.x0, y0=window.region.y0, **packed)
 
-    def value(self) -> DisparityWindow:
+    def to_value(self) -> DisparityWindow:
         """Unpack the disparity window."""
         region = Region(self.x0, self.y0, self.x0 + self.width, self.y0 + self.height)
         disparity_px = packing.decode_disparity(
@@ -138,7 +138,7 @@ class WindowForm(Form, frozen=True):
         return DisparityWindow(region, disparity_px)
 
 
-class FruitletForm(Form, frozen=True, kw_only=True):
+class FruitletSchema(Schema, frozen=True, kw_only=True):
     """The JSON schema of a `Fruitlet`."""
 
     id: int
@@ -152,7 +152,7 @@ class FruitletForm(Form, frozen=True, kw_only=True):
     range_mm: float | None
     visible_fraction: float
     flags: tuple[Flag, ...]
-    mask: MaskForm
+    mask: MaskSchema
     outline: Ellipse | None
     cluster: int | None
     centroid_mm: XYZ | None
@@ -161,21 +161,21 @@ class FruitletForm(Form, frozen=True, kw_only=True):
     """The output of `encode_cloud`."""
 
     @classmethod
-    def of(cls, fruitlet: Fruitlet) -> Self:
+    def from_value(cls, fruitlet: Fruitlet) -> Self:
         """Convert a fruitlet, packing its mask and point cloud."""
-        parts = _fields(fruitlet)
+        parts = _dataclass_to_dict(fruitlet)
         cloud_mm = parts.pop("cloud_mm")
         packed = {"cloud_points": len(cloud_mm), "cloud": packing.encode_cloud(cloud_mm)}
-        return cls(**parts | packed | {"mask": MaskForm.of(fruitlet.mask)})
+        return cls(**parts | packed | {"mask": MaskSchema.from_value(fruitlet.mask)})
 
-    def value(self) -> Fruitlet:
+    def to_value(self) -> Fruitlet:
         """Return the fruitlet with its mask and point cloud unpacked."""
-        parts = _parts(self)
+        parts = _struct_to_dict(self)
         cloud_mm = packing.decode_cloud(parts.pop("cloud"), parts.pop("cloud_points"))
-        return Fruitlet(**parts | {"mask": self.mask.value(), "cloud_mm": cloud_mm})
+        return Fruitlet(**parts | {"mask": self.mask.to_value(), "cloud_mm": cloud_mm})
 
 
-class ReadingForm(Form, frozen=True, kw_only=True):
+class ResultSchema(Schema, frozen=True, kw_only=True):
     """The JSON schema of an `AnalysisResult`."""
 
     schema: int
@@ -184,48 +184,48 @@ class ReadingForm(Form, frozen=True, kw_only=True):
     models: dict[str, str]
     timing_ms: dict[str, float]
     calibration: Calibration
-    settings: SettingsForm
+    settings: SettingsSchema
     expectation: Expectation
-    tag: TagForm | None
+    tag: TagSchema | None
     tags_seen: tuple[int, ...]
     verdict: Verdict
-    fruitlets: tuple[FruitletForm, ...]
+    fruitlets: tuple[FruitletSchema, ...]
     faint_px: tuple[XY, ...] = ()
     unsure_px: tuple[XY, ...] = ()
     tag_size_error: float | None = None
-    window: WindowForm | None
+    window: WindowSchema | None
 
     @classmethod
-    def of(cls, reading: ClusterReading) -> Self:
+    def from_value(cls, result: AnalysisResult) -> Self:
         """Convert a result, reusing the parts that already serialize correctly."""
-        parts = _fields(reading) | {"schema": READING_SCHEMA_VERSION}
+        parts = _dataclass_to_dict(result) | {"schema": RESULT_SCHEMA_VERSION}
         del parts["schema_version"]
         packed = {
-            "fruitlets": tuple(map(FruitletForm.of, reading.fruitlets)),
-            "window": None if reading.window is None else WindowForm.of(reading.window),
+            "fruitlets": tuple(map(FruitletSchema.from_value, result.fruitlets)),
+            "window": None if result.window is None else WindowSchema.from_value(result.window),
         }
         return cls(**parts | packed)
 
     @property
-    def target(self) -> tuple[FruitletForm, ...]:
+    def target(self) -> tuple[FruitletSchema, ...]:
         """The fruitlets of the tagged cluster."""
         return tuple(each for each in self.fruitlets if each.in_target)
 
-    def value(self) -> ClusterReading:
+    def to_value(self) -> AnalysisResult:
         """Return the result, upgraded to the current schema version."""
-        parts = _parts(self) | {
-            "settings": self.settings.value(),
-            "tag": None if self.tag is None else self.tag.value(),
-            "fruitlets": tuple(each.value() for each in self.fruitlets),
-            "window": None if self.window is None else self.window.value(),
+        parts = _struct_to_dict(self) | {
+            "settings": self.settings.to_value(),
+            "tag": None if self.tag is None else self.tag.to_value(),
+            "fruitlets": tuple(each.to_value() for each in self.fruitlets),
+            "window": None if self.window is None else self.window.to_value(),
         }
         del parts["schema"]
-        return ClusterReading(**parts)
+        return AnalysisResult(**parts)
 
 
-def _parts(form: Form) -> dict[str, Any]:
-    return msgspec.structs.asdict(form)
+def _struct_to_dict(record: Schema) -> dict[str, Any]:
+    return msgspec.structs.asdict(record)
 
 
-def _fields(value: TagPose | Fruitlet | ClusterReading) -> dict[str, Any]:
+def _dataclass_to_dict(value: TagPose | Fruitlet | AnalysisResult) -> dict[str, Any]:
     return {each.name: getattr(value, each.name) for each in fields(value)}

@@ -62,7 +62,7 @@ def encode_disparity(disparity_px: FloatMap) -> dict[str, Any]:
         "height": disparity_px.shape[0],
         "lowest_px": lowest,
         "steps_per_px": steps_per_px,
-        "steps": _pack(_split_bytes(_differences(steps))),
+        "steps": _pack(_split_bytes(_delta_encode(steps))),
     }
 
 
@@ -80,7 +80,7 @@ def decode_disparity(
         raise ValueError("the disparity step must be positive")
     size = _checked_pixels(width, height)
     halves = np.frombuffer(_unpack(text, 2 * size), np.uint8).reshape(2, height, width)
-    steps = _sums(halves[0].astype(np.uint16) << 8 | halves[1])
+    steps = _delta_decode(halves[0].astype(np.uint16) << 8 | halves[1])
     disparity_px = lowest_px + (steps.astype(np.float64) - 1) / steps_per_px
     return np.where(steps == UNKNOWN, np.nan, disparity_px).astype(np.float32)
 
@@ -105,13 +105,13 @@ def _checked_pixels(width: int, height: int) -> int:
     return width * height
 
 
-def _differences(steps: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
+def _delta_encode(steps: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
     """Subtract a planar prediction from each value, with uint16 wraparound."""
     across = np.diff(steps, axis=1, prepend=np.uint16(0))
     return np.diff(across, axis=0, prepend=np.uint16(0))
 
 
-def _sums(differences: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
+def _delta_decode(differences: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
     down = np.cumsum(differences, axis=0, dtype=np.uint16)
     return np.cumsum(down, axis=1, dtype=np.uint16)
 

@@ -17,35 +17,35 @@ from dataclasses import dataclass
 
 import msgspec
 
-from fieldcam.codec.forms import Form, ReadingForm, dump_form
-from fieldcam.errors import ReadingInvalid
-from fieldcam.values import READING_SCHEMA_VERSION, ClusterReading
+from fieldcam.codec.forms import ResultSchema, Schema, dump_json
+from fieldcam.errors import InvalidResultError
+from fieldcam.values import RESULT_SCHEMA_VERSION, AnalysisResult
 
-DAMAGED = "The stored result is corrupted."
+CORRUPTED_MESSAGE = "The stored result is corrupted."
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class EncodedReading:
+class EncodedResult:
     """A result in its stored format, with its arrays still packed."""
 
     text: str
-    form: ReadingForm
+    parsed: ResultSchema
     """The parsed text."""
 
-    def decode(self) -> ClusterReading:
+    def decode(self) -> AnalysisResult:
         """Unpack the masks, clouds and disparity, raising InvalidResultError if corrupted."""
         try:
-            return self.form.value()
+            return self.parsed.to_value()
         except (OverflowError, ValueError, zlib.error) as error:
-            raise ReadingInvalid(DAMAGED) from error
+            raise InvalidResultError(CORRUPTED_MESSAGE) from error
 
 
-def dump_reading(reading: ClusterReading) -> str:
+def dump_result(result: AnalysisResult) -> str:
     """Serialize a result, raising ValueError if a number is not finite."""
-    return dump_form(ReadingForm.of(reading))
+    return dump_json(ResultSchema.from_value(result))
 
 
-def parse_reading(text: str) -> EncodedReading:
+def parse_result(text: str) -> EncodedResult:
     """Parse a result without unpacking its arrays.
 
     Raises:
@@ -53,17 +53,17 @@ def parse_reading(text: str) -> EncodedReading:
     """
     _check_version(text)
     try:
-        return EncodedReading(text, msgspec.json.decode(text, type=ReadingForm))
+        return EncodedResult(text, msgspec.json.decode(text, type=ResultSchema))
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
-        raise ReadingInvalid(DAMAGED) from error
+        raise InvalidResultError(CORRUPTED_MESSAGE) from error
 
 
-def load_reading(text: str) -> ClusterReading:
+def load_result(text: str) -> AnalysisResult:
     """Parse and fully decode a result, raising InvalidResultError if it is invalid."""
-    return parse_reading(text).decode()
+    return parse_result(text).decode()
 
 
-class _Version(Form, frozen=True):
+class _Version(Schema, frozen=True):
     schema: int
 
 
@@ -71,12 +71,12 @@ def _check_version(text: str) -> None:
     try:
         schema = msgspec.json.decode(text, type=_Version).schema
     except msgspec.ValidationError as error:
-        raise ReadingInvalid("The data is not a stored result.") from error
+        raise InvalidResultError("The data is not a stored result.") from error
     except (msgspec.DecodeError, ValueError, RecursionError) as error:
-        raise ReadingInvalid("The stored result is corrupted: it is not valid JSON.") from error
-    if schema > READING_SCHEMA_VERSION:
-        raise ReadingInvalid(
+        raise InvalidResultError("The stored result is corrupted: it is not valid JSON.") from error
+    if schema > RESULT_SCHEMA_VERSION:
+        raise InvalidResultError(
             f"The result was stored by a newer fieldcam (format version {schema}; this one"
-            f" supports up to {READING_SCHEMA_VERSION}).",
+            f" supports up to {RESULT_SCHEMA_VERSION}).",
             "Update fieldcam on this machine.",
         )

@@ -7,16 +7,16 @@ from hashlib import file_digest
 from io import FileIO
 from pathlib import Path
 
-from fieldcam.disk.durable import replacing
+from fieldcam.disk.durable import atomic_replace
 
 CHUNK_BYTES = 1 << 18
 
 
-class SourceUnreadable(OSError):
+class SourceReadError(OSError):
     """The source of a copy cannot be read. Any other OSError concerns the destination."""
 
 
-def copy_through(source: Path, target: Path) -> None:
+def copy_durably(source: Path, target: Path) -> None:
     """Copy a file atomically and sync it, without following symbolic links.
 
     The new name is durable once `fsync_folder` has been called on its folder.
@@ -26,8 +26,8 @@ def copy_through(source: Path, target: Path) -> None:
         OSError: If the destination cannot be written.
     """
     chunk = memoryview(bytearray(CHUNK_BYTES))
-    with replacing(target) as temporary:
-        with _reading():
+    with atomic_replace(target) as temporary:
+        with _translate_source_errors():
             descriptor = os.open(source, os.O_RDONLY | os.O_NOFOLLOW)
         with os.fdopen(descriptor, "rb", buffering=0) as read, temporary.open("wb") as written:
             while size := _read_into(chunk, read):
@@ -37,28 +37,28 @@ def copy_through(source: Path, target: Path) -> None:
 
 
 def _read_into(chunk: memoryview, stream: FileIO) -> int:
-    with _reading():
+    with _translate_source_errors():
         return stream.readinto(chunk)
 
 
 @contextmanager
-def _reading() -> Iterator[None]:
+def _translate_source_errors() -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise SourceUnreadable(*error.args) from error
+        raise SourceReadError(*error.args) from error
 
 
 def link_or_copy(source: Path, target: Path) -> None:
     """Hard-link a file if both paths are on the same file system, or else copy it."""
     try:
-        with replacing(target) as temporary:
+        with atomic_replace(target) as temporary:
             os.link(source, temporary, follow_symlinks=False)
     except OSError:
-        copy_through(source, target)
+        copy_durably(source, target)
 
 
-def digest_on_disk(path: Path) -> str:
+def hash_from_disk(path: Path) -> str:
     """Compute a file's SHA-256 from the disk, bypassing the page cache where possible."""
     with path.open("rb") as stream:
         os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -6,13 +6,14 @@ from pathlib import Path
 
 from fieldcam import __version__
 from fieldcam.errors import FieldcamError, InternalError
-from fieldcam.user_folders import UserFolder, temporary_folder, user_folder
+from fieldcam.user_folders import UserFolder, get_temp_folder, get_user_folder
 
 
-def recorded(error: Exception) -> str:
+def log_internal_error(error: Exception) -> str:
     """Log the traceback and return a message that names the exception and the log file."""
     return (
-        f"internal error ({type(error).__name__}). Please send {_append(error)} to the developers."
+        f"internal error ({type(error).__name__}). Please send {_append_to_log(error)} to the"
+        " developers."
     )
 
 
@@ -26,16 +27,16 @@ def as_fieldcam_error(error: Exception) -> FieldcamError:
         return error
     internal = InternalError(
         f"Internal error ({type(error).__name__}).",
-        f"Try again, and send {_append(error)} to the developers.",
+        f"Try again, and send {_append_to_log(error)} to the developers.",
     )
     internal.__cause__ = error
     return internal
 
 
-def _append(error: Exception) -> Path:
-    user = user_folder(UserFolder.STATE)
+def _append_to_log(error: Exception) -> Path:
+    user = get_user_folder(UserFolder.STATE)
     folders = [] if user is None else [user / "fieldcam"]
-    for folder in [*folders, temporary_folder()]:
+    for folder in [*folders, get_temp_folder()]:
         path = folder / "fieldcam.log"
         try:
             folder.mkdir(parents=True, exist_ok=True)

@@ -11,24 +11,24 @@ from pathlib import Path
 from shutil import rmtree
 from uuid import uuid4
 
-from fieldcam.errors import StorageError, StorageFull
+from fieldcam.errors import StorageError, StorageFullError
 
-PARTS = ".*.part"
+TEMP_FILE_GLOB = ".*.part"
 """The glob pattern of temporary files left by a killed writer."""
-_NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
-_IN_THE_WAY = {
+_DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT)
+_OBSTACLES = {
     errno.EEXIST: "a file",
     errno.ENOTDIR: "a file",
     errno.EISDIR: "a folder",
     errno.ENOTEMPTY: "a folder",
 }
-_GONE = "If the disk was unplugged, reconnect it. Otherwise it may be damaged."
+_UNPLUGGED_HINT = "If the disk was unplugged, reconnect it. Otherwise it may be damaged."
 _HINTS = {
     errno.EROFS: "The disk is read-only. It may have a write-protect switch or be damaged.",
-    errno.ENOENT: _GONE,
-    errno.EIO: _GONE,
-    errno.ENODEV: _GONE,
-    errno.ENXIO: _GONE,
+    errno.ENOENT: _UNPLUGGED_HINT,
+    errno.EIO: _UNPLUGGED_HINT,
+    errno.ENODEV: _UNPLUGGED_HINT,
+    errno.ENXIO: _UNPLUGGED_HINT,
 }
 _NO_FOLDER_SYNC = (errno.EINVAL, errno.ENOTSUP)
 
@@ -38,17 +38,17 @@ def write_durably(path: Path, content: bytes) -> None:
 
     Writes a temporary file, syncs it, renames it and syncs the folder.
     """
-    with disk_errors(path):
+    with translate_disk_errors(path):
         make_folder(path.parent)
-        with replacing(path) as temporary:
-            _write_through(temporary, content)
+        with atomic_replace(path) as temporary:
+            _write_and_sync(temporary, content)
         fsync_folder(path.parent)
 
 
 @contextmanager
-def replacing(path: Path) -> Iterator[Path]:
+def atomic_replace(path: Path) -> Iterator[Path]:
     """Yield a temporary path that replaces `path` on success and is removed on failure."""
-    temporary = part_of(path)
+    temporary = make_temp_path(path)
     try:
         yield temporary
         temporary.replace(path)
@@ -58,7 +58,7 @@ def replacing(path: Path) -> Iterator[Path]:
             temporary.unlink(missing_ok=True)
 
 
-def part_of(path: Path) -> Path:
+def make_temp_path(path: Path) -> Path:
     """Return a new temporary path in the same folder, short enough for any file system."""
     return path.with_name(f".{uuid4().hex}.part")
 
@@ -68,29 +68,29 @@ def write_folder_durably(folder: Path, files: Mapping[str, bytes]) -> None:
 
     The folder must not exist yet.
     """
-    with new_folder(folder) as write:
+    with atomic_folder(folder) as write:
         for name, content in files.items():
             write(name, content)
 
 
 @contextmanager
-def new_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
+def atomic_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
     """Create a folder atomically, yielding a function that writes one file into it.
 
     File names may include subfolders. An error or Ctrl+C leaves nothing behind.
     """
-    temporary = part_of(folder)
+    temporary = make_temp_path(folder)
 
     def write(name: str, content: bytes) -> None:
-        with disk_errors(folder):
+        with translate_disk_errors(folder):
             make_folder((temporary / name).parent)
-            _write_through(temporary / name, content)
+            _write_and_sync(temporary / name, content)
 
     try:
-        with disk_errors(folder):
+        with translate_disk_errors(folder):
             make_folder(temporary)
         yield write
-        with disk_errors(folder):
+        with translate_disk_errors(folder):
             for each in (temporary, *temporary.rglob("*/")):
                 fsync_folder(each)
             temporary.rename(folder)
@@ -100,15 +100,15 @@ def new_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
 
 
 @contextmanager
-def disk_errors(path: Path) -> Iterator[None]:
+def translate_disk_errors(path: Path) -> Iterator[None]:
     """Convert an OSError raised while writing `path` to a StorageError."""
     try:
         yield
     except OSError as error:
-        raise storage_error(path, error) from error
+        raise to_storage_error(path, error) from error
 
 
-def _write_through(path: Path, content: bytes) -> None:
+def _write_and_sync(path: Path, content: bytes) -> None:
     with path.open("wb") as stream:
         stream.write(content)
         stream.flush()
@@ -128,15 +128,15 @@ def make_folder(*folders: Path) -> None:
         fsync_folder(parent)
 
 
-def storage_error(path: Path, error: OSError) -> StorageError:
+def to_storage_error(path: Path, error: OSError) -> StorageError:
     """Return the StorageError that describes an OSError from writing `path`."""
-    if error.errno in _NO_ROOM:
-        return StorageFull(
+    if error.errno in _DISK_FULL_ERRNOS:
+        return StorageFullError(
             f"There is not enough disk space to write {path}.", "Free some space and try again."
         )
-    if error.errno in _IN_THE_WAY:
+    if error.errno in _OBSTACLES:
         return StorageError(
-            f"Cannot write {path}: {_IN_THE_WAY[error.errno]} is in the way.",
+            f"Cannot write {path}: {_OBSTACLES[error.errno]} is in the way.",
             "Move it, or choose another path.",
         )
     reason = error.strerror or str(error)

@@ -2,8 +2,8 @@
 
 import numpy as np
 
-from fieldcam.disk.image_headers import RAW_SUFFIXES, BrokenImage, image_header
-from fieldcam.errors import ImageUnreadable
+from fieldcam.disk.image_headers import RAW_SUFFIXES, MalformedImageError, parse_image_header
+from fieldcam.errors import ImageReadError
 from fieldcam.values import ImageU8
 
 
@@ -22,12 +22,12 @@ def encode_raw(image: ImageU8) -> bytes:
 def decode_raw(content: bytes, name: str) -> ImageU8:
     """Decode a PGM file to (H, W) or a PPM file to (H, W, 3), using `name` in errors."""
     try:
-        header = image_header(content)
-    except BrokenImage as error:
-        raise ImageUnreadable(f"{name} {error}.") from error
-    if header is None or not header.pixels_at or header.bits != 8:
-        raise ImageUnreadable(f"{name} is not an 8-bit binary PGM or PPM file.")
+        header = parse_image_header(content)
+    except MalformedImageError as error:
+        raise ImageReadError(f"{name} {error}.") from error
+    if header is None or not header.pixel_offset or header.bits != 8:
+        raise ImageReadError(f"{name} is not an 8-bit binary PGM or PPM file.")
     shape = (header.height_px, header.width_px, header.channels)
     count = header.height_px * header.width_px * header.channels
-    pixels = np.frombuffer(content, np.uint8, count, header.pixels_at).reshape(shape)
+    pixels = np.frombuffer(content, np.uint8, count, header.pixel_offset).reshape(shape)
     return pixels[..., 0] if header.channels == 1 else pixels

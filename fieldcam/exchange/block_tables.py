@@ -5,22 +5,22 @@ from dataclasses import dataclass
 from datetime import date
 from typing import Any
 
-from fieldcam.codec.forms import FruitletForm, ReadingForm
-from fieldcam.exchange.documents import rounded
-from fieldcam.images.colour import ColourRatio
+from fieldcam.codec.forms import FruitletSchema, ResultSchema
+from fieldcam.exchange.documents import round_optional
+from fieldcam.images.colour import ColorRatio
 from fieldcam.values import (
+    ActiveAnnotation,
     BlockSummary,
     CaptureRecord,
     ClusterMark,
-    FruitletSeen,
+    FruitletSummary,
     MarkKind,
     Position,
     SizeSource,
-    StandingWord,
     is_untagged,
 )
 
-READING_COLUMNS = (
+FRUITLET_COLUMNS = (
     "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",
     "latitude_deg", "longitude_deg", "accuracy_m",
     "decision", "answer", "verdict", "reasons", "tag_expected", "tag_read", "corrected", "notes",
@@ -30,7 +30,7 @@ READING_COLUMNS = (
     "capture", "result", "left_file", "right_file", "without_tag",
 )  # fmt: skip
 """The columns of the table with one row per fruitlet and capture."""
-WORD_COLUMNS = (
+ANNOTATION_COLUMNS = (
     "block", "tree", "cluster", "date", "at", "operator", "reason", "kind", "text", "capture",
     "other_capture",
 )  # fmt: skip
@@ -42,7 +42,7 @@ CAPTURE_COLUMNS = (
     "trigger_ordinal", "calibration", "left_file", "right_file", "source", "simulated", "capture",
 )  # fmt: skip
 """The columns of the table of all captures, including discarded and unanalyzed ones."""
-SEVERAL = "; "
+LIST_SEPARATOR = "; "
 """The separator between multiple values in one cell."""
 TableRow = dict[str, object]
 """Cell values by column. Unknown values are omitted."""
@@ -63,67 +63,73 @@ class BlockRows:
         taken = {record.tag_id for record in records if record.tag_id is not None}
         return sorted(taken | set(self.tree_of))
 
-    def of_picture(
+    def fruitlet_rows(
         self,
         record: CaptureRecord,
-        form: ReadingForm | None = None,
+        result: ResultSchema | None = None,
         names: Mapping[int, str] | None = None,
-        colours: Mapping[int, ColourRatio] | None = None,
+        colors: Mapping[int, ColorRatio] | None = None,
     ) -> Iterator[TableRow]:
         """Yield a row for each fruitlet of a capture, or a single row if it has none.
 
         `names` and `colors` hold the fruit names and color ratios by fruitlet ID.
         """
-        picture = self._place(record.tag_id, record.day) | _of_capture(record)
-        if record.result is None or form is None:
-            yield picture
+        cells = self._cluster_cells(record.tag_id, record.day) | _capture_cells(record)
+        if record.result is None or result is None:
+            yield cells
             return
-        read = {each.id: each for each in form.fruitlets}
-        moved = any(seen.in_target != read[seen.id].in_target for seen in record.result.fruitlets)
-        said = [word for word, true in (("tag", record.corrected), ("target", moved)) if true]
-        picture |= _of_reading(form) | {"corrected": SEVERAL.join(said)}
+        detected = {each.id: each for each in result.fruitlets}
+        moved = any(
+            seen.in_target != detected[seen.id].in_target for seen in record.result.fruitlets
+        )
+        corrections = [
+            annotation
+            for annotation, true in (("tag", record.corrected), ("target", moved))
+            if true
+        ]
+        cells |= _result_cells(result) | {"corrected": LIST_SEPARATOR.join(corrections)}
         for seen in record.result.fruitlets:
             fruit = (names or {}).get(seen.id, "")
-            yield picture | {
+            yield cells | {
                 "fruitlet": record.result.letter(seen.id),
                 "fruit": fruit,
                 "calipers_mm": self.calipers_mm.get((record.tag_id, record.day, fruit)),
-                **_of_fruitlet(seen, read[seen.id]),
-                **_of_colour((colours or {}).get(seen.id)),
+                **_fruitlet_cells(seen, detected[seen.id]),
+                **_color_cells((colors or {}).get(seen.id)),
             }
         for size_mm in record.result.by_hand_mm:
-            yield picture | _by_hand(size_mm)
+            yield cells | _manual_cells(size_mm)
         if not record.result.fruitlets and not record.result.by_hand_mm:
-            yield picture
+            yield cells
 
-    def of_mark(self, tag_id: int, day: date, mark: ClusterMark) -> Iterator[TableRow]:
+    def mark_rows(self, tag_id: int, day: date, mark: ClusterMark) -> Iterator[TableRow]:
         """Yield a row for each marked fruitlet that none of the visit's captures shows."""
         for _ in range(mark.count):
-            yield self._place(tag_id, day) | {"in_target": True, "marks": mark.mark}
+            yield self._cluster_cells(tag_id, day) | {"in_target": True, "marks": mark.mark}
 
-    def of_word(self, tag_id: int | None, word: StandingWord) -> TableRow:
+    def annotation_row(self, tag_id: int | None, annotation: ActiveAnnotation) -> TableRow:
         """Return the row of an annotation. `tag_id` is None if it is about a visit."""
-        return self._place(tag_id, word.day) | {
-            "at": word.at.isoformat(),
-            "operator": word.who,
-            "reason": word.why,
-            "kind": word.kind,
-            "text": word.text,
-            "capture": word.capture,
-            "other_capture": word.other_capture,
+        return self._cluster_cells(tag_id, annotation.day) | {
+            "at": annotation.at.isoformat(),
+            "operator": annotation.who,
+            "reason": annotation.why,
+            "kind": annotation.kind,
+            "text": annotation.text,
+            "capture": annotation.capture,
+            "other_capture": annotation.other_capture,
         }
 
-    def of_capture(self, row: Mapping[str, Any]) -> TableRow:
+    def capture_row(self, row: Mapping[str, Any]) -> TableRow:
         """Convert a row of the store's capture history query to a table row."""
         tag_id: int | None = row["cluster"]
         return {
             **row,
-            **self._place(tag_id, row["date"]),
+            **self._cluster_cells(tag_id, row["date"]),
             "decision": row["action"],
             "simulated": bool(row["simulated"]),
         }
 
-    def _place(self, tag_id: int | None, day: date | None) -> TableRow:
+    def _cluster_cells(self, tag_id: int | None, day: date | None) -> TableRow:
         return {
             "block": self.block.name,
             "orchard": self.block.orchard,
@@ -136,71 +142,71 @@ class BlockRows:
         }
 
 
-def _of_capture(record: CaptureRecord) -> TableRow:
+def _capture_cells(record: CaptureRecord) -> TableRow:
     return {
         "view": record.view,
         "taken_at": record.taken_at.isoformat(),
         "decision": record.action,
         "answer": record.answer,
         "tag_expected": record.tag_expected,
-        "notes": SEVERAL.join(record.notes),
+        "notes": LIST_SEPARATOR.join(record.notes),
         "simulated": record.simulated,
         "capture": record.id,
         "left_file": record.left_file,
         "right_file": record.right_file,
         "result": None if record.result is None else record.result.id,
-        **_of_position(record.position),
+        **_position_cells(record.position),
     }
 
 
-def _of_position(position: Position | None) -> TableRow:
+def _position_cells(position: Position | None) -> TableRow:
     if position is None:
         return {}
     return {
-        "latitude_deg": rounded(position.latitude_deg, 7),
-        "longitude_deg": rounded(position.longitude_deg, 7),
-        "accuracy_m": rounded(position.accuracy_m, 1),
+        "latitude_deg": round_optional(position.latitude_deg, 7),
+        "longitude_deg": round_optional(position.longitude_deg, 7),
+        "accuracy_m": round_optional(position.accuracy_m, 1),
     }
 
 
-def _of_reading(form: ReadingForm) -> TableRow:
+def _result_cells(result: ResultSchema) -> TableRow:
     return {
-        "verdict": form.verdict.status,
-        "reasons": SEVERAL.join(reason.code for reason in form.verdict.reasons),
-        "tag_read": None if form.tag is None else form.tag.id,
-        "method": form.settings.method,
-        "stereo": form.settings.stereo,
-        "software_version": form.software_version,
+        "verdict": result.verdict.status,
+        "reasons": LIST_SEPARATOR.join(reason.code for reason in result.verdict.reasons),
+        "tag_read": None if result.tag is None else result.tag.id,
+        "method": result.settings.method,
+        "stereo": result.settings.stereo,
+        "software_version": result.software_version,
     }
 
 
-def _of_fruitlet(seen: FruitletSeen, read: FruitletForm) -> TableRow:
-    x_px, y_px = read.center_px
+def _fruitlet_cells(seen: FruitletSummary, detected: FruitletSchema) -> TableRow:
+    x_px, y_px = detected.center_px
     return {
         "in_target": seen.in_target,
-        "marks": SEVERAL.join(seen.marks),
-        "diameter_mm": rounded(seen.diameter_mm, 3),
-        "sd_mm": rounded(seen.sd_mm, 3),
+        "marks": LIST_SEPARATOR.join(seen.marks),
+        "diameter_mm": round_optional(seen.diameter_mm, 3),
+        "sd_mm": round_optional(seen.sd_mm, 3),
         "measured_by": None if seen.diameter_mm is None else SizeSource.CAMERA,
-        "flags": SEVERAL.join(read.flags),
-        "visible_fraction": rounded(read.visible_fraction, 3),
-        "score": rounded(read.score, 3),
-        "range_mm": rounded(read.range_mm, 1),
-        "x_px": rounded(x_px, 1),
-        "y_px": rounded(y_px, 1),
+        "flags": LIST_SEPARATOR.join(detected.flags),
+        "visible_fraction": round_optional(detected.visible_fraction, 3),
+        "score": round_optional(detected.score, 3),
+        "range_mm": round_optional(detected.range_mm, 1),
+        "x_px": round_optional(x_px, 1),
+        "y_px": round_optional(y_px, 1),
     }
 
 
-def _of_colour(ratio: ColourRatio | None) -> TableRow:
+def _color_cells(ratio: ColorRatio | None) -> TableRow:
     if ratio is None:
         return {}
     return {
-        "red_over_green": rounded(ratio.median, 3),
-        "red_over_green_spread": rounded(ratio.spread, 3),
+        "red_over_green": round_optional(ratio.median, 3),
+        "red_over_green_spread": round_optional(ratio.spread, 3),
     }
 
 
-def _by_hand(size_mm: float | None) -> TableRow:
+def _manual_cells(size_mm: float | None) -> TableRow:
     return {
         "in_target": True,
         "marks": MarkKind.ADDED_BY_HAND,

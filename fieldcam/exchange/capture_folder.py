@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import TypeVar
 
 from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
-from fieldcam.errors import BadInput
-from fieldcam.exchange.checksums import Checksums, is_list, read_checksums
+from fieldcam.errors import InputError
+from fieldcam.exchange.checksums import Checksums, is_checksum_list, read_checksums
 from fieldcam.values import HIGHEST_TAG_ID
 
 _Shared = TypeVar("_Shared")
@@ -97,7 +97,7 @@ Found = Iterator[CaptureFile | FolderProblem]
 def read_capture_folder(folder: Path) -> CaptureFolder:
     """Find all captures in a folder. Unexpected files are reported, not rejected."""
     if not folder.is_dir():
-        raise BadInput(
+        raise InputError(
             f"The folder {folder} does not exist.", "Specify the folder that contains the captures."
         )
     try:
@@ -108,18 +108,18 @@ def read_capture_folder(folder: Path) -> CaptureFolder:
             for path, name in checksums.missing()
         ]
     except OSError as error:
-        raise BadInput(f"Cannot read {folder}: {error.strerror}.") from error
+        raise InputError(f"Cannot read {folder}: {error.strerror}.") from error
     captures = sorted(item for item in found if isinstance(item, CaptureFile))
     problems = sorted(item for item in found if isinstance(item, FolderProblem))
     if not captures:
-        raise BadInput(
+        raise InputError(
             f"{folder} contains no captures.",
             "Expected <YYYY-MM-DD>/<tag>_<n>_left.png and _right.png.",
         )
     return CaptureFolder(tuple(captures), tuple(problems), checksums)
 
 
-def visible(folder: Path) -> list[Path]:
+def list_visible(folder: Path) -> list[Path]:
     """Return a folder's entries sorted by name, without hidden ones."""
     return sorted(path for path in folder.iterdir() if not path.name.startswith("."))
 
@@ -129,42 +129,42 @@ def is_image(path: Path) -> bool:
     return path.suffix.lower() in IMAGE_SUFFIXES and path.is_file()
 
 
-def paired(
+def pair_images(
     images: Iterable[tuple[_Shared, str, Path]],
 ) -> tuple[list[tuple[_Shared, Path, Path]], list[FolderProblem]]:
     """Pair left and right images by their shared key, and report those left over.
 
     Each image is given as its key, its side (`left` or `right`) and its path.
     """
-    eyes: dict[_Shared, dict[str, Path]] = {}
+    by_key: dict[_Shared, dict[str, Path]] = {}
     problems = []
-    for shared, eye, path in images:
-        first = eyes.setdefault(shared, {}).setdefault(eye, path)
+    for shared, side, path in images:
+        first = by_key.setdefault(shared, {}).setdefault(side, path)
         if first is not path:
             text = f"{path.name} and {first.name} are the same view."
             problems.append(FolderProblem(path, text))
-    for sides in eyes.values():
+    for sides in by_key.values():
         if len(sides) == 1:
             (path,) = sides.values()
             text = f"{path.name} has no matching image from the other camera."
             problems.append(FolderProblem(path, text, unpaired=True))
-    both = ((shared, sides) for shared, sides in eyes.items() if len(sides) == 2)
+    both = ((shared, sides) for shared, sides in by_key.items() if len(sides) == 2)
     return [(shared, sides["left"], sides["right"]) for shared, sides in both], problems
 
 
 def _read_members(folder: Path) -> Found:
     recordings = []
-    for path in visible(folder):
+    for path in list_visible(folder):
         if not path.is_dir():
-            if not (_is_beside(path) or DATED_CALIBRATION.fullmatch(path.stem)):
+            if not (_is_sidecar(path) or DATED_CALIBRATION.fullmatch(path.stem)):
                 yield FolderProblem(path, f"{path.name} does not belong to any capture.")
         elif DAY_FOLDER.fullmatch(path.name):
-            if day := _time(path.name, "%Y-%m-%d"):
-                yield from _read_day(path, day.date(), _plain_calibration(path, folder))
+            if day := _parse_time(path.name, "%Y-%m-%d"):
+                yield from _read_day(path, day.date(), _find_calibration(path, folder))
             else:
                 yield FolderProblem(path, f"{path.name} is not a valid date.")
         elif match := RECORDING_FOLDER.fullmatch(path.name):
-            if started := _time(match[2], "%Y-%m-%d-%H-%M-%S"):
+            if started := _parse_time(match[2], "%Y-%m-%d-%H-%M-%S"):
                 recordings.append((started, int(match[1]), path))
             else:
                 yield FolderProblem(path, f"{path.name} does not contain a valid time.")
@@ -175,33 +175,33 @@ def _read_members(folder: Path) -> Found:
     yield from _read_recordings(folder, recordings)
 
 
-def _time(text: str, form: str) -> datetime | None:
+def _parse_time(text: str, pattern: str) -> datetime | None:
     with suppress(ValueError):
-        return datetime.strptime(text, form)
+        return datetime.strptime(text, pattern)
     return None
 
 
-def _is_beside(path: Path) -> bool:
+def _is_sidecar(path: Path) -> bool:
     """Return whether a file is a calibration or a checksum list."""
-    return path.name in CALIBRATION_NAMES or is_list(path)
+    return path.name in CALIBRATION_NAMES or is_checksum_list(path)
 
 
-def _plain_calibration(*folders: Path) -> Path | None:
+def _find_calibration(*folders: Path) -> Path | None:
     candidates = (folder / name for folder in folders for name in CALIBRATION_NAMES)
     return next((path for path in candidates if path.is_file()), None)
 
 
 def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
     images = []
-    for path in visible(folder):
+    for path in list_visible(folder):
         match = VIEW_FILE.fullmatch(path.stem)
         if match and is_image(path):
             images.append(((int(match[1]), int(match[2])), match[3].lower(), path))
-        elif not _is_beside(path):
+        elif not _is_sidecar(path):
             yield FolderProblem(
                 path, f"{path.name} is not named <tag>_<n>_left or <tag>_<n>_right."
             )
-    pairs, problems = paired(images)
+    pairs, problems = pair_images(images)
     yield from problems
     for (tag_id, view), left, right in pairs:
         yield CaptureFile(day, tag_id, view, left, right, calibration)
@@ -213,7 +213,7 @@ def _read_recordings(folder: Path, recordings: Iterable[tuple[datetime, int, Pat
     calibrations = _dated_calibrations(folder)
     for started, tag_id, path in sorted(recordings):
         day = recording_day(started)
-        calibration = calibrations.get(day) or _plain_calibration(folder)
+        calibration = calibrations.get(day) or _find_calibration(folder)
         for item in _read_recording(path, day, tag_id, calibration):
             if isinstance(item, CaptureFile):
                 views[day, tag_id] += 1
@@ -229,17 +229,17 @@ def recording_day(started: datetime) -> date:
 def _dated_calibrations(folder: Path) -> dict[date, Path]:
     """Return calibrations by day, preferring the folder's own to those in camera_info."""
     named = (
-        (_time(path.stem, "%Y_%m_%d"), path)
-        for place in (folder / CALIBRATION_FOLDER, folder)
-        for path in sorted(place.glob("*.y*ml"))
+        (_parse_time(path.stem, "%Y_%m_%d"), path)
+        for directory in (folder / CALIBRATION_FOLDER, folder)
+        for path in sorted(directory.glob("*.y*ml"))
         if DATED_CALIBRATION.fullmatch(path.stem)
     )
     return {day.date(): path for day, path in named if day}
 
 
 def _read_recording(folder: Path, day: date, tag_id: int, calibration: Path | None) -> Found:
-    colour = folder / "COLOR"
-    found = [path for path in visible(colour) if is_image(path)] if colour.is_dir() else []
+    color = folder / "COLOR"
+    found = [path for path in list_visible(color) if is_image(path)] if color.is_dir() else []
     if not found:
         yield FolderProblem(folder, f"{folder.name} has no images in COLOR.")
     images = []
@@ -250,7 +250,7 @@ def _read_recording(folder: Path, day: date, tag_id: int, calibration: Path | No
             images.append((path.name, "right", path))
         else:
             yield FolderProblem(path, f"{path.name} is neither a LEFT nor a RIGHT image.")
-    pairs, problems = paired(images)
+    pairs, problems = pair_images(images)
     yield from problems
     for _, left, right in pairs:
         yield CaptureFile(day, tag_id, 0, left, right, calibration)

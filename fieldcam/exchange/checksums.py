@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from hashlib import new
 from pathlib import Path
 
-from fieldcam.errors import ImageUnreadable
+from fieldcam.errors import ImageReadError
 
 LIST_NAME = re.compile(
     r"(.*[._-])?(md5|sha-?(1|224|256|384|512))(sums?)?(\.txt)?|(.*[._-])?checksums?(\.txt)?", re.I
@@ -23,7 +23,7 @@ MAX_BYTES = 1 << 24
 
 
 @dataclass(frozen=True, slots=True)
-class Listed:
+class ChecksumEntry:
     """A checksum list's entry for one file."""
 
     sum: str
@@ -35,7 +35,7 @@ class Listed:
 class Checksums:
     """The entries of all checksum lists for a folder, by absolute path."""
 
-    files: Mapping[Path, Listed] = field(default_factory=dict)
+    files: Mapping[Path, ChecksumEntry] = field(default_factory=dict)
 
     def check(self, path: Path, content: bytes) -> None:
         """Raise ImageReadError if a file is listed and its content does not match."""
@@ -44,7 +44,7 @@ class Checksums:
             return
         digest = new(ALGORITHMS[len(listed.sum)], content, usedforsecurity=False).hexdigest()
         if digest != listed.sum:
-            raise ImageUnreadable(
+            raise ImageReadError(
                 f"{path.name} is corrupted: it does not match its checksum in {listed.list_name}.",
                 "Copy it again.",
             )
@@ -56,7 +56,7 @@ class Checksums:
                 yield path, listed.list_name
 
 
-def is_list(path: Path) -> bool:
+def is_checksum_list(path: Path) -> bool:
     """Return whether a file is named like a checksum list."""
     return LIST_NAME.fullmatch(path.name) is not None
 
@@ -67,21 +67,23 @@ def read_checksums(folder: Path) -> Checksums:
     File names are relative to their list's location.
     """
     inside = folder.absolute()
-    lists = (p for p in sorted([*inside.parent.iterdir(), *inside.rglob("*")]) if is_list(p))
-    named = (entry for path in lists if path.is_file() for entry in _read(path))
-    return Checksums({file: said for file, said in named if file.is_relative_to(inside)})
+    lists = (
+        p for p in sorted([*inside.parent.iterdir(), *inside.rglob("*")]) if is_checksum_list(p)
+    )
+    named = (entry for path in lists if path.is_file() for entry in _read_list(path))
+    return Checksums({file: listed for file, listed in named if file.is_relative_to(inside)})
 
 
-def _read(path: Path) -> Iterator[tuple[Path, Listed]]:
+def _read_list(path: Path) -> Iterator[tuple[Path, ChecksumEntry]]:
     with path.open("rb") as stream:
         text = stream.read(MAX_BYTES).decode("utf-8-sig", errors="surrogateescape")
     for line in text.splitlines():
-        name, digest = _parsed(line.strip())
+        name, digest = _parse_line(line.strip())
         if len(digest) in ALGORITHMS:
-            yield (path.parent / name).absolute(), Listed(digest.lower(), path.name)
+            yield (path.parent / name).absolute(), ChecksumEntry(digest.lower(), path.name)
 
 
-def _parsed(line: str) -> tuple[str, str]:
+def _parse_line(line: str) -> tuple[str, str]:
     """Return the file name and digest in a line, or empty strings if it has none."""
     if bsd := BSD_LINE.fullmatch(line):
         return bsd[1], bsd[2]

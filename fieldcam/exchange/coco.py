@@ -12,9 +12,9 @@ import cv2
 import numpy as np
 
 from fieldcam import __version__
-from fieldcam.exchange.documents import Json, rounded
+from fieldcam.exchange.documents import Json, round_optional
 from fieldcam.exchange.images import encode_png
-from fieldcam.values import CheckedPicture, Fruitlet, ImageU8, Mask
+from fieldcam.values import Fruitlet, ImageU8, Mask, ReviewedCapture
 
 ANNOTATIONS = "annotations/instances_default.json"
 IMAGES = "images/default"
@@ -22,24 +22,24 @@ IMAGES = "images/default"
 CATEGORY = "fruitlet"
 ZOOM = 4
 """Outlines are traced to a quarter of a pixel."""
-EDGE = 0.375
+EDGE_THRESHOLD = 0.375
 """The threshold that puts the centers of the upsampled border cells on the mask's edge."""
-STRAIGHT_PX = 0.25
+SIMPLIFY_PX = 0.25
 """The polygon simplification tolerance. Rasterized polygons match the mask to within a pixel."""
 
 
-def coco_files(pictures: Iterable[tuple[CheckedPicture, ImageU8]]) -> Iterator[tuple[str, bytes]]:
+def coco_files(captures: Iterable[tuple[ReviewedCapture, ImageU8]]) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of each file in a COCO data set.
 
     Each capture comes with its rectified (H, W, 3) left image.
     """
     images: list[Json] = []
     annotations: list[Json] = []
-    for number, (picture, left) in enumerate(pictures, 1):
-        file_name = f"{picture.name}.png"
-        yield f"{IMAGES}/{file_name}", encode_png(left[picture.region.slices])
-        images.append({"id": number, "file_name": file_name, **_of_picture(picture)})
-        for each in _annotations(picture):
+    for number, (capture, left) in enumerate(captures, 1):
+        file_name = f"{capture.name}.png"
+        yield f"{IMAGES}/{file_name}", encode_png(left[capture.region.slices])
+        images.append({"id": number, "file_name": file_name, **_image_entry(capture)})
+        for each in _annotations(capture):
             annotations.append({"id": len(annotations) + 1, "image_id": number, **each})
     document = {
         "info": {"description": "Fruitlets sized by fieldcam", "version": __version__},
@@ -51,9 +51,9 @@ def coco_files(pictures: Iterable[tuple[CheckedPicture, ImageU8]]) -> Iterator[t
     yield ANNOTATIONS, json.dumps(document, allow_nan=False).encode()
 
 
-def _of_picture(picture: CheckedPicture) -> Json:
-    record, region = picture.record, picture.region
-    told = {
+def _image_entry(capture: ReviewedCapture) -> Json:
+    record, region = capture.record, capture.region
+    attributes = {
         "cluster": record.tag_id,
         "date": str(record.day),
         "view": record.view,
@@ -67,14 +67,14 @@ def _of_picture(picture: CheckedPicture) -> Json:
         "width": region.width,
         "height": region.height,
         "date_captured": record.taken_at.isoformat(),
-        "attributes": told,
+        "attributes": attributes,
     }
 
 
-def _annotations(picture: CheckedPicture) -> Iterator[Json]:
-    for fruitlet in picture.reading.fruitlets:
-        mask = Mask(0, 0, fruitlet.mask.over(picture.region)).tight
-        outlines = polygons(mask)
+def _annotations(capture: ReviewedCapture) -> Iterator[Json]:
+    for fruitlet in capture.result.fruitlets:
+        mask = Mask(0, 0, fruitlet.mask.crop_to(capture.region)).tight
+        outlines = trace_polygons(mask)
         if outlines:
             region = mask.region
             yield {
@@ -83,31 +83,31 @@ def _annotations(picture: CheckedPicture) -> Iterator[Json]:
                 "area": mask.area_px,
                 "bbox": [region.x0, region.y0, region.width, region.height],
                 "iscrowd": 0,
-                "attributes": _of_fruitlet(picture, fruitlet),
+                "attributes": _fruitlet_attributes(capture, fruitlet),
             }
 
 
-def _of_fruitlet(picture: CheckedPicture, fruitlet: Fruitlet) -> Json:
+def _fruitlet_attributes(capture: ReviewedCapture, fruitlet: Fruitlet) -> Json:
     return {
-        "fruitlet": picture.letter(fruitlet.id),
-        "fruit": picture.names.get(fruitlet.id, ""),
+        "fruitlet": capture.letter(fruitlet.id),
+        "fruit": capture.names.get(fruitlet.id, ""),
         "in_target": fruitlet.in_target,
-        "diameter_mm": rounded(fruitlet.diameter_mm, 2),
-        "score": rounded(fruitlet.score, 3),
+        "diameter_mm": round_optional(fruitlet.diameter_mm, 2),
+        "score": round_optional(fruitlet.score, 3),
     }
 
 
-def polygons(mask: Mask) -> list[list[float]]:
+def trace_polygons(mask: Mask) -> list[list[float]]:
     """Return flat x, y polygons around each component of a mask, with holes filled."""
     window = np.pad(mask.window, 1).astype(np.float32)
     height, width = window.shape
     zoomed = cv2.resize(window, (width * ZOOM, height * ZOOM), interpolation=cv2.INTER_LINEAR)
-    inside = (zoomed > EDGE).astype(np.uint8)
+    inside = (zoomed > EDGE_THRESHOLD).astype(np.uint8)
     pieces, _ = cv2.findContours(inside, cv2.RETR_EXTERNAL, cv2.CHAIN_APPROX_NONE)
     return [list(_corners(piece, mask)) for piece in pieces]
 
 
 def _corners(piece: Iterable[object], mask: Mask) -> Iterator[float]:
-    cells = cv2.approxPolyDP(np.asarray(piece, np.int32), STRAIGHT_PX * ZOOM, closed=True)
+    cells = cv2.approxPolyDP(np.asarray(piece, np.int32), SIMPLIFY_PX * ZOOM, closed=True)
     corners_px = (cells.reshape(-1, 2) + 0.5) / ZOOM - 1 + (mask.x0, mask.y0)
     return (float(value) for value in corners_px.ravel())

@@ -11,11 +11,11 @@ Json = dict[str, Any]
 """A JSON object as Python values."""
 
 
-def rounded(value: float | None, digits: int) -> float | None:
+def round_optional(value: float | None, digits: int) -> float | None:
     """Round a number, passing None through."""
     return None if value is None else round(float(value), digits)
 
 
-def each_rounded(values: Iterable[float], digits: int) -> list[float]:
+def round_all(values: Iterable[float], digits: int) -> list[float]:
     """Round each value, converting NumPy scalars to Python floats."""
     return [round(float(value), digits) for value in values]

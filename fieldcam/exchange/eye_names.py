@@ -4,8 +4,8 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-EYES = ("left", "right")
-_BETWEEN = "_-. *"
+SIDES = ("left", "right")
+_SEPARATORS = "_-. *"
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,21 +14,21 @@ class Naming:
 
     pattern: re.Pattern[str]
     """A pattern whose named group matches the side."""
-    eyes: Mapping[str, str]
+    sides: Mapping[str, str]
     """The side for each lowercase match of that group."""
 
-    def told(self, stem: str) -> tuple[str, str] | None:
+    def parse(self, stem: str) -> tuple[str, str] | None:
         """Return the pair name and the side in a file stem, or None if it has no side."""
         found = list(self.pattern.finditer(stem))
         if not found:
             return None
         last = found[-1]
-        shared = f"{stem[: last.start()]}*{stem[last.end() :]}".strip(_BETWEEN)
+        shared = f"{stem[: last.start()]}*{stem[last.end() :]}".strip(_SEPARATORS)
         # A name like `LEFT.JPG` leaves nothing, so it is the only pair.
-        return shared or "pair", self.eyes[last["eye"].lower()]
+        return shared or "pair", self.sides[last["eye"].lower()]
 
 
-WORDS = Naming(
+LEFT_RIGHT_NAMING = Naming(
     # Do not match inside a word such as "bright", but do match camel case such as camLeft.
     re.compile(
         r"(?:(?<![A-Za-z])(?=(?i:left|right))|(?<=[a-z])(?=L|R))"
@@ -38,7 +38,7 @@ WORDS = Naming(
 )
 """1_left, left01, LEFT, 12-Right, camLeft."""
 NAMINGS = (
-    WORDS,
+    LEFT_RIGHT_NAMING,
     Naming(
         re.compile(r"(?<![A-Za-z])(?i:camera|cam|image|img|im)[_-]?(?P<eye>[01])(?!\d)"),
         {"0": "left", "1": "right"},

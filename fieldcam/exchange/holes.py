@@ -18,7 +18,7 @@ Values = npt.NDArray[np.uint8]
 Run = tuple[int, int]
 """A half-open range of byte offsets."""
 
-MIN_BYTES = 2048
+MIN_GAP_BYTES = 2048
 """Four disk sectors. A smaller gap cannot hide a fruitlet."""
 PERIOD = 48
 """A fill pattern of 1, 2, 3, 4, 8 or 16 bytes repeats with this period."""
@@ -29,25 +29,25 @@ Intact images reach at most 0.031, even when half black or largely saturated.
 """
 FADING = 0.75
 """At a natural fade to dark, each row has fewer differing values than the next one out."""
-DIFFERENT = 2
+MIN_DIFFERENCE = 2
 """In gray levels. A smooth gradient changes less than this from row to row."""
 MAX_MARGIN_ROWS = 64
 """The largest sensor margin at the top or bottom of an image."""
 MIN_ROWS = 8
 """The minimum number of consecutive identical rows."""
-LIVELY = 0.5
+MIN_NOISY_FRACTION = 0.5
 """The fraction of adjacent values that differ in a photo. Few differ in a drawing."""
-MIN_TELLING = 32
+MIN_INFORMATIVE = 32
 """A row with fewer values that are neither black nor white is inconclusive."""
 
 
-def torn_eyes(eyes: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
+def find_incomplete_sides(images: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
     """Return the sides whose image is incomplete, given each file and (H, W[, 3]) image."""
     # An image that is not raw may have been rectified or cropped before it was stored.
     return tuple(
         name
-        for name, (path, image) in eyes.items()
-        if has_hole(image) or (path.suffix.lower() in RAW_SUFFIXES and is_cut_short(image))
+        for name, (path, image) in images.items()
+        if has_hole(image) or (path.suffix.lower() in RAW_SUFFIXES and is_truncated(image))
     )
 
 
@@ -59,7 +59,7 @@ def has_hole(image: ImageU8) -> bool:
     )
 
 
-def is_cut_short(image: ImageU8) -> bool:
+def is_truncated(image: ImageU8) -> bool:
     """Return whether the start or end of a raw (H, W) or (H, W, 3) image is missing.
 
     This does not work for rectified images, which have black margins. A sensor's own margin is
@@ -85,11 +85,11 @@ def _repeating_runs(rows: Values) -> list[Run]:
     flat = rows.reshape(-1)
     blocks = flat[: len(flat) // PERIOD * PERIOD].reshape(-1, PERIOD)
     # Quick rejection: a run implies many identical blocks, which few images have.
-    if not _longest((blocks[1:] == blocks[:-1]).all(axis=1), MIN_BYTES // PERIOD - 2):
+    if not _has_run((blocks[1:] == blocks[:-1]).all(axis=1), MIN_GAP_BYTES // PERIOD - 2):
         return []
-    starts, ends = _stretches(flat[PERIOD:] == flat[:-PERIOD])
+    starts, ends = _find_runs(flat[PERIOD:] == flat[:-PERIOD])
     ends += PERIOD
-    long = ends - starts >= MIN_BYTES
+    long = ends - starts >= MIN_GAP_BYTES
     return list(zip(starts[long].tolist(), ends[long].tolist(), strict=True))
 
 
@@ -104,27 +104,27 @@ def _is_abrupt(rows: Values, run: Run) -> bool:
     above = (start - width, start - 2 * width)
     below = (end - length + width, end - length + 2 * width)
     abrupt = [
-        _ends_at_once(length, *(_differing(rows, run, first, length) for first in beside))
-        for beside in (above, below)
-        if 0 <= beside[0] <= rows.size - length
+        _is_sharp_edge(length, *(_count_differing(rows, run, first, length) for first in adjacent))
+        for adjacent in (above, below)
+        if 0 <= adjacent[0] <= rows.size - length
     ]
     return any(abrupt) if end - start >= 2 * width else bool(abrupt) and all(abrupt)
 
 
-def _ends_at_once(length: int, beside: int, beyond: int) -> bool:
-    return beside >= ABRUPT * length and beside >= FADING * beyond
+def _is_sharp_edge(length: int, adjacent: int, beyond: int) -> bool:
+    return adjacent >= ABRUPT * length and adjacent >= FADING * beyond
 
 
-def _differing(rows: Values, run: Run, first: int, length: int) -> int:
+def _count_differing(rows: Values, run: Run, first: int, length: int) -> int:
     """Count the values from `first` onward that differ from the run's fill pattern.
 
     Values that repeat, as in a drawing, are not counted, because shapes end at row boundaries.
     """
     flat = rows.reshape(-1)
-    places = np.arange(max(first, 0), min(first + length, len(flat)))
-    filled = flat[run[0] + (places - run[0]) % PERIOD].astype(np.int16)
-    differ = np.abs(flat[places] - filled) > DIFFERENT
-    return int((differ & (flat[places] != flat[places - PERIOD])).sum())
+    offsets = np.arange(max(first, 0), min(first + length, len(flat)))
+    filled = flat[run[0] + (offsets - run[0]) % PERIOD].astype(np.int16)
+    differ = np.abs(flat[offsets] - filled) > MIN_DIFFERENCE
+    return int((differ & (flat[offsets] != flat[offsets - PERIOD])).sum())
 
 
 def _is_margin(rows: Values, run: Run) -> bool:
@@ -134,43 +134,48 @@ def _is_margin(rows: Values, run: Run) -> bool:
     if end - start > MAX_MARGIN_ROWS * width:
         return False
     if start == 0:
-        inside = _differing(rows, run, end - end % width + width, end % width)
+        inside = _count_differing(rows, run, end - end % width + width, end % width)
     else:
-        inside = _differing(rows, run, start - width, -start % width)
-    return inside < MIN_TELLING
+        inside = _count_differing(rows, run, start - width, -start % width)
+    return inside < MIN_INFORMATIVE
 
 
 def _has_repeated_rows(rows: Values) -> bool:
     """Return whether a transfer repeated rows, singly or in Bayer pairs."""
-    return any(_repeats(rows, apart) for apart in (1, 2))
+    return any(_has_repeats(rows, apart) for apart in (1, 2))
 
 
-def _repeats(rows: Values, apart: int) -> bool:
+def _has_repeats(rows: Values, apart: int) -> bool:
     # A few columns are enough to rule out identical rows.
     few = rows[:, :: max(rows.shape[1] // 64, 1)]
     again = (few[apart:] == few[:-apart]).all(axis=1)
-    if not _longest(again, MIN_ROWS):
+    if not _has_run(again, MIN_ROWS):
         return False
     changed = rows[apart:] != rows[:-apart]
     # Clipped black and white values repeat despite noise.
-    telling = (rows > 0) & (rows < 255)
-    lively = _share((rows[:, 1:] != rows[:, :-1]).sum(axis=1), telling.sum(axis=1))
-    again = ~changed.any(axis=1) & (lively[apart:] >= LIVELY)
-    return _longest(again, MIN_ROWS) and changed.sum() >= LIVELY * telling[apart:].sum()
+    informative = (rows > 0) & (rows < 255)
+    noisy = _row_fractions((rows[:, 1:] != rows[:, :-1]).sum(axis=1), informative.sum(axis=1))
+    again = ~changed.any(axis=1) & (noisy[apart:] >= MIN_NOISY_FRACTION)
+    return (
+        _has_run(again, MIN_ROWS)
+        and changed.sum() >= MIN_NOISY_FRACTION * informative[apart:].sum()
+    )
 
 
-def _share(of: npt.NDArray[np.int64], telling: npt.NDArray[np.int64]) -> npt.NDArray[np.float64]:
+def _row_fractions(
+    counts: npt.NDArray[np.int64], informative: npt.NDArray[np.int64]
+) -> npt.NDArray[np.float64]:
     """Return each row's fraction, or 0 for inconclusive rows."""
-    return np.where(telling >= MIN_TELLING, of / np.maximum(telling, 1), 0.0)
+    return np.where(informative >= MIN_INFORMATIVE, counts / np.maximum(informative, 1), 0.0)
 
 
-def _longest(marked: BoolMask, least: int) -> bool:
+def _has_run(marked: BoolMask, min_length: int) -> bool:
     """Return whether at least `min_length` consecutive entries are marked."""
-    starts, ends = _stretches(marked)
-    return bool((ends - starts >= least).any())
+    starts, ends = _find_runs(marked)
+    return bool((ends - starts >= min_length).any())
 
 
-def _stretches(marked: BoolMask) -> tuple[npt.NDArray[np.intp], npt.NDArray[np.intp]]:
+def _find_runs(marked: BoolMask) -> tuple[npt.NDArray[np.intp], npt.NDArray[np.intp]]:
     """Return the starts and exclusive ends of all runs of marked entries."""
     edges = np.flatnonzero(np.diff(marked, prepend=False, append=False))
     return edges[::2], edges[1::2]

@@ -9,13 +9,13 @@ from pathlib import Path
 from fieldcam.disk.image_headers import (
     JPEG_SIGNATURE,
     PNG_SIGNATURE,
-    BrokenImage,
     ImageHeader,
-    image_header,
+    MalformedImageError,
+    parse_image_header,
 )
-from fieldcam.errors import ImageUnreadable, PairMismatch
+from fieldcam.errors import ImageReadError, PairMismatchError
 from fieldcam.foreign.bounds import IMAGE, MAX_PIXELS
-from fieldcam.foreign.files import read_foreign
+from fieldcam.foreign.files import read_untrusted
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,19 +44,19 @@ class ImageFile:
 
 def read_image_file(path: Path) -> ImageFile:
     """Read and validate a PNG, JPEG, PGM or PPM file."""
-    return checked_image(read_foreign(path, IMAGE), str(path))
+    return validate_image(read_untrusted(path, IMAGE), str(path))
 
 
-def checked_image(content: bytes, name: str) -> ImageFile:
+def validate_image(content: bytes, name: str) -> ImageFile:
     """Validate the content of a PNG, JPEG, PGM or PPM file."""
     if not content:
-        raise ImageUnreadable(f"{name} is empty.")
+        raise ImageReadError(f"{name} is empty.")
     try:
-        header = image_header(content)
-    except BrokenImage as error:
-        raise ImageUnreadable(f"{name} {error}.", "Copy it again.") from error
+        header = parse_image_header(content)
+    except MalformedImageError as error:
+        raise ImageReadError(f"{name} {error}.", "Copy it again.") from error
     if header is None:
-        raise ImageUnreadable(f"{name} is not a PNG, JPEG, PGM or PPM image.")
+        raise ImageReadError(f"{name} is not a PNG, JPEG, PGM or PPM image.")
     _check_header(name, header)
     return ImageFile(name, content, header)
 
@@ -64,29 +64,28 @@ def checked_image(content: bytes, name: str) -> ImageFile:
 def check_same_size(left: ImageFile, right: ImageFile) -> None:
     """Raise PairMismatchError if two images differ in size."""
     if left.size_px != right.size_px:
-        raise PairMismatch(
-            f"{left.name} is {_text(left.size_px)}, but {right.name} is {_text(right.size_px)}.",
+        raise PairMismatchError(
+            f"{left.name} is {_format_size(left.size_px)}, but {right.name} is"
+            f" {_format_size(right.size_px)}.",
             "Use the left and right images of the same capture.",
         )
 
 
 def _check_header(name: str, header: ImageHeader) -> None:
     if header.bits > 8:
-        raise ImageUnreadable(
-            f"{name} has {header.bits} bits per channel.", "Convert it to 8 bits."
-        )
+        raise ImageReadError(f"{name} has {header.bits} bits per channel.", "Convert it to 8 bits.")
     pixels = header.width_px * header.height_px
     if pixels > MAX_PIXELS:
-        raise ImageUnreadable(
+        raise ImageReadError(
             f"{name} is {header.width_px} x {header.height_px} pixels, but the limit is"
             f" {MAX_PIXELS // 10**6} megapixels.",
             "Downscale it, or use a lower resolution.",
         )
     if pixels == 0:
-        raise ImageUnreadable(
+        raise ImageReadError(
             f"{name} has an invalid size of {header.width_px} x {header.height_px} pixels."
         )
 
 
-def _text(size_px: tuple[int, int]) -> str:
+def _format_size(size_px: tuple[int, int]) -> str:
     return f"{size_px[0]} x {size_px[1]} pixels"

@@ -12,8 +12,13 @@ import numpy as np
 
 from fieldcam.disk.raw_images import decode_raw
 from fieldcam.disk.targets import check_target, write_target
-from fieldcam.errors import ImageUnreadable
-from fieldcam.exchange.image_files import ImageFile, check_same_size, checked_image, read_image_file
+from fieldcam.errors import ImageReadError
+from fieldcam.exchange.image_files import (
+    ImageFile,
+    check_same_size,
+    read_image_file,
+    validate_image,
+)
 from fieldcam.images.pixels import as_rgb, check_size
 from fieldcam.values import Calibration, ImageU8
 
@@ -24,22 +29,22 @@ def read_image(path: Path) -> ImageU8:
     Grayscale becomes three equal channels, and transparency is dropped. EXIF orientation is ignored
     because the calibration refers to the sensor.
     """
-    return _pixels(read_image_file(path))
+    return _decode_pixels(read_image_file(path))
 
 
 def decode_image(content: bytes, name: str) -> ImageU8:
     """Decode file content to (H, W, 3) like `read_image`, using `name` in errors."""
-    return _pixels(checked_image(content, name))
+    return _decode_pixels(validate_image(content, name))
 
 
 def read_pair(left_path: Path, right_path: Path) -> tuple[ImageU8, ImageU8]:
     """Read the (H, W, 3) left and right images and check that their sizes match."""
     left, right = read_image_file(left_path), read_image_file(right_path)
     check_same_size(left, right)
-    return _pixels(left), _pixels(right)
+    return _decode_pixels(left), _decode_pixels(right)
 
 
-def check_against(calibration: Calibration, image: ImageU8) -> None:
+def check_matches_calibration(calibration: Calibration, image: ImageU8) -> None:
     """Raise PairMismatchError if an (H, W, 3) image's size differs from the calibration's."""
     check_size((image.shape[1], image.shape[0]), calibration.size_px)
 
@@ -61,9 +66,9 @@ def encode_png(image: ImageU8) -> bytes:
     return encoded.tobytes()
 
 
-def _pixels(file: ImageFile) -> ImageU8:
+def _decode_pixels(file: ImageFile) -> ImageU8:
     """Decode a validated file to (H, W, 3) RGB."""
-    if file.header.pixels_at:
+    if file.header.pixel_offset:
         return as_rgb(decode_raw(file.content, file.name)).copy()
     flags = cv2.IMREAD_COLOR_RGB | cv2.IMREAD_IGNORE_ORIENTATION
     try:
@@ -71,5 +76,5 @@ def _pixels(file: ImageFile) -> ImageU8:
     except cv2.error:
         decoded = None
     if decoded is None or decoded.shape != (file.header.height_px, file.header.width_px, 3):
-        raise ImageUnreadable(f"{file.name} is corrupted.", "Copy it again.")
+        raise ImageReadError(f"{file.name} is corrupted.", "Copy it again.")
     return np.asarray(decoded, np.uint8)

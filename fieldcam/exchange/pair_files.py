@@ -6,11 +6,11 @@ from functools import lru_cache
 from pathlib import Path
 
 from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.errors import BadInput, PairMismatch
+from fieldcam.errors import InputError, PairMismatchError
 from fieldcam.exchange.capture_folder import CaptureFile
 from fieldcam.exchange.image_files import ImageFile, check_same_size, read_image_file
 from fieldcam.foreign.bounds import CALIBRATION
-from fieldcam.foreign.files import read_foreign
+from fieldcam.foreign.files import read_untrusted
 from fieldcam.images.pixels import check_size
 from fieldcam.values import PixelFormat
 
@@ -39,17 +39,17 @@ class PairFiles:
 def read_pair_files(file: CaptureFile) -> PairFiles:
     """Load a pair's files, raising InputError if the pair could not be analyzed."""
     if file.calibration is None or file.obstacle:
-        raise BadInput(file.obstacle)
+        raise InputError(file.obstacle)
     left, right = read_image_file(file.left), read_image_file(file.right)
     check_same_size(left, right)
     if (left.suffix == ".pgm") != (right.suffix == ".pgm"):
-        raise PairMismatch(f"Only one of {left.name} and {right.name} is in color.")
-    return PairFiles(left, right, _checked_calibration(file.calibration, left.size_px))
+        raise PairMismatchError(f"Only one of {left.name} and {right.name} is in color.")
+    return PairFiles(left, right, _read_valid_calibration(file.calibration, left.size_px))
 
 
 @lru_cache(maxsize=4)
-def _checked_calibration(path: Path, size_px: tuple[int, int]) -> bytes:
+def _read_valid_calibration(path: Path, size_px: tuple[int, int]) -> bytes:
     """Return a calibration file's content after checking it against the image size."""
     found = load_camera(path, size_px)
     check_size(size_px, found.size_px)
-    return read_foreign(path, CALIBRATION)
+    return read_untrusted(path, CALIBRATION)

@@ -3,55 +3,55 @@
 from dataclasses import dataclass
 
 from fieldcam.errors import (
-    BadInput,
-    CalibrationInvalid,
-    CameraSettingsInvalid,
-    FeatureFileInvalid,
-    ImageUnreadable,
+    CalibrationError,
+    CameraSettingsError,
+    FeatureFileError,
+    ImageReadError,
+    InputError,
 )
 
 MIB = 2**20
 
 
 @dataclass(frozen=True, slots=True)
-class Bound:
+class FileLimits:
     """The resource limits for one kind of file."""
 
-    what: str
+    name: str
     """The name used in messages, such as "calibration file"."""
-    most_bytes: int
-    refusal: type[BadInput] = BadInput
-    most_cpu_s: int = 5
+    max_bytes: int
+    error_type: type[InputError] = InputError
+    max_cpu_s: int = 5
     """The CPU time limit of a parser subprocess, including interpreter startup."""
-    most_memory_bytes: int = 400 * MIB
+    max_memory_bytes: int = 400 * MIB
     """The memory limit of a parser subprocess."""
 
     @property
-    def one(self) -> str:
+    def name_with_article(self) -> str:
         """The name with its indefinite article."""
-        return f"{'an' if self.what[0] in 'aeiou' else 'a'} {self.what}"
+        return f"{'an' if self.name[0] in 'aeiou' else 'a'} {self.name}"
 
-    def refuse(self, sentence: str, hint: str = "") -> BadInput:
+    def make_error(self, message: str, hint: str = "") -> InputError:
         """Return an error of the type that this kind of file raises."""
-        return self.refusal(sentence, hint)
+        return self.error_type(message, hint)
 
 
-CALIBRATION = Bound("calibration file", MIB, CalibrationInvalid)
-TARBALL = Bound("calibration file", 512 * MIB, CalibrationInvalid)
+CALIBRATION = FileLimits("calibration file", MIB, CalibrationError)
+TARBALL = FileLimits("calibration file", 512 * MIB, CalibrationError)
 """A calibration archive includes its source images."""
-HEAD = Bound("stereo camera description", MIB)
-CAMERA_SETTINGS = Bound("camera settings file", MIB, CameraSettingsInvalid)
-FEATURES = Bound("feature file", 16 * MIB, FeatureFileInvalid)
+RIG_FILE = FileLimits("stereo camera description", MIB)
+CAMERA_SETTINGS = FileLimits("camera settings file", MIB, CameraSettingsError)
+FEATURES = FileLimits("feature file", 16 * MIB, FeatureFileError)
 """GenICam XML, compressed or not. The largest known file is 4 MiB."""
-IMAGE = Bound("image", 128 * MIB, ImageUnreadable)
-TABLE = Bound("table", 64 * MIB)
+IMAGE = FileLimits("image", 128 * MIB, ImageReadError)
+TABLE = FileLimits("table", 64 * MIB)
 """The largest known table has about 10,000 rows."""
-LOG = Bound("sync log file", 256 * MIB)
+LOG = FileLimits("sync log file", 256 * MIB)
 """25 results of about 100 KB each take 3 MB."""
-RECEIPT = Bound("receipt from an office", 64 * MIB)
+RECEIPT = FileLimits("receipt from an office", 64 * MIB)
 """About 130 bytes per 25 results of a device."""
-PLACE = Bound("remote ID file", 64)
-PUBLIC_KEY = Bound("public key", 16 * 1024)
+REMOTE_ID_FILE = FileLimits("remote ID file", 64)
+PUBLIC_KEY = FileLimits("public key", 16 * 1024)
 
 MAX_PIXELS = 25_000_000
 """Per image. The stereo camera has 1.6 million, and segmenting at this limit takes 2.4 GB."""
@@ -63,15 +63,15 @@ MAX_PNM_HEADER_BYTES = 4096
 
 MAX_YAML_PARTS = 50_000
 """Scalars, lists and mappings in a calibration file, counting each use of an alias."""
-DEEPEST_YAML = 20
+MAX_YAML_DEPTH = 20
 
 MAX_FEATURE_ELEMENTS = 100_000
 """Per feature file, with structures expanded. The largest known file has 29,000."""
-DEEPEST_ELEMENTS = 32
+MAX_XML_DEPTH = 32
 """The nesting limit for feature files and workbook XML."""
 MAX_FORMULA_CHARS, MAX_FORMULA_TEXT = 20_000, 500_000
 """Characters per formula and in all formulas. The longest known formula has 2,052."""
-MAX_VISITS = 100_000
+MAX_NODE_VISITS = 100_000
 """Node visits per feature access. The most expensive known feature takes 1,141."""
 MAX_LISTING_CPU_S = 3.0
 """For listing all features, which takes half a second for a real camera."""
@@ -96,5 +96,5 @@ MAX_FRUITS = 30_000
 """Per caliper table. 4,000 clusters take seconds, and memory grows with their number."""
 MAX_WORKBOOK_ELEMENTS = 500_000
 """XML elements per workbook. 10,000 rows of 12 cells have 250,000 and take seconds."""
-MAX_HOLLOW_ELEMENTS = 100_000
+MAX_EMPTY_ELEMENTS = 100_000
 """Empty XML elements per workbook, such as rows and cells that have only formatting."""

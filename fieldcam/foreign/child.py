@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import TypeVar, cast
 
 from fieldcam.errors import FieldcamError
-from fieldcam.foreign.bounds import Bound
-from fieldcam.parentage import die_with
+from fieldcam.foreign.bounds import FileLimits
+from fieldcam.parentage import exit_with_parent
 from fieldcam.safe_path import PYTHON
 
 Found = TypeVar("Found")
@@ -27,64 +27,66 @@ Found = TypeVar("Found")
 WAIT_PER_CPU_S = 6
 """Wall-clock seconds allowed per CPU second, because the machine may be busy."""
 _STOPPED_BY_KERNEL = (-signal.SIGXCPU, -signal.SIGKILL)
-_LAST_WORDS = 2000
+_STDERR_TAIL_CHARS = 2000
 """The number of trailing stderr characters to log when the parser crashes."""
 
 log = logging.getLogger(__name__)
 
 
-def read_in_child(read: Callable[[Path], Found], path: Path, bound: Bound) -> Found:
+def read_in_subprocess(read: Callable[[Path], Found], path: Path, limits: FileLimits) -> Found:
     """Call the module-level function `read` on a file in a subprocess and return its result.
 
     A FieldcamError from `read` is raised again. The limits' error is raised if the subprocess takes
     too long, uses too much memory or crashes.
     """
     command = [*PYTHON, "-m", __name__, read.__module__, read.__qualname__, str(path)]
-    command += [str(bound.most_cpu_s), str(bound.most_memory_bytes), str(os.getpid())]
+    command += [str(limits.max_cpu_s), str(limits.max_memory_bytes), str(os.getpid())]
     try:
         done = subprocess.run(
             command,
             stdin=subprocess.DEVNULL,
             capture_output=True,
-            timeout=bound.most_cpu_s * WAIT_PER_CPU_S,
+            timeout=limits.max_cpu_s * WAIT_PER_CPU_S,
             check=False,
         )
     except subprocess.TimeoutExpired as error:
-        raise _too_slow(path, bound) from error
+        raise _make_timeout_error(path, limits) from error
     if done.returncode in _STOPPED_BY_KERNEL:
-        raise _too_slow(path, bound)
+        raise _make_timeout_error(path, limits)
     if done.returncode != 0:
-        log.warning("%s: %s", path, done.stderr[-_LAST_WORDS:].decode(errors="replace"))
-        raise bound.refuse(f"{path} is corrupted: the parser crashed.")
-    answer = pickle.loads(done.stdout)  # From our own subprocess.
-    if isinstance(answer, FieldcamError):
-        raise answer
-    if isinstance(answer, MemoryError):
-        raise bound.refuse(f"{path} is too large for {bound.one} when unpacked.")
-    return cast(Found, answer)
+        log.warning("%s: %s", path, done.stderr[-_STDERR_TAIL_CHARS:].decode(errors="replace"))
+        raise limits.make_error(f"{path} is corrupted: the parser crashed.")
+    result = pickle.loads(done.stdout)  # From our own subprocess.
+    if isinstance(result, FieldcamError):
+        raise result
+    if isinstance(result, MemoryError):
+        raise limits.make_error(
+            f"{path} is too large for {limits.name_with_article} when unpacked."
+        )
+    return cast(Found, result)
 
 
-def _too_slow(path: Path, bound: Bound) -> Exception:
-    return bound.refuse(f"{path} takes too long to read for {bound.one}.")
+def _make_timeout_error(path: Path, limits: FileLimits) -> Exception:
+    return limits.make_error(f"{path} takes too long to read for {limits.name_with_article}.")
 
 
 def _main(module: str, function: str, path: str, *numbers: str) -> None:
     cpu_s, memory_bytes, parent_pid = map(int, numbers)
-    die_with(parent_pid)
+    exit_with_parent(parent_pid)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     resource.setrlimit(resource.RLIMIT_CPU, (cpu_s, cpu_s + 1))
     resource.setrlimit(resource.RLIMIT_DATA, (memory_bytes, memory_bytes))
-    answers = os.dup(1)
+    result_fd = os.dup(1)
     os.dup2(2, 1)  # Keep library output out of the result.
-    answer: object
+    result: object
     try:
-        answer = getattr(importlib.import_module(module), function)(Path(path))
-        content = pickle.dumps(answer)
+        result = getattr(importlib.import_module(module), function)(Path(path))
+        content = pickle.dumps(result)
     except FieldcamError as error:
         content = pickle.dumps(error)
     except MemoryError:
         content = pickle.dumps(MemoryError())
-    with os.fdopen(answers, "wb") as stream:
+    with os.fdopen(result_fd, "wb") as stream:
         stream.write(content)
 
 

@@ -7,20 +7,20 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
-from fieldcam.foreign.bounds import Bound
+from fieldcam.foreign.bounds import FileLimits
 
 
-def read_foreign(path: Path, bound: Bound) -> bytes:
+def read_untrusted(path: Path, limits: FileLimits) -> bytes:
     """Read a whole file, raising the limits' error if it is missing, unreadable or too large."""
-    with open_foreign(path, bound) as file:
-        content = file.read(bound.most_bytes + 1)
-    if len(content) > bound.most_bytes:
-        raise too_large(str(path), bound)
+    with open_untrusted(path, limits) as file:
+        content = file.read(limits.max_bytes + 1)
+    if len(content) > limits.max_bytes:
+        raise make_size_error(str(path), limits)
     return content
 
 
 @contextmanager
-def open_foreign(path: Path, bound: Bound) -> Iterator[BinaryIO]:
+def open_untrusted(path: Path, limits: FileLimits) -> Iterator[BinaryIO]:
     """Open a regular file for reading, with the same checks as `read_untrusted`.
 
     Pipes and devices are rejected because they may block or never end.
@@ -29,34 +29,34 @@ def open_foreign(path: Path, bound: Bound) -> Iterator[BinaryIO]:
         # Without O_NONBLOCK, opening a pipe blocks until there is a writer.
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
         with open(descriptor, "rb") as file:  # noqa: PTH123 (it is a descriptor)
-            found = os.fstat(descriptor)
-            _check_kind(path, found.st_mode, bound)
-            if found.st_size > bound.most_bytes:
-                raise too_large(str(path), bound)
+            status = os.fstat(descriptor)
+            _check_regular_file(path, status.st_mode, limits)
+            if status.st_size > limits.max_bytes:
+                raise make_size_error(str(path), limits)
             yield file
     except FileNotFoundError as error:
-        raise bound.refuse(f"The {bound.what} {path} does not exist.") from error
+        raise limits.make_error(f"The {limits.name} {path} does not exist.") from error
     except IsADirectoryError as error:
-        raise _no_folder(path, bound) from error
+        raise _make_folder_error(path, limits) from error
     except OSError as error:
-        raise bound.refuse(f"Cannot read {path}: {error.strerror}.") from error
+        raise limits.make_error(f"Cannot read {path}: {error.strerror}.") from error
     except ValueError as error:  # The path contains a NUL.
-        raise bound.refuse(f"Cannot read {path}: {error}.") from error
+        raise limits.make_error(f"Cannot read {path}: {error}.") from error
 
 
-def too_large(name: str, bound: Bound) -> Exception:
+def make_size_error(name: str, limits: FileLimits) -> Exception:
     """Return the error for a file that exceeds its size limit, such as while unpacking."""
-    return bound.refuse(f"{name} is too large for {bound.one}.")
+    return limits.make_error(f"{name} is too large for {limits.name_with_article}.")
 
 
-def _check_kind(path: Path, mode: int, bound: Bound) -> None:
+def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:
     if stat.S_ISDIR(mode):
-        raise _no_folder(path, bound)
+        raise _make_folder_error(path, limits)
     if not stat.S_ISREG(mode):
-        raise bound.refuse(
+        raise limits.make_error(
             f"{path} is a pipe or a device, not a file.", "Save it as a regular file."
         )
 
 
-def _no_folder(path: Path, bound: Bound) -> Exception:
-    return bound.refuse(f"{path} is a folder, not {bound.one}.")
+def _make_folder_error(path: Path, limits: FileLimits) -> Exception:
+    return limits.make_error(f"{path} is a folder, not {limits.name_with_article}.")

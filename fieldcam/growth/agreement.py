@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-ENOUGH = 20
+MIN_PAIRS_FOR_LIMITS = 20
 """The minimum number of paired sizes for limits of agreement."""
 MIN_CASES = 10
 """No statistic other than the count is reported for fewer cases."""
@@ -24,9 +24,9 @@ class Agreement:
     """The sample standard deviation, or None for a single pair."""
 
     @property
-    def stated_bias_mm(self) -> float | None:
+    def reportable_bias_mm(self) -> float | None:
         """The bias, or None with fewer than `MIN_CASES` pairs."""
-        return stated(self.bias_mm, self.n)
+        return if_reportable(self.bias_mm, self.n)
 
     @property
     def limits_mm(self) -> tuple[float, float] | None:
@@ -34,22 +34,22 @@ class Agreement:
 
         They assume normally distributed differences.
         """
-        if self.sd_mm is None or self.n < ENOUGH:
+        if self.sd_mm is None or self.n < MIN_PAIRS_FOR_LIMITS:
             return None
         return self.bias_mm - NORMAL95 * self.sd_mm, self.bias_mm + NORMAL95 * self.sd_mm
 
 
-def stated(figure: float | None, cases: int) -> float | None:
+def if_reportable(figure: float | None, cases: int) -> float | None:
     """Return a statistic, or None if it is based on fewer than `MIN_CASES` cases."""
     return None if cases < MIN_CASES else figure
 
 
-def stated_share_pct(right: int, cases: int) -> float | None:
+def reportable_pct(right: int, cases: int) -> float | None:
     """Return a percentage, or None if it is based on fewer than `MIN_CASES` cases."""
-    return stated(100.0 * right / max(cases, 1), cases)
+    return if_reportable(100.0 * right / max(cases, 1), cases)
 
 
-def agreement(camera_mm: Sequence[float], calipers_mm: Sequence[float]) -> Agreement | None:
+def compute_agreement(camera_mm: Sequence[float], calipers_mm: Sequence[float]) -> Agreement | None:
     """Compute the agreement of paired sizes, or return None if there are none."""
     if not len(camera_mm):
         return None

@@ -7,10 +7,15 @@ from typing import TypeVar
 
 import numpy as np
 
-from fieldcam.growth.grown import Growth, ends_of, growth_of, hangs
+from fieldcam.growth.grown import Growth, compute_growth, find_endpoints, is_present
 from fieldcam.growth.noise import NOISE
-from fieldcam.growth.visits import BlockVisit, visits_of
-from fieldcam.growth.warnings.doubts import Doubt, growth_doubt, is_doubtful, may_be_reference
+from fieldcam.growth.visits import BlockVisit, group_visits
+from fieldcam.growth.warnings.doubts import (
+    GrowthFlag,
+    flag_growth,
+    is_reference_eligible,
+    is_uncertain_match,
+)
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, SizeSource
 
 OUTLIER_Z = 3.0
@@ -21,7 +26,7 @@ AnyKey = TypeVar("AnyKey")
 
 
 @dataclass(frozen=True, slots=True)
-class FollowedFruitlet:
+class FruitletInterval:
     """The status of one fruitlet over the interval between two visits."""
 
     fruitlet: FruitletRecord
@@ -42,10 +47,10 @@ class FollowedFruitlet:
     """
     fallen: bool
     """Always False in a missed cluster, whose fruitlets are all excluded from the counts."""
-    hangs: bool
+    present_at_end: bool
     """Whether it was seen at the end of the interval."""
     sized_at_start: bool
-    doubts: tuple[Doubt, ...] = ()
+    flags: tuple[GrowthFlag, ...] = ()
     """Flags on its growth, whether or not the growth is used."""
 
 
@@ -72,18 +77,20 @@ class _Interval:
         return self.visits[-1]
 
 
-def follow(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> tuple[FollowedFruitlet, ...]:
+def summarize_interval(
+    block: BlockRecord, start: BlockVisit, end: BlockVisit
+) -> tuple[FruitletInterval, ...]:
     """Summarize the interval for every fruitlet that has a sighting by `end`."""
     visits = visits_between(block, start, end)
     interval = _Interval(
         block,
-        visits_of(block)[0],
+        group_visits(block)[0],
         visits,
-        tuple(_outliers(block, visit) for visit in visits),
-        _missed(block, start) | _missed(block, end),
+        tuple(_find_visit_outliers(block, visit) for visit in visits),
+        _find_missed_clusters(block, start) | _find_missed_clusters(block, end),
     )
     return tuple(
-        _followed(fruitlet, interval)
+        _summarize_fruitlet(fruitlet, interval)
         for fruitlet in block.fruitlets
         if any(day <= end.days[-1] for day in fruitlet.sightings)
     )
@@ -99,40 +106,42 @@ def visits_between(
     """
     if block.source is SizeSource.CALIPERS:
         return start, end
-    return tuple(v for v in visits_of(block) if start.first <= v.first <= end.first)
+    return tuple(v for v in group_visits(block) if start.first <= v.first <= end.first)
 
 
-def _followed(fruitlet: FruitletRecord, interval: _Interval) -> FollowedFruitlet:
+def _summarize_fruitlet(fruitlet: FruitletRecord, interval: _Interval) -> FruitletInterval:
     by_camera = interval.block.source is SizeSource.CAMERA
     missed = fruitlet.tag_id in interval.missed
-    fallen = not missed and _fell_by(fruitlet, interval.end.days[-1])
-    growth = None if fallen or missed else growth_of(*ends_of(fruitlet, interval.visits))
-    doubts = tuple(_doubts(fruitlet, growth, interval))
-    wrong = Doubt.GROWTH in doubts or _is_outlier(fruitlet, interval)
-    late = not _hung(fruitlet, interval.first)
-    return FollowedFruitlet(
+    fallen = not missed and _has_fallen_by(fruitlet, interval.end.days[-1])
+    growth = (
+        None if fallen or missed else compute_growth(*find_endpoints(fruitlet, interval.visits))
+    )
+    flags = tuple(_find_flags(fruitlet, growth, interval))
+    wrong = GrowthFlag.GROWTH in flags or _is_outlier(fruitlet, interval)
+    late = not _was_present(fruitlet, interval.first)
+    return FruitletInterval(
         fruitlet,
         growth=None if wrong else growth,
         late=late,
         new=late and not (by_camera and fruitlet.tag_id in interval.first.clusters),
-        ignored=wrong or not (by_camera or _sized_by(fruitlet, interval.start.days[-1])),
+        ignored=wrong or not (by_camera or _was_sized_by(fruitlet, interval.start.days[-1])),
         fallen=fallen,
-        hangs=_hung(fruitlet, interval.end),
-        sized_at_start=_size(fruitlet, interval.start) is not None,
-        doubts=doubts,
+        present_at_end=_was_present(fruitlet, interval.end),
+        sized_at_start=_get_size(fruitlet, interval.start) is not None,
+        flags=flags,
     )
 
 
-def _doubts(
+def _find_flags(
     fruitlet: FruitletRecord, growth: Growth | None, interval: _Interval
-) -> Iterator[Doubt]:
+) -> Iterator[GrowthFlag]:
     ended = interval.end.sighting(fruitlet)
     if growth is None or ended is None:
         return
-    if is_doubtful(ended[1]):
-        yield Doubt.MATCH
-    if doubt := growth_doubt(growth, NOISE[interval.block.source]):
-        yield doubt
+    if is_uncertain_match(ended[1]):
+        yield GrowthFlag.MATCH
+    if flag := flag_growth(growth, NOISE[interval.block.source]):
+        yield flag
 
 
 def _is_outlier(fruitlet: FruitletRecord, interval: _Interval) -> bool:
@@ -141,36 +150,36 @@ def _is_outlier(fruitlet: FruitletRecord, interval: _Interval) -> bool:
     odd = [key in outliers for outliers in interval.outliers]
     if not any(odd):  # The usual case.
         return False
-    sized = (_size(fruitlet, visit) is not None for visit in interval.visits)
+    sized = (_get_size(fruitlet, visit) is not None for visit in interval.visits)
     return odd[-1] or odd[[*sized].index(True)]
 
 
-def growth_of_sure(followed: Sequence[FollowedFruitlet]) -> list[Growth]:
+def select_reference_growth(fruitlets: Sequence[FruitletInterval]) -> list[Growth]:
     """Return the growth of the fruitlets that are eligible for the reference rate.
 
     Uncertain matches are excluded unless all matches are uncertain.
     """
-    known = [(each.growth, each.doubts) for each in followed if each.growth is not None]
-    sure = [growth for growth, doubts in known if may_be_reference(doubts)]
-    return sure or [growth for growth, _ in known]
+    known = [(each.growth, each.flags) for each in fruitlets if each.growth is not None]
+    eligible = [growth for growth, flags in known if is_reference_eligible(flags)]
+    return eligible or [growth for growth, _ in known]
 
 
-def _size(fruitlet: FruitletRecord, visit: BlockVisit) -> float | None:
+def _get_size(fruitlet: FruitletRecord, visit: BlockVisit) -> float | None:
     found = visit.sighting(fruitlet)
     return None if found is None else found[1].diameter_mm
 
 
-def _hung(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
-    return hangs(visit.sighting(fruitlet))
+def _was_present(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
+    return is_present(visit.sighting(fruitlet))
 
 
-def _sized_by(fruitlet: FruitletRecord, day: date) -> bool:
+def _was_sized_by(fruitlet: FruitletRecord, day: date) -> bool:
     return any(
         seen.presence is Presence.SIZED for on, seen in fruitlet.sightings.items() if on <= day
     )
 
 
-def _missed(block: BlockRecord, visit: BlockVisit) -> frozenset[int]:
+def _find_missed_clusters(block: BlockRecord, visit: BlockVisit) -> frozenset[int]:
     """Return the clusters that were not visited although they may still have had fruit.
 
     Only their earlier losses are known, which would bias the sample.
@@ -178,15 +187,15 @@ def _missed(block: BlockRecord, visit: BlockVisit) -> frozenset[int]:
     return frozenset(
         each.tag_id
         for each in block.fruitlets
-        if each.tag_id not in visit.clusters and not _fell_by(each, visit.days[-1])
+        if each.tag_id not in visit.clusters and not _has_fallen_by(each, visit.days[-1])
     )
 
 
-def _fell_by(fruitlet: FruitletRecord, day: date) -> bool:
-    return _last_certain(fruitlet, day) is Presence.FALLEN
+def _has_fallen_by(fruitlet: FruitletRecord, day: date) -> bool:
+    return _last_known_presence(fruitlet, day) is Presence.FALLEN
 
 
-def _last_certain(fruitlet: FruitletRecord, day: date) -> Presence | None:
+def _last_known_presence(fruitlet: FruitletRecord, day: date) -> Presence | None:
     """Return the last known presence up to a day, ignoring NOT_SEEN."""
     certain = [
         (on, seen.presence)
@@ -196,22 +205,22 @@ def _last_certain(fruitlet: FruitletRecord, day: date) -> Presence | None:
     return max(certain)[1] if certain else None
 
 
-def _outliers(block: BlockRecord, visit: BlockVisit) -> frozenset[Key]:
+def _find_visit_outliers(block: BlockRecord, visit: BlockVisit) -> frozenset[Key]:
     """Return the fruitlets with outlying camera sizes. Caliper sizes are trusted."""
     if block.source is not SizeSource.CAMERA:
         return frozenset()
     sizes = {
         (each.tag_id, each.fruitlet): size
         for each in block.fruitlets
-        if (size := _size(each, visit)) is not None
+        if (size := _get_size(each, visit)) is not None
     }
-    return outliers(sizes)
+    return find_outliers(sizes)
 
 
-def outliers(sizes_mm: Mapping[AnyKey, float]) -> frozenset[AnyKey]:
+def find_outliers(sizes_mm: Mapping[AnyKey, float]) -> frozenset[AnyKey]:
     """Return the keys of sizes at least `OUTLIER_Z` standard deviations from the mean."""
     if not sizes_mm:
         return frozenset()
     values = np.array(list(sizes_mm.values()))
-    middle, far = values.mean(), OUTLIER_Z * values.std()
-    return frozenset(key for key, mm in sizes_mm.items() if far > 0.0 and abs(mm - middle) >= far)
+    mean, limit = values.mean(), OUTLIER_Z * values.std()
+    return frozenset(key for key, mm in sizes_mm.items() if limit > 0.0 and abs(mm - mean) >= limit)

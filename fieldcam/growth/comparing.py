@@ -22,61 +22,61 @@ import numpy as np
 
 from fieldcam.growth.association.geometry import match_by_geometry
 from fieldcam.growth.association.paper import match_by_paper
-from fieldcam.growth.association.points import F64, Points, points_of
+from fieldcam.growth.association.points import F64, ClusterPoints, extract_points
 from fieldcam.growth.association.size_order import match_by_size_order
 from fieldcam.growth.places import Association, ClusterVisit, View
-from fieldcam.values import MatchWord, Place
+from fieldcam.values import FruitletRef, MatchAnnotation
 
-VISITS_APART = 2
+MAX_VISITS_APART = 2
 """Captures are compared only if they are at most this many visits apart."""
-STRONGEST = 6.0
+MAX_LOG_ODDS = 6.0
 """The cap on the log odds from any one pair of captures."""
-SAID = 100.0
+MANUAL_LOG_ODDS = 100.0
 """The log odds of a manual match."""
 ByPair = Mapping[tuple[int, int], F64]
 """An (N_i, N_j) matrix over the sightings of each pair of capture indices i < j."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Picture:
+class PreparedView:
     """One capture of a cluster, prepared for matching."""
 
     visit: int
     """The index of its visit."""
     day: date
     view: View
-    points: Points
+    points: ClusterPoints
 
 
-def pictures_of(visits: Sequence[ClusterVisit]) -> list[Picture]:
+def prepare_views(visits: Sequence[ClusterVisit]) -> list[PreparedView]:
     """Return all captures in visit order."""
     return [
-        Picture(k, visit.day, view, points_of(view))
+        PreparedView(k, visit.day, view, extract_points(view))
         for k, visit in enumerate(visits)
         for view in visit.views
     ]
 
 
-def compare(pictures: Sequence[Picture], method: Association) -> ByPair:
+def compare_views(captures: Sequence[PreparedView], method: Association) -> ByPair:
     """Return the confidence, from 0 to 1, that each pair of sightings is one fruitlet."""
-    pairs = _near_pairs(pictures) if method is Association.GEOMETRY else _chain(pictures)
-    return {(i, j): _certainty(pictures[i], pictures[j], method) for i, j in pairs}
+    pairs = _nearby_pairs(captures) if method is Association.GEOMETRY else _chained_pairs(captures)
+    return {(i, j): _match_views(captures[i], captures[j], method) for i, j in pairs}
 
 
-def log_odds(
-    pictures: Sequence[Picture], certainties: ByPair, words: Sequence[MatchWord]
+def compute_log_odds(
+    captures: Sequence[PreparedView], certainties: ByPair, annotations: Sequence[MatchAnnotation]
 ) -> ByPair:
     """Convert confidences to log odds, overridden by the operator's manual matches."""
-    odds = {pair: _bounded(certainty) for pair, certainty in certainties.items()}
-    where = {
-        seen.place: (k, n) for k, p in enumerate(pictures) for n, seen in enumerate(p.points.seen)
+    odds = {pair: _to_bounded_log_odds(certainty) for pair, certainty in certainties.items()}
+    locations = {
+        seen.ref: (k, n) for k, p in enumerate(captures) for n, seen in enumerate(p.points.seen)
     }
-    for word in words:
-        _say(odds, pictures, where, word)
+    for annotation in annotations:
+        _apply_annotation(odds, captures, locations, annotation)
     return odds
 
 
-def _certainty(first: Picture, second: Picture, method: Association) -> F64:
+def _match_views(first: PreparedView, second: PreparedView, method: Association) -> F64:
     match method:
         case Association.GEOMETRY:
             days = float((second.day - first.day).days)
@@ -87,52 +87,52 @@ def _certainty(first: Picture, second: Picture, method: Association) -> F64:
             return match_by_size_order(first.points, second.points)
 
 
-def _near_pairs(pictures: Sequence[Picture]) -> Iterator[tuple[int, int]]:
-    for i, j in combinations(range(len(pictures)), 2):
-        if pictures[j].visit - pictures[i].visit <= VISITS_APART:
+def _nearby_pairs(captures: Sequence[PreparedView]) -> Iterator[tuple[int, int]]:
+    for i, j in combinations(range(len(captures)), 2):
+        if captures[j].visit - captures[i].visit <= MAX_VISITS_APART:
             yield i, j
 
 
-def _chain(pictures: Sequence[Picture]) -> Iterator[tuple[int, int]]:
+def _chained_pairs(captures: Sequence[PreparedView]) -> Iterator[tuple[int, int]]:
     """Pair each visit's captures with its fullest one, then chain those, as in the paper."""
     fullest: dict[int, int] = {}
-    for k, picture in enumerate(pictures):
-        best = fullest.setdefault(picture.visit, k)
-        if len(picture.points.seen) > len(pictures[best].points.seen):
-            fullest[picture.visit] = k
-    for k, picture in enumerate(pictures):
-        if k != fullest[picture.visit]:
-            yield min(k, fullest[picture.visit]), max(k, fullest[picture.visit])
+    for k, capture in enumerate(captures):
+        best = fullest.setdefault(capture.visit, k)
+        if len(capture.points.seen) > len(captures[best].points.seen):
+            fullest[capture.visit] = k
+    for k, capture in enumerate(captures):
+        if k != fullest[capture.visit]:
+            yield min(k, fullest[capture.visit]), max(k, fullest[capture.visit])
     order = list(fullest.values())
     yield from pairwise(order)
 
 
-def _bounded(certainty: F64) -> F64:
+def _to_bounded_log_odds(certainty: F64) -> F64:
     with np.errstate(divide="ignore"):
         odds = np.log(certainty) - np.log1p(-certainty.clip(max=1.0))
-    return np.asarray(odds.clip(-STRONGEST, STRONGEST))
+    return np.asarray(odds.clip(-MAX_LOG_ODDS, MAX_LOG_ODDS))
 
 
-def _say(
+def _apply_annotation(
     odds: dict[tuple[int, int], F64],
-    pictures: Sequence[Picture],
-    where: Mapping[Place, tuple[int, int]],
-    word: MatchWord,
+    captures: Sequence[PreparedView],
+    locations: Mapping[FruitletRef, tuple[int, int]],
+    annotation: MatchAnnotation,
 ) -> None:
     """Apply a manual match, unless its capture is no longer being compared."""
-    if word.one not in where:
+    if annotation.one not in locations:
         return
-    picture, row = where[word.one]
-    if word.other is None:
-        others = [k for k, p in enumerate(pictures) if p.view.id == word.not_in]
+    capture, row = locations[annotation.one]
+    if annotation.other is None:
+        others = [k for k, p in enumerate(captures) if p.view.id == annotation.not_in]
     else:
-        others = [where[word.other][0]] if word.other in where else []
+        others = [locations[annotation.other][0]] if annotation.other in locations else []
     for other in others:
-        pair = min(picture, other), max(picture, other)
-        sizes = tuple(len(pictures[k].points.seen) for k in pair)
-        said = odds.setdefault(pair, np.zeros(sizes))
-        turned = said if pair[0] == picture else said.T
-        turned[row] = -SAID
-        if word.other is not None:
-            turned[:, where[word.other][1]] = -SAID
-            turned[row, where[word.other][1]] = SAID
+        pair = min(capture, other), max(capture, other)
+        sizes = tuple(len(captures[k].points.seen) for k in pair)
+        matrix = odds.setdefault(pair, np.zeros(sizes))
+        oriented = matrix if pair[0] == capture else matrix.T
+        oriented[row] = -MANUAL_LOG_ODDS
+        if annotation.other is not None:
+            oriented[:, locations[annotation.other][1]] = -MANUAL_LOG_ODDS
+            oriented[row, locations[annotation.other][1]] = MANUAL_LOG_ODDS

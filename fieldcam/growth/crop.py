@@ -9,7 +9,7 @@ from typing import Self
 from fieldcam.growth.by_sizes.forecast import SizeForecast
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.resampling import Interval, interval90, widen_to_one_cluster
-from fieldcam.growth.warnings.warning import Warning
+from fieldcam.growth.warnings.warning import ForecastWarning
 from fieldcam.values import Setting
 
 FRUITLETS_PER_BLOOM_CLUSTER = 5
@@ -30,13 +30,13 @@ class CropPlan:
     trunk_cm2: float | None = None
     """Trunk cross-sectional area (TCSA)."""
     price_per_fruit: float | None = None
-    doubts: tuple[Warning, ...] = ()
+    warnings: tuple[ForecastWarning, ...] = ()
     """Warnings about unusual trees that went into the averages."""
     typical: "CropPlan | None" = None
     """The same plan with each unusual value replaced by the median; None if there is none."""
 
     @classmethod
-    def of(
+    def from_trees(
         cls, trees: Sequence[TreeSettings], wanted: TreeSettings, peers: Sequence[TreeSettings] = ()
     ) -> Self | None:
         """Average some trees into a plan, or return None if none has a bloom count.
@@ -50,8 +50,8 @@ class CropPlan:
         typical = [_with_typical_values(tree, peers or trees) for tree in trees]
         if plan is None or typical == list(trees):
             return plan
-        doubts = tuple(odd_trees(peers or trees))
-        return replace(plan, doubts=doubts, typical=cls._average(typical, wanted))
+        warnings = tuple(warn_unusual_trees(peers or trees))
+        return replace(plan, warnings=warnings, typical=cls._average(typical, wanted))
 
     @classmethod
     def _average(cls, trees: Sequence[TreeSettings], wanted: TreeSettings) -> Self | None:
@@ -67,22 +67,24 @@ class CropPlan:
         return cls(mean(bloom), target, area, wanted.get(Setting.PRICE_PER_FRUIT))
 
 
-def odd_trees(trees: Sequence[TreeSettings]) -> Iterator[Warning]:
+def warn_unusual_trees(trees: Sequence[TreeSettings]) -> Iterator[ForecastWarning]:
     """Yield a warning for each trunk girth or bloom count that is far from the other trees'."""
-    for girth_mm, usual in _unusual(trees, Setting.TRUNK_GIRTH_MM).items():
-        told = f"One trunk girth is {girth_mm / 10:.1f} cm, but the median is {usual / 10:.1f} cm"
-        yield Warning("odd_trunk", f"{told}. Is that right?")
-    if bloom := _unusual(trees, Setting.BLOOM_CLUSTERS_PER_TREE):
+    for girth_mm, usual in _find_unusual(trees, Setting.TRUNK_GIRTH_MM).items():
+        message = (
+            f"One trunk girth is {girth_mm / 10:.1f} cm, but the median is {usual / 10:.1f} cm"
+        )
+        yield ForecastWarning("odd_trunk", f"{message}. Is that right?")
+    if bloom := _find_unusual(trees, Setting.BLOOM_CLUSTERS_PER_TREE):
         count, usual = max(bloom.items())
-        told = f"One tree has {count:g} flower clusters, but the median is {usual:g}"
-        yield Warning("odd_bloom", f"{told}. Is that right?")
+        message = f"One tree has {count:g} flower clusters, but the median is {usual:g}"
+        yield ForecastWarning("odd_bloom", f"{message}. Is that right?")
 
 
 def _values(trees: Sequence[TreeSettings], setting: Setting) -> list[float]:
     return [tree[setting] for tree in trees if setting in tree]
 
 
-def _unusual(trees: Sequence[TreeSettings], setting: Setting) -> dict[float, float]:
+def _find_unusual(trees: Sequence[TreeSettings], setting: Setting) -> dict[float, float]:
     """Map each unusual value of a setting to the median."""
     values = sorted(filter(None, _values(trees, setting)))
     if not values:
@@ -95,7 +97,7 @@ def _unusual(trees: Sequence[TreeSettings], setting: Setting) -> dict[float, flo
 
 def _with_typical_values(tree: TreeSettings, peers: Sequence[TreeSettings]) -> TreeSettings:
     return dict(tree) | {
-        setting: _unusual(peers, setting).get(tree[setting], tree[setting])
+        setting: _find_unusual(peers, setting).get(tree[setting], tree[setting])
         for setting in (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM)
         if setting in tree
     }
@@ -132,36 +134,39 @@ class CropForecast:
         return replace(self.scaled(plan.bloom_clusters / self.plan.bloom_clusters), plan=plan)
 
 
-def crop_by_sizes(found: SizeForecast, plan: CropPlan) -> CropForecast | None:
+def compute_untagged_crop(forecast: SizeForecast, plan: CropPlan) -> CropForecast | None:
     """Compute the crop load of an untagged block, or return None while the set is undecided."""
-    if found.undecided:
+    if forecast.undecided:
         return None
-    fruit = plan.bloom_clusters * found.persist_per_cluster
+    fruit = plan.bloom_clusters * forecast.persist_per_cluster
     return CropForecast(
         plan,
         fruit=fruit,
-        interval90_fruit=interval90(plan.bloom_clusters * found.resampled_per_cluster, fruit),
-        fruit_by_potential=plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * found.set_pct / 100,
+        interval90_fruit=interval90(plan.bloom_clusters * forecast.resampled_per_cluster, fruit),
+        fruit_by_potential=plan.bloom_clusters
+        * FRUITLETS_PER_BLOOM_CLUSTER
+        * forecast.set_pct
+        / 100,
     )
 
 
-def crop_forecast(found: Forecast, plan: CropPlan) -> CropForecast | None:
+def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | None:
     """Compute the crop load of a tagged block, or return None if its fruit set is unknown.
 
     The crop load is the bloom count times the persisting fruitlets per tagged cluster, which needs
     no assumption about fruitlets per cluster. Clusters that lost all their fruit count. Fruitlets
     that could not be judged are assumed to persist as often as the others.
     """
-    if found.set_pct is None:
+    if forecast.set_pct is None:
         return None
-    clusters = len({each.fruitlet.tag_id for each in found.fruitlets})
-    fraction = found.set_pct / 100.0
-    fruit = plan.bloom_clusters * fraction * len(found.fruitlets) / clusters
+    clusters = len({each.fruitlet.tag_id for each in forecast.fruitlets})
+    fraction = forecast.set_pct / 100.0
+    fruit = plan.bloom_clusters * fraction * len(forecast.fruitlets) / clusters
     interval = None
-    if found.judged_clusters > 1:
-        resampled = interval90(plan.bloom_clusters * found.resampled.persist_per_cluster, fruit)
-        full_set = plan.bloom_clusters * len(found.fruitlets) / clusters
-        interval = widen_to_one_cluster(resampled, fruit, full_set, found.judged_clusters)
+    if forecast.judged_clusters > 1:
+        resampled = interval90(plan.bloom_clusters * forecast.resampled.persist_per_cluster, fruit)
+        full_set = plan.bloom_clusters * len(forecast.fruitlets) / clusters
+        interval = widen_to_one_cluster(resampled, fruit, full_set, forecast.judged_clusters)
     return CropForecast(
         plan, fruit, interval, plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * fraction
     )

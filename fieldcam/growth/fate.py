@@ -11,121 +11,125 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.growth.association.alignment import Whereabouts
-from fieldcam.growth.association.points import F64, Points
+from fieldcam.growth.association.alignment import PredictedPosition
+from fieldcam.growth.association.points import F64, ClusterPoints
 from fieldcam.growth.places import View
 from fieldcam.values import DisparityWindow, Floats
 
-TRIED_PLACES = 64
+POSITION_SAMPLES = 64
 SLACK_MM = 3.0
 """The depth tolerance for a surface to count as the fruitlet's own."""
 TOUCHING = 0.8
 """The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
-FOUND = (0.995, 0.8)
+DETECTION_RATES = (0.995, 0.8)
 """The detection rates of a present fruitlet if none, or at least half, of its likely positions are
 occluded.
 
 The second is high because the position is known only to about one radius. Both were measured on
 separate blocks (docs/growth-quality.md).
 """
-COVERED_FROM = 0.5
+FULL_OCCLUSION_FRACTION = 0.5
 NEAR_SD = 3.0
 """A new fruitlet within this many standard deviations of the position may be the missing one."""
 FAINT_NEAR_SD = 2.0
 """The same limit for faint detections, which are more common."""
 FALL_PER_VISIT = 0.1
 """The prior probability that a fruitlet falls between two visits."""
-FALLEN_FROM = 0.6
+MIN_FALLEN_PROBABILITY = 0.6
 """The probability at which a fruitlet counts as fallen rather than not seen."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class LookedAt:
+class Inspection:
     """A capture that lacks a fruitlet, and the fruitlet's predicted position in it."""
 
     view: View
-    points: Points
-    place: Whereabouts
+    points: ClusterPoints
+    position: PredictedPosition
     diameter_mm: float
     newcomers_mm: F64
     """The (M, 3) centers of the capture's fruitlets that match no earlier fruitlet."""
 
 
-def chance_found(looked: LookedAt) -> float:
+def estimate_detection_rate(inspection: Inspection) -> float:
     """Return the probability that the capture would show the fruitlet if it were present."""
-    if looked.view.reading.window is None:
+    if inspection.view.result.window is None:
         return 0.0
-    covered = _covered_share(looked, looked.view.reading.window)
-    past, before = FOUND
-    return past + (before - past) * min(covered / COVERED_FROM, 1)
+    occluded = _occluded_fraction(inspection, inspection.view.result.window)
+    past, before = DETECTION_RATES
+    return past + (before - past) * min(occluded / FULL_OCCLUSION_FRACTION, 1)
 
 
-def may_be_there(looked: LookedAt) -> bool:
+def has_candidate(inspection: Inspection) -> bool:
     """Return whether an unmatched, depthless or faint detection could be the fruitlet."""
-    reach_mm = NEAR_SD * looked.place.sd_mm
-    gaps = np.linalg.norm(looked.newcomers_mm - looked.place.center_mm, axis=1)
+    reach_mm = NEAR_SD * inspection.position.sd_mm
+    gaps = np.linalg.norm(inspection.newcomers_mm - inspection.position.center_mm, axis=1)
     if (gaps < reach_mm).any():
         return True
-    reading = looked.view.reading
-    flat = [f.center_px for f in reading.fruitlets if f.range_mm is None]
-    faint_reach_mm = FAINT_NEAR_SD * looked.place.sd_mm
-    return _is_near(looked, flat, reach_mm) or _is_near(looked, reading.faint_px, faint_reach_mm)
+    result = inspection.view.result
+    flat = [f.center_px for f in result.fruitlets if f.range_mm is None]
+    faint_reach_mm = FAINT_NEAR_SD * inspection.position.sd_mm
+    return _is_near(inspection, flat, reach_mm) or _is_near(
+        inspection, result.faint_px, faint_reach_mm
+    )
 
 
-def _is_near(looked: LookedAt, points_px: Sequence[tuple[float, float]], reach_mm: float) -> bool:
+def _is_near(
+    inspection: Inspection, points_px: Sequence[tuple[float, float]], reach_mm: float
+) -> bool:
     """Return whether any image point is near the predicted position."""
-    calibration, center_mm = looked.view.reading.calibration, looked.place.center_mm
-    column, row = calibration.places_px(center_mm)
+    calibration, center_mm = inspection.view.result.calibration, inspection.position.center_mm
+    column, row = calibration.project(center_mm)
     gaps = (np.hypot(u - column, v - row) for u, v in points_px)
     reach_px = reach_mm * calibration.px_per_mm(float(center_mm[2]))
     return any(gap < reach_px for gap in gaps)
 
 
-def _covered_share(looked: LookedAt, window: DisparityWindow) -> float:
+def _occluded_fraction(inspection: Inspection, window: DisparityWindow) -> float:
     """Return the fraction of the fruitlet's likely front surface that is not clear space.
 
     There the fruitlet could be occluded, or visible but undetected. Pixels without a disparity
     count as distant background.
     """
-    calibration = looked.view.reading.calibration
+    calibration = inspection.view.result.calibration
     rng = np.random.default_rng(0)
-    offsets = rng.normal(size=(TRIED_PLACES, 3)) * looked.place.sd_mm
-    centers = looked.place.center_mm + offsets
-    free = centers[_is_free(centers, looked)]
-    free = free[free[:, 2] > looked.diameter_mm]
+    offsets = rng.normal(size=(POSITION_SAMPLES, 3)) * inspection.position.sd_mm
+    centers = inspection.position.center_mm + offsets
+    free = centers[_is_free(centers, inspection)]
+    free = free[free[:, 2] > inspection.diameter_mm]
     if not len(free):
         return 1.0
     fronts = np.repeat(free[:, None], len(_DISK), axis=1)
-    fronts[..., :2] += _DISK * looked.diameter_mm / 2
-    seen = _sampled(window, calibration.places_px(fronts))
+    fronts[..., :2] += _DISK * inspection.diameter_mm / 2
+    seen = _sample_disparity(window, calibration.project(fronts))
     return float(np.mean(seen > calibration.disparity_px(fronts[..., 2] + SLACK_MM)))
 
 
-def chance_fallen(found_if_hanging: Sequence[float]) -> list[float]:
+def compute_fall_probabilities(detection_rates: Sequence[float]) -> list[float]:
     """Return the probability of having fallen by each of consecutive missed visits.
 
     `detection_rates` holds each visit's probability of detecting the fruitlet if present.
     """
-    missed = 1 - np.asarray(found_if_hanging, np.float64)
+    missed = 1 - np.asarray(detection_rates, np.float64)
     hanging = np.concatenate([[1.0], np.cumprod(missed * (1 - FALL_PER_VISIT))])
     falls = hanging[:-1] * FALL_PER_VISIT
     return [float(x) for x in np.cumsum(falls) / (falls.sum() + hanging[-1])]
 
 
-def _is_free(centers_mm: F64, looked: LookedAt) -> F64:
+def _is_free(centers_mm: F64, inspection: Inspection) -> F64:
     """Return whether each of (K, 3) positions is clear of the detected fruitlets."""
-    points = looked.points
+    points = inspection.points
     if not points.seen:
         return np.ones(len(centers_mm), np.bool_)
-    radii = np.nan_to_num(points.diameters_mm, nan=looked.diameter_mm) / 2
+    radii = np.nan_to_num(points.diameters_mm, nan=inspection.diameter_mm) / 2
     gaps = np.linalg.norm(centers_mm[:, None] - points.centers_mm[None], axis=2)
-    return np.asarray((gaps > TOUCHING * (radii + looked.diameter_mm / 2)).all(axis=1))
+    return np.asarray((gaps > TOUCHING * (radii + inspection.diameter_mm / 2)).all(axis=1))
 
 
-def _sampled(window: DisparityWindow, places_px: Floats) -> F64:
+def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
     """Sample (...) disparities at (..., 2) pixels, with infinity outside the window."""
     region = window.region
-    column, row = np.moveaxis(np.rint(places_px).astype(int) - (region.x0, region.y0), -1, 0)
+    column, row = np.moveaxis(np.rint(positions_px).astype(int) - (region.x0, region.y0), -1, 0)
     inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
     found = window.disparity_px[row.clip(0, region.height - 1), column.clip(0, region.width - 1)]
     return np.where(inside, found, np.inf)

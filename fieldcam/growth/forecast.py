@@ -13,20 +13,24 @@ from statistics import mean, median
 
 import numpy as np
 
-from fieldcam.errors import BadInput
-from fieldcam.growth.between_visits import FollowedFruitlet, follow, growth_of_sure
+from fieldcam.errors import InputError
+from fieldcam.growth.between_visits import (
+    FruitletInterval,
+    select_reference_growth,
+    summarize_interval,
+)
 from fieldcam.growth.grown import Growth
 from fieldcam.growth.noise import NOISE
-from fieldcam.growth.reference import FASTEST, Reference, mean_of_fastest
+from fieldcam.growth.reference import REFERENCE_COUNT, Reference, mean_of_fastest
 from fieldcam.growth.resampling import (
+    Bootstrap,
     Interval,
-    Resampled,
     interval90,
     resample,
     widen_to_one_cluster,
 )
-from fieldcam.growth.visits import BlockVisit, intervals, visit_on, visits_of
-from fieldcam.growth.warnings.doubts import MAX_MM_PER_DAY, Doubt
+from fieldcam.growth.visits import BlockVisit, find_visit, group_visits, iter_intervals
+from fieldcam.growth.warnings.doubts import MAX_MM_PER_DAY, GrowthFlag
 from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
 
 
@@ -67,7 +71,7 @@ class FruitletForecast:
     growth: Growth | None
     """None unless it has two usable sizes."""
     state: FruitletState
-    doubts: tuple[Doubt, ...] = ()
+    flags: tuple[GrowthFlag, ...] = ()
 
     @property
     def rate_mm_per_day(self) -> float | None:
@@ -120,7 +124,7 @@ class Forecast:
     reference: Reference
     counts: Counts
     fruitlets: tuple[FruitletForecast, ...]
-    resampled: Resampled
+    resampled: Bootstrap
 
     @property
     def set_pct(self) -> float | None:
@@ -175,46 +179,48 @@ class Forecast:
         return count_judged_clusters(self.fruitlets)
 
 
-def forecast(block: BlockRecord, start: date, end: date) -> Forecast:
+def compute_forecast(block: BlockRecord, start: date, end: date) -> Forecast:
     """Compute the forecast from two visits, each identified by one of its days.
 
     Raises:
         InputError: If the visits do not exist or no fruitlet has a growth rate between them.
     """
-    before, after = visit_on(block, start), visit_on(block, end)
+    before, after = find_visit(block, start), find_visit(block, end)
     if before.first >= after.first:
-        raise BadInput(f"The visit on {after.first} is not later than the visit on {before.first}.")
-    followed = follow(block, before, after)
-    if not _any_grew(followed):
-        raise BadInput(_why_none(block, followed, before, after))
-    return _forecast(block, before, after, followed)
+        raise InputError(
+            f"The visit on {after.first} is not later than the visit on {before.first}."
+        )
+    summary = summarize_interval(block, before, after)
+    if not _has_growth(summary):
+        raise InputError(_explain_no_growth(block, summary, before, after))
+    return _build_forecast(block, before, after, summary)
 
 
-def trend(block: BlockRecord) -> tuple[Forecast, ...]:
+def compute_trend(block: BlockRecord) -> tuple[Forecast, ...]:
     """Compute a forecast for each visit that allows one, against its best earlier visit."""
-    found = []
-    for start, end in intervals(visits_of(block)):
-        followed = follow(block, start, end)
-        if _any_grew(followed):
-            found.append(_forecast(block, start, end, followed))
-    return tuple(each for each in found if each.set_pct is not None)
+    forecasts = []
+    for start, end in iter_intervals(group_visits(block)):
+        summary = summarize_interval(block, start, end)
+        if _has_growth(summary):
+            forecasts.append(_build_forecast(block, start, end, summary))
+    return tuple(each for each in forecasts if each.set_pct is not None)
 
 
-def _any_grew(followed: Sequence[FollowedFruitlet]) -> bool:
-    return any(each.growth is not None for each in followed)
+def _has_growth(summary: Sequence[FruitletInterval]) -> bool:
+    return any(each.growth is not None for each in summary)
 
 
-def _forecast(
-    block: BlockRecord, before: BlockVisit, after: BlockVisit, followed: Sequence[FollowedFruitlet]
+def _build_forecast(
+    block: BlockRecord, before: BlockVisit, after: BlockVisit, summary: Sequence[FruitletInterval]
 ) -> Forecast:
-    growth = [each.growth for each in followed if each.growth is not None]
-    resampled = resample(followed, NOISE[block.source])
-    rates = np.array([each.rate_mm_per_day for each in growth_of_sure(followed)])
-    reference = _reference(block.source, rates, resampled)
-    fruitlets = tuple(_judged(each, reference.cutoff_mm_per_day) for each in followed)
+    growth = [each.growth for each in summary if each.growth is not None]
+    resampled = resample(summary, NOISE[block.source])
+    rates = np.array([each.rate_mm_per_day for each in select_reference_growth(summary)])
+    reference = _build_reference(block.source, rates, resampled)
+    fruitlets = tuple(_predict_fruitlet(each, reference.cutoff_mm_per_day) for each in summary)
     sampled = {each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED}
-    in_sample = [each for each in followed if each.fruitlet.tag_id in sampled]
-    if len(in_sample) < (1 - MAX_IMPUTED_CLUSTERS) * len(followed) and _any_grew(in_sample):
+    in_sample = [each for each in summary if each.fruitlet.tag_id in sampled]
+    if len(in_sample) < (1 - MAX_IMPUTED_CLUSTERS) * len(summary) and _has_growth(in_sample):
         resampled = resample(in_sample, NOISE[block.source])
     return Forecast(
         block,
@@ -222,7 +228,7 @@ def _forecast(
         after,
         days=median(each.days for each in growth),
         reference=reference,
-        counts=counts_of(fruitlets),
+        counts=count_states(fruitlets),
         fruitlets=fruitlets,
         resampled=resampled,
     )
@@ -233,7 +239,7 @@ def count_judged_clusters(fruitlets: Sequence[FruitletForecast]) -> int:
     return len({each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED})
 
 
-def counts_of(fruitlets: Sequence[FruitletForecast]) -> Counts:
+def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     """Count fruitlets by state, excluding new and ignored ones."""
     states = Counter(each.state for each in fruitlets)
     fallen, not_seen = states[FruitletState.FALLEN], states[FruitletState.NOT_SEEN]
@@ -242,49 +248,49 @@ def counts_of(fruitlets: Sequence[FruitletForecast]) -> Counts:
     return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
 
 
-def _reference(source: SizeSource, rates: np.ndarray, resampled: Resampled) -> Reference:
+def _build_reference(source: SizeSource, rates: np.ndarray, resampled: Bootstrap) -> Reference:
     """Build the reference, correcting for measurement error only for a camera.
 
     Growers' spreadsheets and the trials behind the 50% cutoff use uncorrected caliper sizes. With
     too few rates to select the fastest, there is no selection bias to correct.
     """
     measured, corrected = mean_of_fastest(rates), resampled.reference_mm_per_day
-    chosen = source is SizeSource.CAMERA and len(rates) >= FASTEST
+    chosen = source is SizeSource.CAMERA and len(rates) >= REFERENCE_COUNT
     used = corrected if chosen else measured
-    return Reference(min(FASTEST, len(rates)), used, measured, corrected)
+    return Reference(min(REFERENCE_COUNT, len(rates)), used, measured, corrected)
 
 
-def _judged(followed: FollowedFruitlet, cutoff_mm_per_day: float) -> FruitletForecast:
-    state = _state(followed, cutoff_mm_per_day)
-    return FruitletForecast(followed.fruitlet, followed.growth, state, followed.doubts)
+def _predict_fruitlet(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletForecast:
+    state = _classify(summary, cutoff_mm_per_day)
+    return FruitletForecast(summary.fruitlet, summary.growth, state, summary.flags)
 
 
-def _state(followed: FollowedFruitlet, cutoff_mm_per_day: float) -> FruitletState:
-    if followed.new:
+def _classify(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletState:
+    if summary.new:
         return FruitletState.NEW
-    if followed.ignored:
+    if summary.ignored:
         return FruitletState.IGNORED
-    if followed.fallen:
+    if summary.fallen:
         return FruitletState.FALLEN
-    if followed.growth is None:
+    if summary.growth is None:
         return FruitletState.NOT_SEEN
-    persists = followed.growth.rate_mm_per_day > cutoff_mm_per_day
+    persists = summary.growth.rate_mm_per_day > cutoff_mm_per_day
     return FruitletState.PERSIST if persists else FruitletState.ABSCISE
 
 
-def _why_none(
-    block: BlockRecord, followed: Sequence[FollowedFruitlet], start: BlockVisit, end: BlockVisit
+def _explain_no_growth(
+    block: BlockRecord, summary: Sequence[FruitletInterval], start: BlockVisit, end: BlockVisit
 ) -> str:
-    if any(Doubt.GROWTH in each.doubts for each in followed):
+    if any(GrowthFlag.GROWTH in each.flags for each in summary):
         return (
             f"All fruitlets of block {block.name} with sizes on both {start} and {end} grew"
             f" more than {MAX_MM_PER_DAY} mm/day. Check that the sizes are in mm and the"
             " dates are right."
         )
-    fallen = sum(each.fallen for each in followed)
+    fallen = sum(each.fallen for each in summary)
     all_fell = f"all {fallen} have dropped"
-    some = f"{fallen} of {len(followed)} have dropped, and the others were not seen or not sized"
+    some = f"{fallen} of {len(summary)} have dropped, and the others were not seen or not sized"
     return (
         f"No fruitlet of block {block.name} has sizes on both {start} and {end}:"
-        f" {all_fell if followed and fallen == len(followed) else some}."
+        f" {all_fell if summary and fallen == len(summary) else some}."
     )

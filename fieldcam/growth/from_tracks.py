@@ -18,21 +18,21 @@ class TrackedCluster:
     tracks: tuple[Track, ...]
 
 
-def tracked_cluster(
+def make_tracked_cluster(
     tag_id: int, visits: Sequence[ClusterVisit], tracks: Sequence[Track]
 ) -> TrackedCluster:
     """Build a tracked cluster, dropping the visits' results to save memory."""
     return TrackedCluster(tag_id, tuple(v.day for v in visits), tuple(tracks))
 
 
-def camera_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRecord:
+def build_block_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRecord:
     """Convert tracked clusters to growth model input, naming fruitlets 1, 2, ... in each."""
     fruitlets: list[FruitletRecord] = []
     visited: dict[date, set[int]] = {}
     for cluster in clusters:
         for day in cluster.days:
             visited.setdefault(day, set()).add(cluster.tag_id)
-        fruitlets += [_fruitlet(cluster.tag_id, track) for track in cluster.tracks]
+        fruitlets += [_track_to_record(cluster.tag_id, track) for track in cluster.tracks]
     return BlockRecord(
         name,
         SizeSource.CAMERA,
@@ -42,6 +42,6 @@ def camera_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRecord:
     )
 
 
-def _fruitlet(tag_id: int, track: Track) -> FruitletRecord:
+def _track_to_record(tag_id: int, track: Track) -> FruitletRecord:
     sightings = {day: visit.sighting for day, visit in track.visits.items()}
     return FruitletRecord(tag_id, str(track.number), sightings)

@@ -40,7 +40,7 @@ class Growth:
         return round((self.end_mm - self.start_mm) / self.days, _DIGITS)
 
 
-def growth_of(before: Measured | None, after: Measured | None) -> Growth | None:
+def compute_growth(before: Measured | None, after: Measured | None) -> Growth | None:
     """Return the growth between two sightings, or None if either has no size."""
     if before is None or after is None:
         return None
@@ -51,7 +51,7 @@ def growth_of(before: Measured | None, after: Measured | None) -> Growth | None:
     return Growth(one.diameter_mm, other.diameter_mm, (end - start).days, sd_mm)
 
 
-def ends_of(
+def find_endpoints(
     fruitlet: FruitletRecord, visits: Sequence[BlockVisit]
 ) -> tuple[Measured | None, Measured | None]:
     """Return a fruitlet's earliest sized sighting and its sighting on the last visit.
@@ -63,7 +63,7 @@ def ends_of(
     return next(sized, seen[0]), seen[-1]
 
 
-def hangs(seen: Measured | None) -> bool:
+def is_present(seen: Measured | None) -> bool:
     """Return whether a fruitlet was seen on the tree, with or without a size."""
     return seen is not None and seen[1].presence in (Presence.SIZED, Presence.SEEN)
 

@@ -10,42 +10,50 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
-from fieldcam.growth.association.alignment import whereabouts
+from fieldcam.growth.association.alignment import predict_positions
 from fieldcam.growth.association.points import F64
-from fieldcam.growth.association.poses import NONE
-from fieldcam.growth.comparing import Picture
-from fieldcam.growth.fate import FALLEN_FROM, LookedAt, chance_fallen, chance_found, may_be_there
+from fieldcam.growth.association.poses import UNMATCHED
+from fieldcam.growth.comparing import PreparedView
+from fieldcam.growth.fate import (
+    MIN_FALLEN_PROBABILITY,
+    Inspection,
+    compute_fall_probabilities,
+    estimate_detection_rate,
+    has_candidate,
+)
 from fieldcam.growth.places import ClusterVisit
 from fieldcam.values import Presence
 
-Shown = Mapping[int, int]
+PointIndices = Mapping[int, int]
 """One fruitlet's point index in each capture that shows it."""
-USUAL_DIAMETER_MM = 8.0
+DEFAULT_DIAMETER_MM = 8.0
 """The diameter assumed for a fruitlet that was never sized."""
-Chances = list[dict[int, float]]
+FallProbabilities = list[dict[int, float]]
 """For each fruitlet, the probability that it has fallen by each visit on which it is missing."""
 
 
-def chances_fallen(
-    visits: Sequence[ClusterVisit], pictures: Sequence[Picture], fruitlets: Sequence[Shown]
-) -> Chances:
+def estimate_fall_probabilities(
+    visits: Sequence[ClusterVisit],
+    captures: Sequence[PreparedView],
+    fruitlets: Sequence[PointIndices],
+) -> FallProbabilities:
     """Estimate fall probabilities from what the captures show at the predicted positions."""
-    return [_of_one(visits, pictures, fruitlets, shown) for shown in fruitlets]
+    return [_estimate_for_fruitlet(visits, captures, fruitlets, indices) for indices in fruitlets]
 
 
-def presences(
-    visits: Sequence[ClusterVisit], pictures: Sequence[Picture], fruitlets: Sequence[Shown],
-    chances: Chances,
+def classify_absences(
+    visits: Sequence[ClusterVisit], captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices],
+    chances: FallProbabilities,
 ) -> list[dict[int, Presence]]:  # fmt: skip
     """Classify each absence as FALLEN or NOT_SEEN. The operator's marks take precedence."""
     found: list[dict[int, Presence]] = [{} for _ in fruitlets]
-    last_seen = [max(pictures[k].visit for k in shown) for shown in fruitlets]
+    last_seen = [max(captures[k].visit for k in indices) for indices in fruitlets]
     for k, visit in enumerate(visits):
         missing = [n for n, chance in enumerate(chances) if k in chance]
         gone = [n for n in missing if found[n].get(k - 1) is Presence.FALLEN]
-        told = {n: _told_of(visit, pictures, fruitlets[n]) for n in missing}
-        open_ = sorted(set(missing) - set(gone), key=lambda n: (-told[n], -chances[n][k]))
-        fell = _told(visit, [chances[n][k] for n in open_])
+        marks = {n: _get_operator_mark(visit, captures, fruitlets[n]) for n in missing}
+        open_ = sorted(set(missing) - set(gone), key=lambda n: (-marks[n], -chances[n][k]))
+        fell = _decide_fallen(visit, [chances[n][k] for n in open_])
         for n in gone:
             found[n][k] = Presence.FALLEN
         for n, fallen in zip(open_, fell, strict=True):
@@ -54,84 +62,96 @@ def presences(
     return found
 
 
-def _told_of(visit: ClusterVisit, pictures: Sequence[Picture], shown: Shown) -> int:
+def _get_operator_mark(
+    visit: ClusterVisit, captures: Sequence[PreparedView], indices: PointIndices
+) -> int:
     """Return 1 if the operator marked this fruitlet as fallen, -1 if hidden, or else 0."""
-    places = {pictures[k].points.seen[n].place for k, n in shown.items()}
-    return bool(places & visit.said_fallen) - bool(places & visit.said_hidden)
+    refs = {captures[k].points.seen[n].ref for k, n in indices.items()}
+    return bool(refs & visit.marked_fallen) - bool(refs & visit.marked_hidden)
 
 
-def _told(visit: ClusterVisit, chances: Sequence[float]) -> list[bool]:
+def _decide_fallen(visit: ClusterVisit, chances: Sequence[float]) -> list[bool]:
     """Decide which missing fruitlets have fallen, given in order of decreasing likelihood."""
     surely = len(chances) - visit.hidden
     return [
-        k < surely and (k < visit.fallen or chance >= FALLEN_FROM)
+        k < surely and (k < visit.fallen or chance >= MIN_FALLEN_PROBABILITY)
         for k, chance in enumerate(chances)
     ]
 
 
-def _of_one(
-    visits: Sequence[ClusterVisit], pictures: Sequence[Picture], fruitlets: Sequence[Shown],
-    shown: Shown,
+def _estimate_for_fruitlet(
+    visits: Sequence[ClusterVisit], captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices],
+    indices: PointIndices,
 ) -> dict[int, float]:  # fmt: skip
-    seen_on = sorted({pictures[k].visit for k in shown})
+    seen_on = sorted({captures[k].visit for k in indices})
     after = range(seen_on[-1] + 1, len(visits))
     gaps = {k: 0.0 for k in range(seen_on[0], seen_on[-1]) if k not in seen_on}
     found: list[float] = []
     for visit in after:
-        looked = _looked_at(visit, pictures, fruitlets, shown)
-        clear = [each for each in looked if not may_be_there(each)]
-        if looked and not clear:
+        inspections = _inspect_visit(visit, captures, fruitlets, indices)
+        clear = [each for each in inspections if not has_candidate(each)]
+        if inspections and not clear:
             # If the fruitlet may be present now, its earlier absences are no evidence either.
             found = [0.0] * (len(found) + 1)
         else:
             # A visit's captures share the same occluding leaves, so use only the best view.
-            found.append(max(map(chance_found, clear), default=0.0))
-    return gaps | dict(zip(after, chance_fallen(found), strict=True))
+            found.append(max(map(estimate_detection_rate, clear), default=0.0))
+    return gaps | dict(zip(after, compute_fall_probabilities(found), strict=True))
 
 
-def _looked_at(
-    visit: int, pictures: Sequence[Picture], fruitlets: Sequence[Shown], shown: Shown
-) -> list[LookedAt]:
+def _inspect_visit(
+    visit: int,
+    captures: Sequence[PreparedView],
+    fruitlets: Sequence[PointIndices],
+    indices: PointIndices,
+) -> list[Inspection]:
     """Inspect the fruitlet's predicted position in each capture of a visit."""
-    others = [k for k, picture in enumerate(pictures) if picture.visit == visit]
-    return [_looked_at_from(k, pictures, fruitlets, shown) for k in others]
+    others = [k for k, capture in enumerate(captures) if capture.visit == visit]
+    return [_inspect_capture(k, captures, fruitlets, indices) for k in others]
 
 
-def _looked_at_from(
-    other: int, pictures: Sequence[Picture], fruitlets: Sequence[Shown], shown: Shown
-) -> LookedAt:
+def _inspect_capture(
+    other: int,
+    captures: Sequence[PreparedView],
+    fruitlets: Sequence[PointIndices],
+    indices: PointIndices,
+) -> Inspection:
     """Inspect one capture, predicting from the last visit's view that overlaps it most."""
-    last = max(pictures[k].visit for k in shown)
+    last = max(captures[k].visit for k in indices)
     partners = {
-        k: _partners(k, other, pictures, fruitlets) for k in shown if pictures[k].visit == last
+        k: _find_partners(k, other, captures, fruitlets)
+        for k in indices
+        if captures[k].visit == last
     }
-    best = max(partners, key=lambda k: int((partners[k] != NONE).sum()))
-    first, second = pictures[best], pictures[other]
+    best = max(partners, key=lambda k: int((partners[k] != UNMATCHED).sum()))
+    first, second = captures[best], captures[other]
     days = float((second.day - first.day).days)
-    place = whereabouts(first.points, second.points, partners[best], days, [shown[best]])[0]
-    size = first.points.seen[shown[best]].diameter_mm or USUAL_DIAMETER_MM
-    new = _newcomers(other, last, pictures, fruitlets)
-    return LookedAt(second.view, second.points, place, size, new)
+    position = predict_positions(
+        first.points, second.points, partners[best], days, [indices[best]]
+    )[0]
+    size = first.points.seen[indices[best]].diameter_mm or DEFAULT_DIAMETER_MM
+    new = _find_new_fruitlets(other, last, captures, fruitlets)
+    return Inspection(second.view, second.points, position, size, new)
 
 
-def _newcomers(
-    other: int, last: int, pictures: Sequence[Picture], fruitlets: Sequence[Shown]
+def _find_new_fruitlets(
+    other: int, last: int, captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices]
 ) -> F64:
     """Return the (M, 3) centers of a capture's fruitlets that first appear after `last`."""
-    own = pictures[other].points.centers_mm
+    own = captures[other].points.centers_mm
     new = [
-        shown[other]
-        for shown in fruitlets
-        if other in shown and min(pictures[k].visit for k in shown) > last
+        indices[other]
+        for indices in fruitlets
+        if other in indices and min(captures[k].visit for k in indices) > last
     ]
     return own[new]
 
 
-def _partners(
-    one: int, other: int, pictures: Sequence[Picture], fruitlets: Sequence[Shown]
+def _find_partners(
+    one: int, other: int, captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices]
 ) -> np.ndarray[tuple[int], np.dtype[np.intp]]:
-    found = np.full(len(pictures[one].points.seen), NONE, np.intp)
-    for shown in fruitlets:
-        if one in shown and other in shown:
-            found[shown[one]] = shown[other]
+    found = np.full(len(captures[one].points.seen), UNMATCHED, np.intp)
+    for indices in fruitlets:
+        if one in indices and other in indices:
+            found[indices[one]] = indices[other]
     return found

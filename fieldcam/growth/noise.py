@@ -18,7 +18,7 @@ USUAL_SD_MM, SD_SPREAD, WORST_SD_MM = 0.14, 0.5, 0.5
 """The log-normal distribution of the standard deviations that the camera reports, and their cap."""
 
 
-def stated_sds_mm(rng: np.random.Generator, count: int) -> Floats:
+def sample_reported_sds_mm(rng: np.random.Generator, count: int) -> Floats:
     """Draw (count,) standard deviations like those that the camera reports for its errors."""
     drawn = USUAL_SD_MM * np.exp(SD_SPREAD * rng.normal(size=count))
     return np.asarray(np.minimum(drawn, WORST_SD_MM))
@@ -28,26 +28,26 @@ def stated_sds_mm(rng: np.random.Generator, count: int) -> Floats:
 class SizingNoise:
     """A zero-mean Gaussian mixture model of sizing error that depends on the diameter."""
 
-    shares: tuple[float, ...]
+    weights: tuple[float, ...]
     """The mixture weights, which sum to 1."""
     limits_mm: tuple[float, ...]
     """The boundaries between size classes."""
     sds_mm: tuple[tuple[float, ...], ...]
     """The standard deviations by size class and mixture component."""
 
-    def of(self, diameters_mm: Floats) -> Floats:
+    def component_sds_mm(self, diameters_mm: Floats) -> Floats:
         """Return the (N, components) standard deviations in mm for N diameters."""
         return np.array(self.sds_mm)[np.digitize(diameters_mm, self.limits_mm)]
 
     def growth_sd_mm(self, start_mm: float, end_mm: float) -> float:
         """Return the overall standard deviation of the difference of two sizes."""
-        sds = self.of(np.array([start_mm, end_mm]))
-        return float(np.sqrt((sds**2 @ np.array(self.shares)).sum()))
+        sds = self.component_sds_mm(np.array([start_mm, end_mm]))
+        return float(np.sqrt((sds**2 @ np.array(self.weights)).sum()))
 
-    def drawn(self, rng: np.random.Generator, diameters_mm: Floats) -> Floats:
+    def sample(self, rng: np.random.Generator, diameters_mm: Floats) -> Floats:
         """Draw (N,) measurement errors in mm, one per diameter."""
-        parts = rng.choice(len(self.shares), diameters_mm.size, p=self.shares)
-        sds = self.of(diameters_mm)[np.arange(diameters_mm.size), parts]
+        components = rng.choice(len(self.weights), diameters_mm.size, p=self.weights)
+        sds = self.component_sds_mm(diameters_mm)[np.arange(diameters_mm.size), components]
         return np.asarray(rng.normal(0.0, sds))
 
 

@@ -9,14 +9,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
 
-from fieldcam.errors import BadInput
-from fieldcam.growth.by_sizes.outlook import SizeOutlook, outlook_of_tagged
+from fieldcam.errors import InputError
+from fieldcam.growth.by_sizes.outlook import UntaggedReport, compute_untagged_comparison
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
-from fieldcam.growth.forecast import Forecast, forecast, trend
-from fieldcam.growth.influence import ClusterInfluence, influences
+from fieldcam.growth.forecast import Forecast, compute_forecast, compute_trend
+from fieldcam.growth.influence import ClusterInfluence, compute_influences
 from fieldcam.growth.recommendation import Alternative, Cause, Obstacle, Recommendation, recommend
-from fieldcam.growth.size_order import in_size_order
+from fieldcam.growth.size_order import rank_by_size
 from fieldcam.growth.typos import (
     MAX_TYPO_FRACTION,
     SizeKey,
@@ -25,32 +25,32 @@ from fieldcam.growth.typos import (
     with_best_guesses,
     without_typos,
 )
-from fieldcam.growth.visits import chosen_interval
+from fieldcam.growth.visits import select_interval
 from fieldcam.growth.warnings.block import (
     blank_warnings,
+    find_warnings,
     suspect_tree_warning,
     typo_warnings,
-    warnings_about,
 )
-from fieldcam.growth.warnings.dates import last_spray
-from fieldcam.growth.warnings.warning import Warning
+from fieldcam.growth.warnings.dates import find_last_spray
+from fieldcam.growth.warnings.warning import ForecastWarning
 from fieldcam.values import BlankMeaning, BlockRecord, SizeSource, SprayRecord
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Outlook:
+class GrowthReport:
     """The complete growth analysis of a tagged block."""
 
-    found: Forecast
+    forecast: Forecast
     recommendation: Recommendation
     trend: tuple[Forecast, ...]
     """A forecast for each visit that has one."""
     by_size_order: Forecast
     """The same forecast with fruitlets matched only by their size rank."""
-    warnings: tuple[Warning, ...]
+    warnings: tuple[ForecastWarning, ...]
     clusters: tuple[ClusterInfluence, ...]
     """The most influential first."""
-    by_sizes: SizeOutlook | None = None
+    untagged: UntaggedReport | None = None
     """The untagged method's forecast since the block's first visit; None if it is too early."""
 
     @property
@@ -66,23 +66,23 @@ class Outlook:
     @property
     def last_spray(self) -> SprayRecord | None:
         """The last spray on or before the later of the two visits."""
-        return last_spray(self.sprays, self.found.end.first)
+        return find_last_spray(self.sprays, self.forecast.end.first)
 
     @property
     def days_since_spray(self) -> int | None:
         """Days from `last_spray` to the later of the two visits."""
         spray = self.last_spray
-        return None if spray is None else (self.found.end.first - spray.sprayed_on).days
+        return None if spray is None else (self.forecast.end.first - spray.sprayed_on).days
 
 
-def outlook(
+def compute_growth_report(
     block: BlockRecord,
     size_ordered: BlockRecord,
     between: tuple[date | None, date | None] = (None, None),
     plan: CropPlan | None = None,
     sprays: Sequence[SprayRecord] = (),
     today: date | None = None,
-) -> Outlook:
+) -> GrowthReport:
     """Compute the growth report of a block.
 
     Args:
@@ -95,34 +95,34 @@ def outlook(
         today: The current date; None for a simulated season.
 
     Raises:
-        BadInput: If there are no such visits, or no fruitlet has a size on both.
+        InputError: If there are no such visits, or no fruitlet has a size on both.
     """
-    interval = chosen_interval(block, *between)
-    steps = trend(block)
+    interval = select_interval(block, *between)
+    steps = compute_trend(block)
     same = (each for each in steps if (each.start.first, each.end.first) == interval)
-    found = next(same, None) or forecast(block, *interval)
-    by_size_order = forecast(size_ordered, *interval)
-    evidence = tagged_evidence(found, plan, sprays, today)
-    return Outlook(
-        found,
-        recommend(evidence, [*camera_alternatives(found, found.fruitlets, evidence)]),
+    forecast = next(same, None) or compute_forecast(block, *interval)
+    by_size_order = compute_forecast(size_ordered, *interval)
+    evidence = tagged_evidence(forecast, plan, sprays, today)
+    return GrowthReport(
+        forecast,
+        recommend(evidence, [*camera_alternatives(forecast, forecast.fruitlets, evidence)]),
         steps,
         by_size_order,
-        (*(plan.doubts if plan else ()), *warnings_about(found, sprays, by_size_order, today)),
-        influences(found),
-        outlook_of_tagged(block, found.end),
+        (*(plan.warnings if plan else ()), *find_warnings(forecast, sprays, by_size_order, today)),
+        compute_influences(forecast),
+        compute_untagged_comparison(block, forecast.end),
     )
 
 
-def table_outlook(
+def compute_table_report(
     block: BlockRecord,
-    other_readings: Mapping[BlankMeaning, BlockRecord],
+    interpretations: Mapping[BlankMeaning, BlockRecord],
     cells: Mapping[SizeKey, str],
     between: tuple[date | None, date | None] = (None, None),
     plan: CropPlan | None = None,
     sprays: Sequence[SprayRecord] = (),
     today: date | None = None,
-) -> Outlook:
+) -> GrowthReport:
     """Compute the growth report of a caliper table, allowing for typos and ambiguous blanks.
 
     Args:
@@ -139,33 +139,37 @@ def table_outlook(
     """
     typos = find_typos(block)
     cleaned = without_typos(block, typos)
-    result = outlook(cleaned, in_size_order(cleaned), between, plan, sprays, today)
-    found, evidence = result.found, result.recommendation.evidence
-    interval = found.start.first, found.end.first
+    result = compute_growth_report(cleaned, rank_by_size(cleaned), between, plan, sprays, today)
+    forecast, evidence = result.forecast, result.recommendation.evidence
+    interval = forecast.start.first, forecast.end.first
     by_blank = {}
-    for meaning, other in other_readings.items():
-        with suppress(BadInput):  # Skip an interpretation that gives no forecast.
-            by_blank[meaning] = forecast(without_typos(other, typos), *interval)
+    for meaning, other in interpretations.items():
+        with suppress(InputError):  # Skip an interpretation that gives no forecast.
+            by_blank[meaning] = compute_forecast(without_typos(other, typos), *interval)
     others = [(Cause.AMBIGUOUS_BLANKS, each) for each in by_blank.values()]
     if typos:
-        others.append((Cause.POSSIBLE_TYPOS, forecast(with_best_guesses(block, typos), *interval)))
+        others.append(
+            (Cause.POSSIBLE_TYPOS, compute_forecast(with_best_guesses(block, typos), *interval))
+        )
     if len(typos) > MAX_TYPO_FRACTION * len(block.fruitlets) and evidence.obstacle is None:
         evidence = replace(evidence, obstacle=Obstacle(Cause.MANY_TYPOS, len(typos)))
         others = []
-    trees = find_suspect_trees(found) if block.source is SizeSource.CALIPERS else []
+    trees = find_suspect_trees(forecast) if block.source is SizeSource.CALIPERS else []
     for tree in trees:
-        other_tags = {tag for tag in found.by_tag if block.tree_of.get(tag) != tree}
-        with suppress(BadInput):
-            others.append((Cause.SUSPECT_TREE, forecast(cleaned.only(other_tags), *interval)))
+        other_tags = {tag for tag in forecast.by_tag if block.tree_of.get(tag) != tree}
+        with suppress(InputError):
+            others.append(
+                (Cause.SUSPECT_TREE, compute_forecast(cleaned.restrict_to(other_tags), *interval))
+            )
     alternatives = [
         *(Alternative(cause, tagged_evidence(each, plan, sprays, today)) for cause, each in others),
-        *camera_alternatives(found, found.fruitlets, evidence),
+        *camera_alternatives(forecast, forecast.fruitlets, evidence),
     ]
     return replace(
         result,
         recommendation=recommend(evidence, alternatives),
         warnings=(
-            *blank_warnings(found, by_blank),
+            *blank_warnings(forecast, by_blank),
             *map(suspect_tree_warning, trees),
             *typo_warnings(typos, cells),
             *result.warnings,

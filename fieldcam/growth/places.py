@@ -5,7 +5,7 @@ from datetime import date
 from enum import StrEnum
 
 from fieldcam.growth.size_rule import SizeRule
-from fieldcam.values import ClusterReading, Place, Points, Sighting
+from fieldcam.values import AnalysisResult, FruitletRef, Points, Sighting
 
 
 class Association(StrEnum):
@@ -25,7 +25,7 @@ class Association(StrEnum):
 class SeenFruitlet:
     """One fruitlet of the target cluster in one capture."""
 
-    place: Place
+    ref: FruitletRef
     diameter_mm: float | None
     sd_mm: float | None
     """The standard deviation of the diameter, or None if it is unknown."""
@@ -40,7 +40,7 @@ class View:
 
     id: str
     """The result's ID in the store."""
-    reading: ClusterReading
+    result: AnalysisResult
     struck_out: frozenset[int] = frozenset()
     """The detections that the operator marked as not fruitlets."""
     fallen: frozenset[int] = frozenset()
@@ -59,9 +59,9 @@ class ClusterVisit:
     """The number of fruitlets marked as fallen since the previous visit."""
     hidden: int = 0
     """The number of fruitlets marked as present but hidden."""
-    said_fallen: frozenset[Place] = frozenset()
+    marked_fallen: frozenset[FruitletRef] = frozenset()
     """The specific fruitlets marked as fallen, as references into earlier results."""
-    said_hidden: frozenset[Place] = frozenset()
+    marked_hidden: frozenset[FruitletRef] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ class TrackedVisit:
     """One fruitlet on one visit."""
 
     sighting: Sighting
-    places: tuple[Place, ...]
+    refs: tuple[FruitletRef, ...]
     """The fruitlet in each of the visit's captures that shows it."""
     by_hand: bool = False
     """Whether the operator made or confirmed the match."""

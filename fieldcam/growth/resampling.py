@@ -15,16 +15,16 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.growth.between_visits import FollowedFruitlet
+from fieldcam.growth.between_visits import FruitletInterval
 from fieldcam.growth.deconvolution import (
-    distributions,
-    drawn_rates,
-    likelihoods,
-    rate_grid,
+    compute_likelihoods,
+    draw_rates,
+    estimate_distributions,
+    make_rate_grid,
 )
 from fieldcam.growth.noise import SizingNoise
-from fieldcam.growth.reference import PERSISTS_ABOVE, weighted_means_of_fastest
-from fieldcam.growth.warnings.doubts import may_be_reference
+from fieldcam.growth.reference import CUTOFF_FRACTION, weighted_means_of_fastest
+from fieldcam.growth.warnings.doubts import is_reference_eligible
 from fieldcam.values import BoolMask, Floats
 
 RESAMPLES = 200
@@ -36,7 +36,7 @@ Interval = tuple[float, float]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Resampled:
+class Bootstrap:
     """The bootstrap distributions, with one value per resample."""
 
     set_of_tagged_pct: Floats
@@ -49,23 +49,27 @@ class Resampled:
     """The reference rate of the imputed true rates, averaged over the resamples."""
 
 
-def resample(followed: Sequence[FollowedFruitlet], noise: SizingNoise) -> Resampled:
+def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Bootstrap:
     """Bootstrap the forecast. At least one fruitlet must have a growth rate."""
     rng = np.random.default_rng(_SEED)
-    tags, cluster = np.unique([each.fruitlet.tag_id for each in followed], return_inverse=True)
-    rates, stands_for = _imputed(rng, followed, cluster_weights(rng, len(tags))[:, cluster], noise)
+    tags, cluster = np.unique([each.fruitlet.tag_id for each in fruitlets], return_inverse=True)
+    rates, multiplicity = _impute_rates(
+        rng, fruitlets, draw_cluster_weights(rng, len(tags))[:, cluster], noise
+    )
     # Draw new weights. Reusing those of the imputation would count an unusual cluster twice.
-    clusters = cluster_weights(rng, len(tags))[:, cluster] * stands_for
-    total = stands_for.sum(axis=1, keepdims=True)
+    clusters = draw_cluster_weights(rng, len(tags))[:, cluster] * multiplicity
+    total = multiplicity.sum(axis=1, keepdims=True)
     weights = clusters * total / clusters.sum(axis=1, keepdims=True)
-    sure = _in_reference(followed)
-    of_tagged = _set_shares(rates, stands_for, sure)
-    of_trees = _set_shares(rates, weights, sure)
-    return Resampled(
+    eligible = _reference_mask(fruitlets)
+    of_tagged = _persisting_fractions(rates, multiplicity, eligible)
+    of_trees = _persisting_fractions(rates, weights, eligible)
+    return Bootstrap(
         set_of_tagged_pct=100.0 * of_tagged,
         set_of_trees_pct=100.0 * of_trees,
         persist_per_cluster=of_trees * clusters.sum(axis=1) / len(tags),
-        reference_mm_per_day=round(float(_references(rates, stands_for * sure).mean()), 9),
+        reference_mm_per_day=round(
+            float(_reference_rates(rates, multiplicity * eligible).mean()), 9
+        ),
     )
 
 
@@ -98,7 +102,7 @@ def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters
     return min(interval[0], max(value - margin, 0.0)), max(interval[1], min(value + margin, full))
 
 
-def cluster_weights(rng: np.random.Generator, count: int) -> Floats:
+def draw_cluster_weights(rng: np.random.Generator, count: int) -> Floats:
     """Draw (R, count) cluster weights with a mean of 1.
 
     They vary slightly more than Rubin's, so that a weighted mean has the unbiased sample variance.
@@ -106,9 +110,9 @@ def cluster_weights(rng: np.random.Generator, count: int) -> Floats:
     return rng.dirichlet(np.full(count, max(count - 2, 1) / count), RESAMPLES) * count
 
 
-def _imputed(
+def _impute_rates(
     rng: np.random.Generator,
-    followed: Sequence[FollowedFruitlet],
+    fruitlets: Sequence[FruitletInterval],
     weights: Floats,
     noise: SizingNoise,
 ) -> tuple[Floats, Floats]:
@@ -119,31 +123,31 @@ def _imputed(
     its shorter interval, slow fruitlets have slowed further, which compensates for those that fell
     (docs/growth-quality.md).
     """
-    growth = [each.growth for each in followed if each.growth is not None]
-    grid = rate_grid(growth, noise)
-    likelihood = likelihoods(growth, noise, grid)
-    grown = np.array([each.growth is not None for each in followed])
-    fallen = np.array([each.fallen for each in followed])
-    unknown = np.array([each.new for each in followed]) | ~(grown | fallen)
-    late = np.array([each.late for each in followed]) & unknown
-    hangs = np.array([each.hangs for each in followed]) & ~late
-    distribution = distributions(likelihood, weights[:, grown])
+    growth = [each.growth for each in fruitlets if each.growth is not None]
+    grid = make_rate_grid(growth, noise)
+    likelihood = compute_likelihoods(growth, noise, grid)
+    grown = np.array([each.growth is not None for each in fruitlets])
+    fallen = np.array([each.fallen for each in fruitlets])
+    unknown = np.array([each.new for each in fruitlets]) | ~(grown | fallen)
+    late = np.array([each.late for each in fruitlets]) & unknown
+    present = np.array([each.present_at_end for each in fruitlets]) & ~late
+    distribution = estimate_distributions(likelihood, weights[:, grown])
     rates = np.full(weights.shape, _FALLEN)
-    shares = weights[:, grown] / weights[:, grown].sum(axis=1, keepdims=True)
-    rates[:, grown] = drawn_rates(rng, distribution, likelihood, shares, grid)
-    anything = np.ones((int(unknown.sum()), grid.size), np.float32)
-    none = np.zeros((len(weights), len(anything)))
-    rates[:, unknown] = drawn_rates(rng, distribution, anything, none, grid)
-    share_fallen = _share_fallen(followed, weights)[:, None]
-    rates[(rng.random(weights.shape) < share_fallen) & unknown & ~hangs] = _FALLEN
-    return rates, np.where(late, 1.0 / (1.0 - share_fallen), 1.0)
+    weight_fractions = weights[:, grown] / weights[:, grown].sum(axis=1, keepdims=True)
+    rates[:, grown] = draw_rates(rng, distribution, likelihood, weight_fractions, grid)
+    flat_likelihood = np.ones((int(unknown.sum()), grid.size), np.float32)
+    none = np.zeros((len(weights), len(flat_likelihood)))
+    rates[:, unknown] = draw_rates(rng, distribution, flat_likelihood, none, grid)
+    fallen_fraction = _estimate_fallen_fraction(fruitlets, weights)[:, None]
+    rates[(rng.random(weights.shape) < fallen_fraction) & unknown & ~present] = _FALLEN
+    return rates, np.where(late, 1.0 / (1.0 - fallen_fraction), 1.0)
 
 
-def _share_fallen(followed: Sequence[FollowedFruitlet], weights: Floats) -> Floats:
+def _estimate_fallen_fraction(fruitlets: Sequence[FruitletInterval], weights: Floats) -> Floats:
     """Return the (R,) fraction of the fruitlets sized at the start that have since fallen."""
-    sized = np.array([each.sized_at_start for each in followed])
-    fallen = _sum_where(weights, sized & np.array([each.fallen for each in followed]))
-    grown = _sum_where(weights, np.array([each.growth is not None for each in followed]))
+    sized = np.array([each.sized_at_start for each in fruitlets])
+    fallen = _sum_where(weights, sized & np.array([each.fallen for each in fruitlets]))
+    grown = _sum_where(weights, np.array([each.growth is not None for each in fruitlets]))
     return fallen / (fallen + grown)
 
 
@@ -151,20 +155,20 @@ def _sum_where(weights: Floats, chosen: BoolMask) -> Floats:
     return np.asarray(weights[:, chosen].sum(axis=1))
 
 
-def _in_reference(followed: Sequence[FollowedFruitlet]) -> BoolMask:
+def _reference_mask(fruitlets: Sequence[FruitletInterval]) -> BoolMask:
     """Return an (N,) mask of the certain matches, or of all if no certain one has a rate."""
-    sure = np.array([may_be_reference(each.doubts) for each in followed])
-    grown = np.array([each.growth is not None for each in followed])
-    return sure if (sure & grown).any() else np.ones(len(followed), np.bool_)
+    eligible = np.array([is_reference_eligible(each.flags) for each in fruitlets])
+    grown = np.array([each.growth is not None for each in fruitlets])
+    return eligible if (eligible & grown).any() else np.ones(len(fruitlets), np.bool_)
 
 
-def _set_shares(rates: Floats, weights: Floats, in_reference: BoolMask) -> Floats:
+def _persisting_fractions(rates: Floats, weights: Floats, in_reference: BoolMask) -> Floats:
     """Return the (R,) weighted fraction that persists, recomputing the reference each time."""
-    cutoffs = PERSISTS_ABOVE * np.maximum(_references(rates, weights * in_reference), 0.0)
+    cutoffs = CUTOFF_FRACTION * np.maximum(_reference_rates(rates, weights * in_reference), 0.0)
     return np.asarray((weights * (rates > cutoffs[:, None])).sum(axis=1) / weights.sum(axis=1))
 
 
-def _references(rates: Floats, weights: Floats) -> Floats:
+def _reference_rates(rates: Floats, weights: Floats) -> Floats:
     """Return the (R,) reference rates, excluding fallen fruitlets."""
     hanging = np.isfinite(rates)
     return weighted_means_of_fastest(np.where(hanging, rates, 0.0), np.where(hanging, weights, 0.0))

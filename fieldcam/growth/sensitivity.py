@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState, counts_of
-from fieldcam.growth.grown import hangs
+from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState, count_states
+from fieldcam.growth.grown import is_present
 from fieldcam.growth.noise import NOISE
-from fieldcam.growth.second_look import may_cross
-from fieldcam.growth.warnings.doubts import Doubt
+from fieldcam.growth.second_look import is_near_cutoff
+from fieldcam.growth.warnings.doubts import GrowthFlag
 
 _RATED = (FruitletState.PERSIST, FruitletState.ABSCISE)
 
@@ -36,18 +36,20 @@ class Scenario:
     set_pct: float
 
 
-def compute_scenarios(found: Forecast, fruitlets: Sequence[FruitletForecast]) -> Iterator[Scenario]:
+def compute_scenarios(
+    forecast: Forecast, fruitlets: Sequence[FruitletForecast]
+) -> Iterator[Scenario]:
     """Yield a scenario for each assumption that affects any of the fruitlets.
 
     Args:
         forecast: The forecast of the block.
         fruitlets: All fruitlets of the forecast, or those of one tree.
     """
-    counts = counts_of(fruitlets)
+    counts = count_states(fruitlets)
     if not counts.judged:
         return
     rated = [each for each in fruitlets if each.state in _RATED]
-    certain = [each for each in rated if Doubt.MATCH not in each.doubts]
+    certain = [each for each in rated if GrowthFlag.MATCH not in each.flags]
     if 0 < len(certain) < len(rated):
         # Uncertain matches are still on the tree. Dropping them would inflate the fallen fraction.
         persist = _count_persisting(certain) * len(rated) / len(certain)
@@ -55,13 +57,13 @@ def compute_scenarios(found: Forecast, fruitlets: Sequence[FruitletForecast]) ->
         yield Scenario(
             Assumption.WITHOUT_UNCERTAIN_MATCHES, uncertain, 100.0 * persist / counts.judged
         )
-    if near := [each for each in rated if _is_near_cutoff(each, found)]:
+    if near := [each for each in rated if _is_near_cutoff(each, forecast)]:
         clear = counts.persist - _count_persisting(near)
         yield Scenario(
             Assumption.LOWER_CUTOFF, len(near), 100.0 * (clear + len(near)) / counts.judged
         )
         yield Scenario(Assumption.HIGHER_CUTOFF, len(near), 100.0 * clear / counts.judged)
-    if unseen := sum(_is_unseen(each, found) for each in fruitlets):
+    if unseen := sum(_is_unseen(each, forecast) for each in fruitlets):
         set_pct = 100.0 * counts.persist / (counts.judged + unseen)
         yield Scenario(Assumption.UNSEEN_FELL, unseen, set_pct)
 
@@ -70,11 +72,13 @@ def _count_persisting(fruitlets: Sequence[FruitletForecast]) -> int:
     return sum(each.state is FruitletState.PERSIST for each in fruitlets)
 
 
-def _is_unseen(each: FruitletForecast, found: Forecast) -> bool:
+def _is_unseen(each: FruitletForecast, forecast: Forecast) -> bool:
     """Return True if a fruitlet has no rate and is not known to be on the tree either."""
-    return each.state is FruitletState.NOT_SEEN and not hangs(found.end.sighting(each.fruitlet))
+    return each.state is FruitletState.NOT_SEEN and not is_present(
+        forecast.end.sighting(each.fruitlet)
+    )
 
 
-def _is_near_cutoff(each: FruitletForecast, found: Forecast) -> bool:
-    cutoff, noise = found.reference.cutoff_mm_per_day, NOISE[found.block.source]
-    return each.growth is not None and may_cross(each.growth, cutoff, noise)
+def _is_near_cutoff(each: FruitletForecast, forecast: Forecast) -> bool:
+    cutoff, noise = forecast.reference.cutoff_mm_per_day, NOISE[forecast.block.source]
+    return each.growth is not None and is_near_cutoff(each.growth, cutoff, noise)

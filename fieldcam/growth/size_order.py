@@ -10,11 +10,11 @@ from datetime import date
 
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting
 
-_LAST = (Presence.SIZED, Presence.SEEN, Presence.NOT_SEEN, Presence.FALLEN)
+_PRESENCE_ORDER = (Presence.SIZED, Presence.SEEN, Presence.NOT_SEEN, Presence.FALLEN)
 """The sort order within a cluster: sized fruitlets first and fallen ones last."""
 
 
-def in_size_order(block: BlockRecord) -> BlockRecord:
+def rank_by_size(block: BlockRecord) -> BlockRecord:
     """Rename each cluster's fruitlets by their size rank on each day, 1 being the largest.
 
     Growers who do not number their fruitlets match them this way. The resulting forecast is shown
@@ -26,20 +26,22 @@ def in_size_order(block: BlockRecord) -> BlockRecord:
     ranked = (
         FruitletRecord(tag, str(rank), sightings)
         for tag, fruitlets in clusters.items()
-        for rank, sightings in enumerate(_ranks(block.visits, fruitlets), start=1)
+        for rank, sightings in enumerate(_rank_sightings(block.visits, fruitlets), start=1)
     )
     return replace(block, fruitlets=tuple(ranked))
 
 
-def _ranks(days: Sequence[date], fruitlets: Sequence[FruitletRecord]) -> list[dict[date, Sighting]]:
+def _rank_sightings(
+    days: Sequence[date], fruitlets: Sequence[FruitletRecord]
+) -> list[dict[date, Sighting]]:
     ranks: list[dict[date, Sighting]] = [{} for _ in fruitlets]
     for day in days:
         known = [each.sightings[day] for each in fruitlets if day in each.sightings]
-        for rank, sighting in zip(ranks, sorted(known, key=_order), strict=False):
+        for rank, sighting in zip(ranks, sorted(known, key=_rank_key), strict=False):
             # The confidence of the geometric match does not apply to this one.
             rank[day] = replace(sighting, confidence=1.0)
     return ranks
 
 
-def _order(sighting: Sighting) -> tuple[int, float]:
-    return _LAST.index(sighting.presence), -(sighting.diameter_mm or 0.0)
+def _rank_key(sighting: Sighting) -> tuple[int, float]:
+    return _PRESENCE_ORDER.index(sighting.presence), -(sighting.diameter_mm or 0.0)

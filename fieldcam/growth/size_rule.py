@@ -31,19 +31,19 @@ class SizeRule(StrEnum):
     LARGER = "larger"
     """The largest size, as in the paper."""
 
-    def chosen(self, views: Iterable[AnySized]) -> AnySized | None:
+    def choose(self, views: Iterable[AnySized]) -> AnySized | None:
         """Return the view whose size is used, or None if no view has a size."""
         sized = (view for view in views if view.diameter_mm is not None)
-        return min(sized, key=self._order, default=None)
+        return min(sized, key=self._sort_key, default=None)
 
-    def _order(self, view: Sized) -> tuple[float, float]:
+    def _sort_key(self, view: Sized) -> tuple[float, float]:
         by_sd = self is SizeRule.BETTER_KNOWN and view.sd_mm is not None
         return (view.sd_mm or 0.0) if by_sd else math.inf, -(view.diameter_mm or 0.0)
 
 
-def sighting_of(views: Iterable[Sized], rule: SizeRule) -> Sighting:
+def combine_views(views: Iterable[Sized], rule: SizeRule) -> Sighting:
     """Combine a fruitlet's views from one visit into a sighting."""
-    counts = rule.chosen(views)
-    if counts is None:
+    chosen = rule.choose(views)
+    if chosen is None:
         return Sighting(Presence.SEEN)
-    return Sighting(Presence.SIZED, counts.diameter_mm, sd_mm=counts.sd_mm)
+    return Sighting(Presence.SIZED, chosen.diameter_mm, sd_mm=chosen.sd_mm)

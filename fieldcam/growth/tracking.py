@@ -6,111 +6,128 @@ from itertools import accumulate
 
 import numpy as np
 
-from fieldcam.growth.association.joining import join
-from fieldcam.growth.comparing import ByPair, Picture, compare, log_odds, pictures_of
-from fieldcam.growth.missing import Chances, Shown, chances_fallen, presences
+from fieldcam.growth.association.joining import group_sightings
+from fieldcam.growth.comparing import (
+    ByPair,
+    PreparedView,
+    compare_views,
+    compute_log_odds,
+    prepare_views,
+)
+from fieldcam.growth.missing import (
+    FallProbabilities,
+    PointIndices,
+    classify_absences,
+    estimate_fall_probabilities,
+)
 from fieldcam.growth.places import Association, ClusterVisit, SeenFruitlet, Track, TrackedVisit
-from fieldcam.growth.size_rule import SizeRule, sighting_of
-from fieldcam.values import MatchWord, Presence, Sighting
+from fieldcam.growth.size_rule import SizeRule, combine_views
+from fieldcam.values import MatchAnnotation, Presence, Sighting
 
 
-def track(
+def track_fruitlets(
     visits: Sequence[ClusterVisit],
     method: Association = Association.GEOMETRY,
-    words: Sequence[MatchWord] = (),
+    annotations: Sequence[MatchAnnotation] = (),
     size_rule: SizeRule | None = None,
 ) -> tuple[Track, ...]:
     """Track each fruitlet of a cluster from its first appearance through all later visits.
 
     `visits` must be in date order. `size_rule` defaults to that of the method.
     """
-    pictures = pictures_of(visits)
-    certainties = compare(pictures, method)
-    fruitlets = _fruitlets(pictures, log_odds(pictures, certainties, words))
+    captures = prepare_views(visits)
+    certainties = compare_views(captures, method)
+    fruitlets = _group_fruitlets(captures, compute_log_odds(captures, certainties, annotations))
     if method is Association.GEOMETRY:
-        chances = chances_fallen(visits, pictures, fruitlets)
+        chances = estimate_fall_probabilities(visits, captures, fruitlets)
     else:
-        chances = _undecided(visits, pictures, fruitlets)
-    fates = presences(visits, pictures, fruitlets, chances)
+        chances = _zero_fall_probabilities(visits, captures, fruitlets)
+    fates = classify_absences(visits, captures, fruitlets, chances)
     rule = size_rule or method.size_rule
     return tuple(
-        _track(number, visits, pictures, shown, fate, certainties, words, rule)
-        for number, (shown, fate) in enumerate(zip(fruitlets, fates, strict=True), start=1)
+        _build_track(number, visits, captures, indices, fate, certainties, annotations, rule)
+        for number, (indices, fate) in enumerate(zip(fruitlets, fates, strict=True), start=1)
     )
 
 
-def _fruitlets(pictures: Sequence[Picture], odds: ByPair) -> list[Shown]:
+def _group_fruitlets(captures: Sequence[PreparedView], odds: ByPair) -> list[PointIndices]:
     """Group sightings into fruitlets, ordered by first appearance and decreasing size."""
-    counts = [len(p.points.seen) for p in pictures]
+    counts = [len(p.points.seen) for p in captures]
     start = [0, *accumulate(counts)]
-    found: list[Shown] = []
-    for group in join(counts, odds):
+    found: list[PointIndices] = []
+    for group in group_sightings(counts, odds):
         members = np.searchsorted(start, group, side="right") - 1
         found.append({int(k): n - start[k] for k, n in zip(members, group, strict=True)})
-    return sorted(found, key=lambda shown: _order(pictures, shown))
+    return sorted(found, key=lambda indices: _appearance_key(captures, indices))
 
 
-def _order(pictures: Sequence[Picture], shown: Shown) -> tuple[int, float]:
-    first = min(shown)
-    return pictures[first].visit, -(pictures[first].points.seen[shown[first]].diameter_mm or 0.0)
+def _appearance_key(captures: Sequence[PreparedView], indices: PointIndices) -> tuple[int, float]:
+    first = min(indices)
+    return captures[first].visit, -(captures[first].points.seen[indices[first]].diameter_mm or 0.0)
 
 
-def _undecided(
-    visits: Sequence[ClusterVisit], pictures: Sequence[Picture], fruitlets: Sequence[Shown]
-) -> Chances:
+def _zero_fall_probabilities(
+    visits: Sequence[ClusterVisit],
+    captures: Sequence[PreparedView],
+    fruitlets: Sequence[PointIndices],
+) -> FallProbabilities:
     """Return zero fall probabilities, because the other methods cannot estimate them."""
     found = []
-    for shown in fruitlets:
-        seen_on = {pictures[k].visit for k in shown}
+    for indices in fruitlets:
+        seen_on = {captures[k].visit for k in indices}
         later = range(min(seen_on), len(visits))
         found.append({k: 0.0 for k in later if k not in seen_on})
     return found
 
 
-def _track(
+def _build_track(
     number: int,
     visits: Sequence[ClusterVisit],
-    pictures: Sequence[Picture],
-    shown: Shown,
+    captures: Sequence[PreparedView],
+    indices: PointIndices,
     fate: dict[int, Presence],
     certainties: ByPair,
-    words: Sequence[MatchWord],
+    annotations: Sequence[MatchAnnotation],
     size_rule: SizeRule,
 ) -> Track:
-    said = {place for word in words for place in (word.one, word.other) if place is not None}
+    annotated = {
+        ref
+        for annotation in annotations
+        for ref in (annotation.one, annotation.other)
+        if ref is not None
+    }
     tracked = {}
     for k, visit in enumerate(visits):
-        here = {p: n for p, n in shown.items() if pictures[p].visit == k}
-        seen = [pictures[p].points.seen[n] for p, n in here.items()]
+        here = {p: n for p, n in indices.items() if captures[p].visit == k}
+        seen = [captures[p].points.seen[n] for p, n in here.items()]
         if seen:
-            places = tuple(s.place for s in seen)
+            refs = tuple(s.ref for s in seen)
             fallen = any(
-                pictures[p].view.fallen & {s.place.fruitlet}
-                for p, s in zip(here, seen, strict=True)
+                captures[p].view.fallen & {s.ref.fruitlet} for p, s in zip(here, seen, strict=True)
             )
-            by_hand = bool(said & set(places))
-            confidence = 1.0 if by_hand else _confidence(here, shown, certainties)
-            sighting = _sighting(seen, fallen, confidence, size_rule)
-            tracked[visit.day] = TrackedVisit(sighting, places, by_hand)
+            by_hand = bool(annotated & set(refs))
+            confidence = 1.0 if by_hand else _mean_confidence(here, indices, certainties)
+            sighting = _make_sighting(seen, fallen, confidence, size_rule)
+            tracked[visit.day] = TrackedVisit(sighting, refs, by_hand)
         elif k in fate:
             tracked[visit.day] = TrackedVisit(Sighting(fate[k]), ())
     return Track(number, tracked)
 
 
-def _sighting(
+def _make_sighting(
     seen: Sequence[SeenFruitlet], fallen: bool, confidence: float, size_rule: SizeRule
 ) -> Sighting:
     if fallen:
         return Sighting(Presence.FALLEN, None, confidence)
-    return replace(sighting_of(seen, size_rule), confidence=confidence)
+    return replace(combine_views(seen, size_rule), confidence=confidence)
 
 
-def _confidence(here: Shown, shown: Shown, certainties: ByPair) -> float:
+def _mean_confidence(here: PointIndices, indices: PointIndices, certainties: ByPair) -> float:
     """Return the mean match confidence against earlier captures, or 1 if there are none."""
     found = [
-        float(certainties[other, p][shown[other], n])
+        float(certainties[other, p][indices[other], n])
         for p, n in here.items()
-        for other in shown
+        for other in indices
         if other not in here and (other, p) in certainties
     ]
     return float(np.mean(found)) if found else 1.0

@@ -14,13 +14,13 @@ from fieldcam.growth.forecast import (
     FruitletForecast,
     FruitletState,
     count_judged_clusters,
-    counts_of,
+    count_states,
 )
 from fieldcam.growth.recommendation import Evidence, Recommendation, check_cluster_count, recommend
 from fieldcam.growth.resampling import Interval
-from fieldcam.values import SprayRecord, TreePlace
+from fieldcam.values import SprayRecord, TreeLocation
 
-SCATTER = 0.75
+DISPERSION = 0.75
 """The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.
 
 It was measured on simulated blocks and includes camera error (docs/growth-quality.md).
@@ -42,7 +42,7 @@ class TreeForecast:
     """The sorted diameters of the fruitlets present on the later visit."""
     recommendation: Recommendation
     """For this tree's own bloom count and target."""
-    place: TreePlace | None
+    location: TreeLocation | None
     """None if the tree's position is not known."""
 
     @property
@@ -51,10 +51,10 @@ class TreeForecast:
         return self.recommendation.evidence.crop
 
 
-def tree_forecasts(
-    found: Forecast,
+def compute_tree_forecasts(
+    forecast: Forecast,
     plans: Mapping[str, CropPlan],
-    places: Mapping[str, TreePlace],
+    locations: Mapping[str, TreeLocation],
     sprays: Sequence[SprayRecord] = (),
     today: date | None = None,
 ) -> tuple[TreeForecast, ...]:
@@ -70,33 +70,35 @@ def tree_forecasts(
         sprays: The thinning sprays of the block.
         today: The current date; None for a simulated season.
     """
-    of_tree: dict[str, list[FruitletForecast]] = {}
-    for tag_id, fruitlets in found.by_tag.items():
-        if (label := found.block.tree_of.get(tag_id)) is not None:
-            of_tree.setdefault(label, []).extend(fruitlets)
-    block = tagged_evidence(found, None, sprays, today)
+    by_tree: dict[str, list[FruitletForecast]] = {}
+    for tag_id, fruitlets in forecast.by_tag.items():
+        if (label := forecast.block.tree_of.get(tag_id)) is not None:
+            by_tree.setdefault(label, []).extend(fruitlets)
+    block = tagged_evidence(forecast, None, sprays, today)
     return tuple(
-        _tree(found, label, fruitlets, replace(block, plan=plans.get(label)), places.get(label))
-        for label, fruitlets in of_tree.items()
+        _forecast_tree(
+            forecast, label, fruitlets, replace(block, plan=plans.get(label)), locations.get(label)
+        )
+        for label, fruitlets in by_tree.items()
     )
 
 
-def _tree(
-    found: Forecast,
+def _forecast_tree(
+    forecast: Forecast,
     label: str,
     fruitlets: Sequence[FruitletForecast],
     block: Evidence,
-    place: TreePlace | None,
+    location: TreeLocation | None,
 ) -> TreeForecast:
-    counts, plan = counts_of(fruitlets), block.plan
+    counts, plan = count_states(fruitlets), block.plan
     clusters = len({each.fruitlet.tag_id for each in fruitlets})
     crop = None
     if plan is not None and counts.judged:
-        stands_for = plan.bloom_clusters * len(fruitlets) / clusters / counts.judged
+        multiplier = plan.bloom_clusters * len(fruitlets) / clusters / counts.judged
         crop = CropForecast(
             plan,
-            fruit=stands_for * counts.persist,
-            interval90_fruit=_interval(counts.persist, stands_for),
+            fruit=multiplier * counts.persist,
+            interval90_fruit=_poisson_interval(counts.persist, multiplier),
             fruit_by_potential=plan.bloom_clusters
             * FRUITLETS_PER_BLOOM_CLUSTER
             * (counts.persist / counts.judged),
@@ -104,22 +106,24 @@ def _tree(
     judged = count_judged_clusters(fruitlets)
     obstacle = block.obstacle or check_cluster_count(judged, MIN_TREE_CLUSTERS)
     evidence = replace(block, crop=crop, clusters=judged, obstacle=obstacle)
-    recommendation = recommend(evidence, [*camera_alternatives(found, fruitlets, evidence)])
-    return TreeForecast(label, clusters, counts, _sizes_mm(found, fruitlets), recommendation, place)
+    recommendation = recommend(evidence, [*camera_alternatives(forecast, fruitlets, evidence)])
+    return TreeForecast(
+        label, clusters, counts, _sizes_mm(forecast, fruitlets), recommendation, location
+    )
 
 
-def _sizes_mm(found: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[float, ...]:
+def _sizes_mm(forecast: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[float, ...]:
     hanging = (each.sizes_mm for each in fruitlets if each.state in _HANGING)
-    last = ([sizes[day] for day in found.end.days if day in sizes] for sizes in hanging)
+    last = ([sizes[day] for day in forecast.end.days if day in sizes] for sizes in hanging)
     return tuple(sorted(sizes[-1] for sizes in last if sizes))
 
 
-def _interval(persist: int, stands_for: float) -> Interval:
+def _poisson_interval(persist: int, multiplier: float) -> Interval:
     """Return the 90% interval of a tree's crop load, at `multiplier` fruit per fruitlet.
 
     A tree has too few clusters to estimate their variance. The count is therefore modeled as
     Poisson with a Jeffreys prior (Brown, Cai and DasGupta 2003), scaled by `DISPERSION`.
     """
-    events = persist / SCATTER
+    events = persist / DISPERSION
     low, high = (float(gammaincinv(events + 0.5, end)) for end in (0.05, 0.95))
-    return stands_for * SCATTER * min(low, events), stands_for * SCATTER * max(high, events)
+    return multiplier * DISPERSION * min(low, events), multiplier * DISPERSION * max(high, events)

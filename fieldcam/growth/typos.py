@@ -19,8 +19,8 @@ import numpy as np
 
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.noise import NOISE
-from fieldcam.growth.reference import FASTEST, PLAUSIBLE_MM_PER_DAY
-from fieldcam.growth.visits import visits_of
+from fieldcam.growth.reference import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
+from fieldcam.growth.visits import group_visits
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 MIN_SAMPLE = 10
@@ -114,13 +114,13 @@ def find_suspect_trees(found: Forecast) -> list[str]:
         and (tree := found.block.tree_of.get(each.fruitlet.tag_id)) is not None
     ]
     counts = Counter(tree for _, tree in rates)
-    fastest = Counter(tree for _, tree in sorted(rates)[-FASTEST:])
+    fastest = Counter(tree for _, tree in sorted(rates)[-REFERENCE_COUNT:])
     unchanged = Counter(tree for rate, tree in rates if rate == 0)
     return [
         tree
         for tree, count in counts.items()
         if MIN_SAMPLE <= count <= len(rates) / 3
-        and (fastest[tree] >= NEARLY_ALL * FASTEST or unchanged[tree] >= NEARLY_ALL * count)
+        and (fastest[tree] >= NEARLY_ALL * REFERENCE_COUNT or unchanged[tree] >= NEARLY_ALL * count)
     ]
 
 
@@ -139,7 +139,7 @@ class _Distribution:
     """The sizes of a block on each visit, and the rate of its fastest fruitlets between visits."""
 
     def __init__(self, block: BlockRecord) -> None:
-        self._visit_of = {day: visit.first for visit in visits_of(block) for day in visit.days}
+        self._visit_of = {day: visit.first for visit in group_visits(block) for day in visit.days}
         self._fruitlets: list[Mapping[date, Size]] = [
             {self._visit_of[size.day]: size for size in _sizes(each)} for each in block.fruitlets
         ]
@@ -188,7 +188,7 @@ class _Distribution:
             for before, after in pairs
             if self.deviation(before) >= -FENCE_IQR
         )
-        rate = float(np.median(rates[-min(FASTEST, len(pairs) // 3) :] or [0.0]))
+        rate = float(np.median(rates[-min(REFERENCE_COUNT, len(pairs) // 3) :] or [0.0]))
         # If nearly all fruitlets have stopped, the few that still grow are not typos.
         return rate if rate >= PLAUSIBLE_MM_PER_DAY[0] else None
 

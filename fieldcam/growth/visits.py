@@ -4,9 +4,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date, timedelta
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 MIN_DAYS = 3
 """Growth over a shorter interval is within caliper error (paper, Data Collection)."""
@@ -46,7 +46,7 @@ class BlockVisit:
         return next(reversed(sized or known), None)
 
 
-def visits_of(block: BlockRecord) -> tuple[BlockVisit, ...]:
+def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
     """Return a block's visits in order.
 
     A day continues the previous day's visit if few of their clusters are the same.
@@ -54,7 +54,7 @@ def visits_of(block: BlockRecord) -> tuple[BlockVisit, ...]:
     visits: list[BlockVisit] = []
     for day in block.visits:
         clusters = block.visited.get(day, frozenset())
-        if visits and _continues(visits[-1], day, clusters):
+        if visits and _is_continuation(visits[-1], day, clusters):
             before = visits.pop()
             visits.append(BlockVisit((*before.days, day), before.clusters | clusters))
         elif clusters:
@@ -62,23 +62,23 @@ def visits_of(block: BlockRecord) -> tuple[BlockVisit, ...]:
     return tuple(visits)
 
 
-def _continues(visit: BlockVisit, day: date, clusters: frozenset[int]) -> bool:
+def _is_continuation(visit: BlockVisit, day: date, clusters: frozenset[int]) -> bool:
     again = len(clusters & visit.clusters)
     fewer = min(len(clusters), len(visit.clusters))
     return day - visit.days[-1] == timedelta(days=1) and again < MAX_REPEATED * max(fewer, 1)
 
 
-def intervals(visits: Sequence[BlockVisit]) -> Iterator[tuple[BlockVisit, BlockVisit]]:
+def iter_intervals(visits: Sequence[BlockVisit]) -> Iterator[tuple[BlockVisit, BlockVisit]]:
     """Yield (start, end) for each visit after the first.
 
     The start is the latest visit at least `MIN_DAYS` earlier, or else the previous visit.
     """
-    for place, end in enumerate(visits[1:], start=1):
-        long_ago = [v for v in visits[:place] if (end.first - v.first).days >= MIN_DAYS]
-        yield (long_ago or [visits[place - 1]])[-1], end
+    for index, end in enumerate(visits[1:], start=1):
+        long_ago = [v for v in visits[:index] if (end.first - v.first).days >= MIN_DAYS]
+        yield (long_ago or [visits[index - 1]])[-1], end
 
 
-def chosen_interval(
+def select_interval(
     block: BlockRecord, start: date | None = None, end: date | None = None
 ) -> tuple[date, date]:
     """Return the first days of the two visits to forecast from.
@@ -88,63 +88,71 @@ def chosen_interval(
     Raises:
         InputError: If there are fewer than two visits, or none on a given day.
     """
-    visits = visits_of(block)
+    visits = group_visits(block)
     if len(visits) < 2:
-        raise BadInput(
-            f"Block {block.name} has {_counted(visits)}, but a growth forecast needs two.",
-            _to_do_first(block) or f"Measure it {_still_to_do(visits)}.",
+        raise InputError(
+            f"Block {block.name} has {_format_visit_count(visits)}, but a growth forecast"
+            " needs two.",
+            _format_pending_hint(block) or f"Measure it {_format_next_step(visits)}.",
         )
-    last = visits[-1] if end is None else visit_on(block, end)
+    last = visits[-1] if end is None else find_visit(block, end)
     if start is not None:
-        return visit_on(block, start).first, last.first
+        return find_visit(block, start).first, last.first
     if last == visits[0]:
-        raise BadInput(f"Block {block.name} has no visit before {last}.")
-    return next(before.first for before, after in intervals(visits) if after == last), last.first
+        raise InputError(f"Block {block.name} has no visit before {last}.")
+    return next(
+        before.first for before, after in iter_intervals(visits) if after == last
+    ), last.first
 
 
-def _to_do_first(block: BlockRecord) -> str:
+def _format_pending_hint(block: BlockRecord) -> str:
     """Return a hint on how stored captures could add a visit, or an empty string."""
-    if unread := unread_pictures(block):
-        return f"{unread} Run `fieldcam recover` to analyze them."
-    if undecided := undecided_pictures(block):
+    if unanalyzed := describe_unanalyzed(block):
+        return f"{unanalyzed} Run `fieldcam recover` to analyze them."
+    if undecided := describe_undecided(block):
         return f"{undecided} Review them on the app's Cluster and Two days screens."
     return ""
 
 
-def visit_on(block: BlockRecord, day: date) -> BlockVisit:
+def find_visit(block: BlockRecord, day: date) -> BlockVisit:
     """Return the visit that includes a day, or raise InputError if there is none."""
-    visits = visits_of(block)
+    visits = group_visits(block)
     for visit in visits:
         if day in visit.days:
             return visit
     days = ", ".join(map(str, visits)) or "never"
-    raise BadInput(f"Block {block.name} was not measured on {day}.", f"Visits: {days}.")
+    raise InputError(f"Block {block.name} was not measured on {day}.", f"Visits: {days}.")
 
 
-def unread_pictures(block: BlockRecord) -> str | None:
+def describe_unanalyzed(block: BlockRecord) -> str | None:
     """Describe the captures that are not yet analyzed, or return None if there are none."""
-    if not block.unread:
+    if not block.unanalyzed:
         return None
-    return f"{_pictures_of(block.unread, 'not analyzed')}, so their sizes are unknown."
+    return (
+        f"{_format_capture_counts(block.unanalyzed, 'not analyzed')}, so their sizes are unknown."
+    )
 
 
-def undecided_pictures(block: BlockRecord) -> str | None:
+def describe_undecided(block: BlockRecord) -> str | None:
     """Describe the analyzed captures that are not accepted, or return None if there are none."""
     if not block.undecided:
         return None
-    return f"{_pictures_of(block.undecided, 'analyzed but not accepted')}, so they are excluded."
+    return (
+        f"{_format_capture_counts(block.undecided, 'analyzed but not accepted')}, so they are"
+        " excluded."
+    )
 
 
-def _pictures_of(clusters: Mapping[date, int], how: str) -> str:
+def _format_capture_counts(clusters: Mapping[date, int], state: str) -> str:
     days = ", ".join(f"{count} on {day}" for day, count in sorted(clusters.items()))
-    return f"Photos of {number_of(sum(clusters.values()), 'cluster')} are {how} ({days})"
+    return f"Photos of {format_count(sum(clusters.values()), 'cluster')} are {state} ({days})"
 
 
-def _still_to_do(visits: Sequence[BlockVisit]) -> str:
+def _format_next_step(visits: Sequence[BlockVisit]) -> str:
     if visits:
         return f"again at least {MIN_DAYS} days later"
     return f"twice, at least {MIN_DAYS} days apart"
 
 
-def _counted(visits: Sequence[BlockVisit]) -> str:
+def _format_visit_count(visits: Sequence[BlockVisit]) -> str:
     return f"only one visit ({visits[0]})" if visits else "no visits"

@@ -12,7 +12,7 @@ MIN_PIXELS = 20
 
 
 @dataclass(frozen=True, slots=True)
-class ColourRatio:
+class ColorRatio:
     """Statistics of the per-pixel ratio of red to green.
 
     The ratio depends on the flash, the sensor's filters and the white balance. It is comparable
@@ -24,7 +24,7 @@ class ColourRatio:
     """The interquartile range."""
 
 
-def red_over_green(pixels: npt.NDArray[np.uint8]) -> ColourRatio | None:
+def compute_red_green_ratio(pixels: npt.NDArray[np.uint8]) -> ColorRatio | None:
     """Compute the red/green ratio of (N, 3) RGB pixels, ignoring saturated and black ones.
 
     Returns:
@@ -34,5 +34,5 @@ def red_over_green(pixels: npt.NDArray[np.uint8]) -> ColourRatio | None:
     known = (red < CLIPPED) & (green < CLIPPED) & (green > 0)
     if known.sum() < MIN_PIXELS or (pixels == pixels[:, :1]).all():
         return None
-    low, middle, high = np.percentile(red[known] / green[known], (25, 50, 75))
-    return ColourRatio(float(middle), float(high - low))
+    low, median, high = np.percentile(red[known] / green[known], (25, 50, 75))
+    return ColorRatio(float(median), float(high - low))

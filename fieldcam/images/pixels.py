@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from fieldcam.errors import PairMismatch
+from fieldcam.errors import PairMismatchError
 from fieldcam.values import ImageU8, PixelFormat
 
 Cell = tuple[int, int]
@@ -27,7 +27,7 @@ def as_rgb(image: ImageU8) -> ImageU8:
     return image if image.ndim == 3 else np.repeat(image[..., None], 3, axis=2)
 
 
-def mosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
+def to_bayer(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     """Sample an (H, W, 3) RGB image through a Bayer filter, returning (H, W)."""
     kept = np.empty(image.shape[:2], np.uint8)
     for (row, column), channel in zip(BAYER_CELLS[pixel_format], (0, 1, 1, 2), strict=True):
@@ -38,8 +38,8 @@ def mosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
 def check_size(size_px: tuple[int, int], calibrated_px: tuple[int, int]) -> None:
     """Raise PairMismatchError if an image's size differs from that of its calibration."""
     if size_px != calibrated_px:
-        has, wants = (f"{width} x {height}" for width, height in (size_px, calibrated_px))
-        raise PairMismatch(
-            f"The image is {has} pixels, but the calibration is for {wants}.",
+        actual, expected = (f"{width} x {height}" for width, height in (size_px, calibrated_px))
+        raise PairMismatchError(
+            f"The image is {actual} pixels, but the calibration is for {expected}.",
             "Use the calibration of the camera that took the image.",
         )

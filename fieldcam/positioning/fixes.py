@@ -6,11 +6,11 @@ from dataclasses import dataclass
 
 from fieldcam.values import GeoPoint
 
-QUIET_S = 5.0
+SILENCE_TIMEOUT_S = 5.0
 """A receiver that is silent for this long has stopped. Most report every second."""
 RANGE_ERROR_M = 5.0
 """The typical range error of a civilian receiver. Times the HDOP, it gives the position error."""
-WORST_M = 50.0
+MAX_ERROR_M = 50.0
 """A larger error cannot distinguish one end of a block from the other."""
 STALE_AFTER = 30
 """The number of positions after which an NMEA message that stopped arriving is ignored."""
@@ -53,7 +53,7 @@ class FixBuilder:
 
     def set_deviations(self, east_m: object, north_m: object) -> None:
         """Record the standard deviations of a GST message; empty fields clear them."""
-        self._deviation_m, self._deviation_age = joined_m(east_m, north_m), 0
+        self._deviation_m, self._deviation_age = combine_errors_m(east_m, north_m), 0
 
     @property
     def accuracy_m(self) -> float:
@@ -67,19 +67,19 @@ class FixBuilder:
 
     def build(self, latitude_deg: object, longitude_deg: object, clock: object) -> Fix | None:
         """Return a fix, or None if a coordinate is missing or out of range."""
-        latitude, longitude = number(latitude_deg), number(longitude_deg)
+        latitude, longitude = to_finite_float(latitude_deg), to_finite_float(longitude_deg)
         if latitude is None or longitude is None or abs(latitude) > 90 or abs(longitude) > 180:
             return None
         self._deviation_age += 1
         return Fix(latitude, longitude, self.accuracy_m, str(clock or ""))
 
 
-def number(value: object) -> float | None:
+def to_finite_float(value: object) -> float | None:
     """Return a value as a float if it is a finite number, or else None."""
     return float(value) if isinstance(value, int | float) and math.isfinite(value) else None
 
 
-def joined_m(east: object, north: object) -> float | None:
+def combine_errors_m(east: object, north: object) -> float | None:
     """Combine east and north errors into a horizontal error, or return None."""
-    east_m, north_m = number(east), number(north)
+    east_m, north_m = to_finite_float(east), to_finite_float(north)
     return None if east_m is None or north_m is None else math.hypot(east_m, north_m)

@@ -10,11 +10,17 @@ import socket
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from fieldcam.errors import ReceiverTrouble
-from fieldcam.positioning.fixes import QUIET_S, Fix, FixBuilder, joined_m, number
-from fieldcam.positioning.nmea import NmeaDecoder, parse_sentence
+from fieldcam.errors import GpsError
+from fieldcam.positioning.fixes import (
+    SILENCE_TIMEOUT_S,
+    Fix,
+    FixBuilder,
+    combine_errors_m,
+    to_finite_float,
+)
+from fieldcam.positioning.nmea import NmeaDecoder, parse_nmea
 
-HOST, PORT = "127.0.0.1", 2947
+GPSD_HOST, GPSD_PORT = "127.0.0.1", 2947
 MAX_LINE_BYTES = 1 << 16
 _GREETING = b'{"class":"VERSION"'
 _WATCH = b'?WATCH={"enable":true,"json":true,"nmea":true}\n'
@@ -27,12 +33,15 @@ def gpsd_fixes(host: str, port: int) -> Iterator[Fix | None]:
     """Yield the fixes of a gpsd server, or None while its receiver has no fix.
 
     Raises:
-        ReceiverTrouble: If no gpsd answers, or its receiver sends no usable sentences.
+        GpsError: If no gpsd answers, or its receiver sends no usable sentences.
         TimeoutError: If gpsd is silent.
         ValueError: If a report is not valid JSON.
     """
     try:
-        with socket.create_connection((host, port), QUIET_S) as link, link.makefile("rb") as stream:
+        with (
+            socket.create_connection((host, port), SILENCE_TIMEOUT_S) as link,
+            link.makefile("rb") as stream,
+        ):
             link.sendall(_WATCH)
             if not stream.readline(MAX_LINE_BYTES).startswith(_GREETING):
                 raise ConnectionError("The server is not gpsd.")
@@ -40,7 +49,7 @@ def gpsd_fixes(host: str, port: int) -> Iterator[Fix | None]:
     except TimeoutError:
         raise
     except OSError as error:
-        raise ReceiverTrouble(
+        raise GpsError(
             f"gpsd does not respond at {host}, port {port}.", "Is it running?"
         ) from error
 
@@ -50,7 +59,7 @@ def decode_reports(lines: Iterable[bytes]) -> Iterator[Fix | None]:
     builder = FixBuilder()
     decoder, has_nmea = NmeaDecoder(builder), False
     for line in lines:
-        if line.startswith(b"$") and (sentence := parse_sentence(line)) is not None:
+        if line.startswith(b"$") and (sentence := parse_nmea(line)) is not None:
             has_nmea = True
             yield from decoder.decode(sentence)
         elif line.startswith(b"{"):
@@ -64,10 +73,10 @@ def _update_accuracy(builder: FixBuilder, report: Mapping[str, Any], has_nmea: b
     match report.get("class"):
         case "TPV":
             # Older versions of gpsd only estimate each direction.
-            by_direction_m = joined_m(report.get("epx"), report.get("epy"))
-            builder.gpsd_error_m = number(report.get("eph")) or by_direction_m
+            by_direction_m = combine_errors_m(report.get("epx"), report.get("epy"))
+            builder.gpsd_error_m = to_finite_float(report.get("eph")) or by_direction_m
         case "SKY" if not has_nmea:
-            builder.hdop = number(report.get("hdop")) or builder.hdop
+            builder.hdop = to_finite_float(report.get("hdop")) or builder.hdop
         case "GST" if not has_nmea:
             builder.set_deviations(report.get("lon"), report.get("lat"))
 

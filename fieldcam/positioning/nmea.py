@@ -11,8 +11,14 @@ from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from fieldcam.errors import ReceiverTrouble
-from fieldcam.positioning.fixes import QUIET_S, STALE_AFTER, Fix, FixBuilder, number
+from fieldcam.errors import GpsError
+from fieldcam.positioning.fixes import (
+    SILENCE_TIMEOUT_S,
+    STALE_AFTER,
+    Fix,
+    FixBuilder,
+    to_finite_float,
+)
 
 if TYPE_CHECKING:
     from pynmeagps import NMEAMessage
@@ -25,7 +31,7 @@ MAX_SENTENCE_BYTES = 256
 _SENTENCE = re.compile(rb"\$[A-Z][A-Z0-9]+,[^$*\x00-\x1f\x7f-\xff]*\*[0-9A-Fa-f]{2}")
 MAX_OTHER_SENTENCES = 60
 """The limit between two position messages. Four satellite systems send up to 40."""
-_WHY_CLOSED = {
+_OPEN_ERRORS = {
     errno.ENOENT: ("does not exist", "Is the GPS receiver plugged in?"),
     errno.EACCES: (
         "cannot be opened: permission denied",
@@ -36,7 +42,7 @@ _WHY_CLOSED = {
         "If that program is gpsd, set FIELDCAM_GPS=gpsd.",
     ),
 }
-_NO_LINE = ("is not a serial port", "Specify the receiver's port.")
+_NOT_A_PORT = ("is not a serial port", "Specify the receiver's port.")
 _MEASURED = (1, 2, 3, 4, 5)
 """The GGA qualities of a real fix. Others mean no fix, dead reckoning, manual input or simulation.
 """
@@ -52,28 +58,28 @@ def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
         speeds: Baud rates. The first is used; if it gives no NMEA, the deque is rotated.
 
     Raises:
-        ReceiverTrouble: If the port cannot be opened or sends no usable sentences.
+        GpsError: If the port cannot be opened or sends no usable sentences.
         TimeoutError: If the port is silent.
     """
-    with _opened(path, speeds[0]) as line:
+    with _open_port(path, speeds[0]) as line:
         decoder = NmeaDecoder(FixBuilder())
-        for sentence in read_sentences(_read_chunks(line)):
+        for sentence in read_nmea(_read_chunks(line)):
             yield from decoder.decode(sentence)
     speeds.rotate(-1)
-    raise ReceiverTrouble(
+    raise GpsError(
         f"{path} sends no NMEA sentences at {speeds[-1]} baud. Trying another rate.",
         "Is it a GPS receiver? A receiver in UBX or SiRF binary mode must be set to NMEA.",
     )
 
 
-def _opened(path: Path, speed: int) -> Serial:
+def _open_port(path: Path, speed: int) -> Serial:
     from serial import Serial, SerialException
 
     try:
-        return Serial(str(path), speed, timeout=QUIET_S)
+        return Serial(str(path), speed, timeout=SILENCE_TIMEOUT_S)
     except SerialException as error:
-        why, hint = _WHY_CLOSED.get(error.errno or 0, _NO_LINE)
-        raise ReceiverTrouble(f"{path} {why}.", hint) from error
+        problem, hint = _OPEN_ERRORS.get(error.errno or 0, _NOT_A_PORT)
+        raise GpsError(f"{path} {problem}.", hint) from error
 
 
 def _read_chunks(line: Serial) -> Iterator[bytes]:
@@ -82,19 +88,19 @@ def _read_chunks(line: Serial) -> Iterator[bytes]:
     raise TimeoutError
 
 
-def read_sentences(chunks: Iterable[bytes]) -> Iterator[NMEAMessage]:
+def read_nmea(chunks: Iterable[bytes]) -> Iterator[NMEAMessage]:
     """Yield the valid NMEA sentences in a byte stream, skipping everything else.
 
     Binary messages (UBX, RTCM 3, CASIC) contain any byte and end without a newline, so
-    sentences are found by their shape and checksum. The stream ends after `QUIET_S` without
-    a sentence: a limit in bytes would mistake raw measurements for a wrong baud rate.
+    sentences are found by their shape and checksum. The stream ends after `SILENCE_TIMEOUT_S`
+    without a sentence: a limit in bytes would mistake raw measurements for a wrong baud rate.
     """
-    buffer, deadline_s = b"", monotonic() + QUIET_S
+    buffer, deadline_s = b"", monotonic() + SILENCE_TIMEOUT_S
     for chunk in chunks:
         buffer, end = buffer + chunk, 0
         for match in _SENTENCE.finditer(buffer):
-            if (sentence := parse_sentence(match[0])) is not None:
-                end, deadline_s = match.end(), monotonic() + QUIET_S
+            if (sentence := parse_nmea(match[0])) is not None:
+                end, deadline_s = match.end(), monotonic() + SILENCE_TIMEOUT_S
                 yield sentence
         buffer = buffer[end:][-MAX_SENTENCE_BYTES:]
         if monotonic() > deadline_s:
@@ -113,13 +119,13 @@ class NmeaDecoder:
         """Yield the sentence's fix, None if it reports that there is none, or nothing.
 
         Raises:
-            ReceiverTrouble: If the receiver never sends a position with its accuracy.
+            GpsError: If the receiver never sends a position with its accuracy.
         """
         kind = sentence.msgID
         if kind == "GST":
             self._builder.set_deviations(*_fields(sentence, "stdLong", "stdLat"))
         # An empty field keeps the HDOP of another sentence: some receivers fill only one.
-        self._builder.hdop = number(*_fields(sentence, "HDOP")) or self._builder.hdop
+        self._builder.hdop = to_finite_float(*_fields(sentence, "HDOP")) or self._builder.hdop
         self._since_gga = 0 if kind == "GGA" else self._since_gga + (kind in ("RMC", "GNS"))
         self._since_fix += 1
         if kind == "GGA" or (kind in ("RMC", "GNS") and self._can_fall_back):
@@ -127,7 +133,7 @@ class NmeaDecoder:
             position = _fields(sentence, "lat", "lon", "time")
             yield self._builder.build(*position) if _is_measured(sentence) else None
         elif self._since_fix > MAX_OTHER_SENTENCES:
-            raise ReceiverTrouble(
+            raise GpsError(
                 "The GPS receiver sends no GGA sentences.", "Enable them in its settings."
             )
 
@@ -136,7 +142,7 @@ class NmeaDecoder:
         return self._since_gga >= STALE_AFTER and math.isfinite(self._builder.accuracy_m)
 
 
-def parse_sentence(text: bytes) -> NMEAMessage | None:
+def parse_nmea(text: bytes) -> NMEAMessage | None:
     """Parse one sentence; return None if it is malformed or its checksum is wrong."""
     from pynmeagps import NMEAReader
     from pynmeagps.exceptions import NMEAMessageError, NMEAParseError, NMEATypeError

@@ -15,8 +15,8 @@ from threading import Event, Thread
 from time import CLOCK_BOOTTIME, clock_gettime
 
 from fieldcam.disk.defects import as_fieldcam_error
-from fieldcam.errors import ReceiverTrouble
-from fieldcam.positioning.fixes import WORST_M, Fix, Source
+from fieldcam.errors import GpsError
+from fieldcam.positioning.fixes import MAX_ERROR_M, Fix, Source
 from fieldcam.values import GeoPoint, GpsStatus, Position
 
 MAX_AGE_S = 5.0
@@ -32,15 +32,16 @@ SCATTER_M = 50.0
 """Under a canopy, fixes scatter this far without any movement."""
 STEADY_S = 120.0
 """A position that is steady for this long is accepted, however far it is from the previous one."""
-NOWHERE = GeoPoint(0.0, 0.0)
+NULL_ISLAND = GeoPoint(0.0, 0.0)
 """Null Island, which some receivers report when they have no fix."""
-NOWHERE_M = 10_000.0
+NULL_ISLAND_RADIUS_M = 10_000.0
 NO_FIX = "The GPS receiver has no fix: it needs a view of the sky."
 INACCURATE = (
-    f"The GPS error is unknown or above {WORST_M:g} m: move to where the receiver sees more sky."
+    f"The GPS error is unknown or above {MAX_ERROR_M:g} m: move to where the receiver sees"
+    " more sky."
 )
-NOT_BELIEVED = "The GPS receiver reports 0, 0: it has no fix."
-STANDS_STILL = "The GPS receiver repeats an old fix: unplug and reconnect it."
+AT_NULL_ISLAND = "The GPS receiver reports 0, 0: it has no fix."
+STUCK = "The GPS receiver repeats an old fix: unplug and reconnect it."
 JUMPED = "The GPS position jumped {:.1f} km and is ignored until it is steady."
 SILENT = "The GPS receiver is silent: is it plugged in, and does gpsd know it?"
 LOST = "The GPS receiver stopped responding: retrying."
@@ -48,14 +49,14 @@ NOT_INSTALLED = "To use the GPS receiver, run: pip install 'fieldcam[gps]'."
 
 
 @dataclass(frozen=True, slots=True)
-class _Heard:
+class _TimedFix:
     fix: Fix
     at_s: float
 
-    def may_follow(self, before: "_Heard", m_per_s: float = FASTEST_M_PER_S) -> bool:
+    def is_reachable_from(self, before: "_TimedFix", m_per_s: float = FASTEST_M_PER_S) -> bool:
         """Return whether this fix is reachable from the previous one at a given speed."""
-        way_m = before.fix.distance_m(self.fix)
-        return way_m <= SCATTER_M + m_per_s * (self.at_s - before.at_s)
+        distance_m = before.fix.distance_m(self.fix)
+        return distance_m <= SCATTER_M + m_per_s * (self.at_s - before.at_s)
 
 
 class Receiver:
@@ -64,26 +65,26 @@ class Receiver:
     def __init__(self, source: Source, changed: Callable[[], None] = lambda: None) -> None:
         """Start listening. `changed` is called on that thread when the error or fix state changes."""
         self._source, self._changed = source, changed
-        self._last: _Heard | None = None
-        self._believed: _Heard | None = None
-        self._kept_since_s = 0.0
+        self._last: _TimedFix | None = None
+        self._accepted: _TimedFix | None = None
+        self._last_jump_s = 0.0
         """The time of the last jump."""
-        self._doubt = ""
+        self._error = ""
         self._was_inaccurate = False
-        self._told = ("", False)
+        self._reported = ("", False)
         """The error, and whether there was a position, when `changed` was last called."""
         self._closed = Event()
         Thread(target=self._run, name="gps", daemon=True).start()
 
     def status(self) -> GpsStatus:
         """Return the current status without blocking, from any thread."""
-        known = self._believed
+        known = self._accepted
         if known is not None and (age_s := _now_s() - known.at_s) <= MAX_AGE_S:
             fix = known.fix
             return GpsStatus(
                 Position(fix.latitude_deg, fix.longitude_deg, fix.accuracy_m, round(age_s, 1))
             )
-        return GpsStatus(None, self._doubt)
+        return GpsStatus(None, self._error)
 
     def close(self) -> None:
         """Stop the thread after the receiver's next message."""
@@ -91,8 +92,8 @@ class Receiver:
 
     def _run(self) -> None:
         while not self._closed.is_set():
-            self._doubt = self._listen()
-            self._tell()
+            self._error = self._listen()
+            self._notify()
             self._closed.wait(REOPEN_EVERY_S)
 
     def _listen(self) -> str:
@@ -101,12 +102,12 @@ class Receiver:
             for fix in self._source():
                 if self._closed.is_set():
                     return ""
-                self._doubt = self._doubt_about(fix)
-                self._tell()
+                self._error = self._validate(fix)
+                self._notify()
         except ModuleNotFoundError:
             return NOT_INSTALLED
-        except ReceiverTrouble as trouble:
-            return str(trouble)
+        except GpsError as gps_error:
+            return str(gps_error)
         except TimeoutError:
             return SILENT
         except (OSError, ValueError):
@@ -115,41 +116,41 @@ class Receiver:
             return f"No GPS position. {as_fieldcam_error(error)}"
         return LOST
 
-    def _tell(self) -> None:
+    def _notify(self) -> None:
         found = self.status()
-        now = found.trouble, found.position is not None
-        if now != self._told:
-            self._told = now
+        now = found.error, found.position is not None
+        if now != self._reported:
+            self._reported = now
             self._changed()
 
-    def _doubt_about(self, fix: Fix | None) -> str:
+    def _validate(self, fix: Fix | None) -> str:
         """Validate a fix and return the reason to reject it, or an empty string.
 
         The first fix is not accepted until a second one agrees with it.
         """
         if fix is None:
             return NO_FIX
-        if fix.distance_m(NOWHERE) < NOWHERE_M:
-            return NOT_BELIEVED
-        repeated, self._was_inaccurate = self._was_inaccurate, fix.accuracy_m > WORST_M
+        if fix.distance_m(NULL_ISLAND) < NULL_ISLAND_RADIUS_M:
+            return AT_NULL_ISLAND
+        repeated, self._was_inaccurate = self._was_inaccurate, fix.accuracy_m > MAX_ERROR_M
         if self._was_inaccurate:
             # The sentence with the accuracy may follow the first position.
-            return INACCURATE if repeated else self._doubt
+            return INACCURATE if repeated else self._error
         before = self._last
         if before is not None and fix.clock and fix.clock == before.fix.clock:
             # One fix can be reported several times, once per NMEA message.
-            return STANDS_STILL if _now_s() - before.at_s > REPEATED_S else self._doubt
-        self._last = heard = _Heard(fix, _now_s())
-        if before is not None and not heard.may_follow(before):
-            self._kept_since_s = heard.at_s
-        anchor = self._believed or before
+            return STUCK if _now_s() - before.at_s > REPEATED_S else self._error
+        self._last = timed = _TimedFix(fix, _now_s())
+        if before is not None and not timed.is_reachable_from(before):
+            self._last_jump_s = timed.at_s
+        anchor = self._accepted or before
         if anchor is None:
             return ""
-        steady = heard.at_s - self._kept_since_s >= STEADY_S
-        m_per_s = WALKING_M_PER_S if self._kept_since_s > anchor.at_s else FASTEST_M_PER_S
-        if not steady and not heard.may_follow(anchor, m_per_s):
+        steady = timed.at_s - self._last_jump_s >= STEADY_S
+        m_per_s = WALKING_M_PER_S if self._last_jump_s > anchor.at_s else FASTEST_M_PER_S
+        if not steady and not timed.is_reachable_from(anchor, m_per_s):
             return JUMPED.format(anchor.fix.distance_m(fix) / 1000)
-        self._believed = heard
+        self._accepted = timed
         return ""
 
 

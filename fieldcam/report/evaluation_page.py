@@ -4,13 +4,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 from itertools import groupby
 
-from fieldcam.growth.agreement import ENOUGH, stated_share_pct
+from fieldcam.growth.agreement import MIN_PAIRS_FOR_LIMITS, reportable_pct
 from fieldcam.growth.between_visits import OUTLIER_Z
 from fieldcam.growth.evaluation.evaluating import (
     CALIPERS_S,
     Evaluation,
-    FollowingScore,
-    ReadingsScore,
+    ResultSetScore,
+    TrackingScore,
     aapd,
 )
 from fieldcam.growth.evaluation.following_scores import FateScore
@@ -21,12 +21,18 @@ from fieldcam.growth.evaluation.sizing import (
     only_by_camera,
 )
 from fieldcam.growth.places import Association
-from fieldcam.report.page import Html, element, figure, listing, page, section, table
-from fieldcam.report.size_plots import Sets, bland_altman, line_fits, size_boxes, size_cdfs
-from fieldcam.words import number_of, signed
+from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
+from fieldcam.report.size_plots import (
+    Sets,
+    plot_bland_altman,
+    plot_line_fits,
+    plot_size_boxes,
+    plot_size_cdfs,
+)
+from fieldcam.words import format_count, format_signed
 
-NOTHING = "\N{EN DASH}"
-FOLLOWED_BY = {
+NO_VALUE = "\N{EN DASH}"
+METHOD_LABELS = {
     Association.GEOMETRY: "geometry (fieldcam)",
     Association.PAPER: "ICP (paper)",
     Association.SIZE_ORDER: "size order",
@@ -55,37 +61,37 @@ METHOD = (
     " table. End to end uses only the photos.",
     "AAPD is the absolute difference between the camera's and the calipers' abscission"
     " rates, in percentage points.",
-    f"The 95% limits of agreement require at least {ENOUGH} sizes.",
+    f"The 95% limits of agreement require at least {MIN_PAIRS_FOR_LIMITS} sizes.",
 )
 
 
-def evaluation_page(found: Sequence[Evaluation]) -> str:
+def render_evaluation_page(found: Sequence[Evaluation]) -> str:
     """Render the evaluation of one block, or of several data sets side by side."""
     title = f"Camera vs. calipers: {', '.join(each.block for each in found)}"
     parts = [element("h1", title), *map(_summary, found), *_size_sections(found)]
     parts += [_forecast_section(found), _fate_section(found), _time_section(found)]
     parts.append(_unmatched_section(found))
     notes = [note for each in found for note in each.notes]
-    if refused := [sentence for each in found for sentence in each.refused]:
-        parts.append(section("Not reported", listing(refused)))
-    parts.append(section("Method", listing([*METHOD, *notes])))
-    return page(title, parts, any(each.simulated for each in found))
+    if refused := [note for each in found for note in each.withheld]:
+        parts.append(section("Not reported", bullet_list(refused)))
+    parts.append(section("Method", bullet_list([*METHOD, *notes])))
+    return render_page(title, parts, any(each.simulated for each in found))
 
 
 def _summary(found: Evaluation) -> Html:
-    if not found.readings:
+    if not found.result_sets:
         return element("p", f"{found.block}: no photos.", "verdict open")
-    first = found.readings[0]
+    first = found.result_sets[0]
     score = first.all_days
     if score.agreement is None:
         text = f"{found.block}: no fruit was measured with both the camera and calipers."
         return element("p", text, "verdict open")
-    bias_mm = score.agreement.stated_bias_mm
-    text = f"{found.block}: {number_of(score.agreement.n, 'size')} compared"
+    bias_mm = score.agreement.reportable_bias_mm
+    text = f"{found.block}: {format_count(score.agreement.n, 'size')} compared"
     if score.mae_mm is not None and bias_mm is not None:
-        text += f", mean absolute error {score.mae_mm:.2f} mm, bias {signed(bias_mm)} mm"
+        text += f", mean absolute error {score.mae_mm:.2f} mm, bias {format_signed(bias_mm)} mm"
     text += "."
-    points = aapd(first.following[0].persist_pct, found.persist_pct) if first.following else None
+    points = aapd(first.tracking[0].persist_pct, found.persist_pct) if first.tracking else None
     if points is not None:
         text += f" The camera and caliper forecasts differ by {points:.1f} points."
     return element("p", text, "verdict open")
@@ -99,13 +105,13 @@ def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
         table([*head, "95% limits"], rows, "<>>>>>>>>"),
         element("p", PAPER_SIZES, "quiet"),
     )
-    sets: Sets = {each.block: each.readings[0].pairs for each in found if each.readings}
+    sets: Sets = {each.block: each.result_sets[0].pairs for each in found if each.result_sets}
     if any(p.error_mm is not None for pairs in sets.values() for p in pairs):
         yield section(
             "Distribution of sizes",
-            figure(size_boxes(sets), "Crosses are means, and bars are medians."),
+            figure(plot_size_boxes(sets), "Crosses are means, and bars are medians."),
             figure(
-                size_cdfs(sets),
+                plot_size_cdfs(sets),
                 "Cumulative fraction of fruitlets by size. Later days have stronger lines.",
             ),
         )
@@ -117,15 +123,17 @@ def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
 
 def _agreement_figures(name: str, pairs: Sequence[SizePair]) -> Iterator[Html]:
     caption = f"{name}: the dotted line is equality, and the solid line is the linear fit."
-    yield figure(line_fits(pairs), caption)
-    yield figure(bland_altman(pairs), f"{name}: Bland-Altman plot of difference against mean size.")
+    yield figure(plot_line_fits(pairs), caption)
+    yield figure(
+        plot_bland_altman(pairs), f"{name}: Bland-Altman plot of difference against mean size."
+    )
 
 
 def _size_rows(found: Evaluation) -> Iterator[list[str]]:
-    for each in found.readings:
+    for each in found.result_sets:
         yield [f"{found.block}, {each.name}"]
         for day, score in each.by_day.items():
-            yield _size_row(_day(day), score)
+            yield _size_row(_format_date(day), score)
         yield _size_row("all", each.all_days)
 
 
@@ -135,13 +143,15 @@ def _size_row(visit: str, score: SizingScore) -> list[str]:
     return [
         visit,
         f"{score.measured:,}",
-        _number(score.sized_pct, 1, " %"),
+        _format_number(score.sized_pct, 1, " %"),
         f"{score.outliers:,}",
-        _number(score.mae_mm, 3),
-        _number(score.mape_pct, 1, " %"),
-        _number(score.r2, 3),
-        NOTHING if agreed is None or agreed.stated_bias_mm is None else signed(agreed.bias_mm),
-        NOTHING if limits is None else " to ".join(map(signed, limits)),
+        _format_number(score.mae_mm, 3),
+        _format_number(score.mape_pct, 1, " %"),
+        _format_number(score.r2, 3),
+        NO_VALUE
+        if agreed is None or agreed.reportable_bias_mm is None
+        else format_signed(agreed.bias_mm),
+        NO_VALUE if limits is None else " to ".join(map(format_signed, limits)),
     ]
 
 
@@ -157,40 +167,40 @@ def _forecast_section(found: Sequence[Evaluation]) -> Html:
 
 def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
     yield [found.block]
-    yield ["calipers", *_persist(found.persist_pct), "", "", ""]
-    for each in found.readings:
-        of = f", {each.name}" if len(found.readings) > 1 else ""
+    yield ["calipers", *_format_set_and_drop(found.persist_pct), "", "", ""]
+    for each in found.result_sets:
+        affix = f", {each.name}" if len(found.result_sets) > 1 else ""
         known = aapd(each.known_persist_pct, found.persist_pct)
         yield [
-            f"known (by name){of}", *_persist(each.known_persist_pct), _number(known, 1), "", "",
+            f"known (by name){affix}", *_format_set_and_drop(each.known_persist_pct), _format_number(known, 1), "", "",
         ]  # fmt: skip
-        yield from (_end_to_end_row(found, run, of) for run in each.following)
+        yield from (_end_to_end_row(found, run, affix) for run in each.tracking)
 
 
-def _end_to_end_row(found: Evaluation, run: FollowingScore, of: str) -> list[str]:
+def _end_to_end_row(found: Evaluation, run: TrackingScore, affix: str) -> list[str]:
     return [
-        f"{FOLLOWED_BY[run.method]}{of}",
-        *_persist(run.persist_pct),
-        _number(aapd(run.persist_pct, found.persist_pct), 1),
-        _number(run.association.precision_pct, 1, " %"),
-        _number(run.association.recall_pct, 1, " %"),
+        f"{METHOD_LABELS[run.method]}{affix}",
+        *_format_set_and_drop(run.persist_pct),
+        _format_number(aapd(run.persist_pct, found.persist_pct), 1),
+        _format_number(run.association.precision_pct, 1, " %"),
+        _format_number(run.association.recall_pct, 1, " %"),
     ]
 
 
-def _persist(pct: float | None) -> tuple[str, str]:
+def _format_set_and_drop(pct: float | None) -> tuple[str, str]:
     if pct is None:
-        return NOTHING, NOTHING
+        return NO_VALUE, NO_VALUE
     return f"{pct:.1f} %", f"{100 - pct:.1f} %"
 
 
 def _fate_section(found: Sequence[Evaluation]) -> Html:
     rows: list[list[str]] = []
     for each in found:
-        for readings in each.readings:
-            for run in readings.following:
+        for scores in each.result_sets:
+            for run in scores.tracking:
                 # The other methods do not classify missing fruitlets.
                 if run.method is Association.GEOMETRY and run.fates.cases:
-                    rows += [[f"{each.block}, {readings.name}"], *_fate_rows(run.fates)]
+                    rows += [[f"{each.block}, {scores.name}"], *_fate_rows(run.fates)]
     if not rows:
         return Html("")
     about = "Fruitlets missing from a visit's photos, checked against the caliper table."
@@ -199,12 +209,12 @@ def _fate_section(found: Sequence[Evaluation]) -> Html:
 
 
 def _fate_rows(fates: FateScore) -> Iterator[list[str]]:
-    for said, right, wrong in (
+    for label, right, wrong in (
         ("fallen", fates.fallen, fates.fallen_but_hangs),
         ("not seen (still on the tree)", fates.not_seen, fates.not_seen_but_fell),
     ):
-        share = stated_share_pct(right, right + wrong)
-        yield [said, str(right + wrong), str(right), _number(share, 1, " %")]
+        accuracy = reportable_pct(right, right + wrong)
+        yield [label, str(right + wrong), str(right), _format_number(accuracy, 1, " %")]
 
 
 def _time_section(found: Sequence[Evaluation]) -> Html:
@@ -215,7 +225,7 @@ def _time_section(found: Sequence[Evaluation]) -> Html:
             f"{seconds.n:,}",
             f"{seconds.mean_s:.1f} s",
             f"{seconds.median_s:.1f} s",
-            _number(seconds.times_faster, 1, " times as long"),
+            _format_number(seconds.times_faster, 1, " times as long"),
         ]
         for each in found
         for what, seconds in each.seconds.items()
@@ -232,27 +242,27 @@ def _time_section(found: Sequence[Evaluation]) -> Html:
 def _unmatched_section(found: Sequence[Evaluation]) -> Html:
     parts: list[Html] = []
     for each in found:
-        for readings in each.readings[:1]:
-            parts += _unmatched(each.block if len(found) > 1 else "", readings)
+        for scores in each.result_sets[:1]:
+            parts += _unmatched(each.block if len(found) > 1 else "", scores)
     return section("Measured by only one method", *parts)
 
 
-def _unmatched(block: str, readings: ReadingsScore) -> Iterator[Html]:
+def _unmatched(block: str, scores: ResultSetScore) -> Iterator[Html]:
     sides = (
         (
             "measured with calipers but not in any photo from that day",
-            only_by_calipers(readings.pairs),
+            only_by_calipers(scores.pairs),
         ),
         (
             "measured by the camera but not with calipers on that day",
-            only_by_camera(readings.pairs),
+            only_by_camera(scores.pairs),
         ),
     )
-    of = f"{block}: " if block else ""
+    affix = f"{block}: " if block else ""
     for what, pairs in sides:
-        yield element("p", f"{of}{number_of(len(pairs), 'size')} {what}.")
-        yield listing(_by_day(pairs))
-    unnamed = f"{of}{number_of(readings.unnamed, 'unnamed fruitlet')} in the photos."
+        yield element("p", f"{affix}{format_count(len(pairs), 'size')} {what}.")
+        yield bullet_list(_by_day(pairs))
+    unnamed = f"{affix}{format_count(scores.unnamed, 'unnamed fruitlet')} in the photos."
     yield element("p", unnamed)
 
 
@@ -260,13 +270,13 @@ def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
     for day, of_day in groupby(pairs, key=lambda pair: pair.day):
         clusters = groupby(of_day, key=lambda pair: pair.tag_id)
         names = [f"tag {tag}: {', '.join(p.fruit for p in of_tag)}" for tag, of_tag in clusters]
-        yield f"{_day(day)}: {'; '.join(names)}"
+        yield f"{_format_date(day)}: {'; '.join(names)}"
 
 
-def _number(value: float | None, digits: int, unit: str = "") -> str:
-    return NOTHING if value is None else f"{value:.{digits}f}{unit}"
+def _format_number(value: float | None, digits: int, unit: str = "") -> str:
+    return NO_VALUE if value is None else f"{value:.{digits}f}{unit}"
 
 
-def _day(day: date) -> Html:
+def _format_date(day: date) -> Html:
     """Format a date with nonbreaking spaces."""
     return Html(f"{day.day}\N{NO-BREAK SPACE}{day:%b}\N{NO-BREAK SPACE}{day:%Y}")

@@ -3,18 +3,18 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from fieldcam.growth.between_visits import visits_between
-from fieldcam.growth.by_sizes.outlook import SizeOutlook
+from fieldcam.growth.by_sizes.outlook import UntaggedReport
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
-from fieldcam.growth.grown import Measured, ends_of, hangs
+from fieldcam.growth.grown import Measured, find_endpoints, is_present
 from fieldcam.growth.influence import ClusterInfluence
-from fieldcam.growth.outlook import Outlook
+from fieldcam.growth.outlook import GrowthReport
 from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.growth.reference import FASTEST, PERSISTS_ABOVE
+from fieldcam.growth.reference import CUTOFF_FRACTION, REFERENCE_COUNT
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.growth.visits import BlockVisit, visits_of
-from fieldcam.growth.warnings.doubtful import doubtful_matches
-from fieldcam.growth.warnings.doubts import SURE, Doubt, doubts_told
-from fieldcam.report.growth_plots import rate_histogram, trend_plot
+from fieldcam.growth.visits import BlockVisit, group_visits
+from fieldcam.growth.warnings.doubtful import find_uncertain_matches
+from fieldcam.growth.warnings.doubts import MIN_MATCH_CONFIDENCE, GrowthFlag, describe_flags
+from fieldcam.report.growth_plots import plot_rate_histogram, plot_trend
 from fieldcam.report.growth_text import (
     HEADLINES,
     figure_lines,
@@ -26,30 +26,30 @@ from fieldcam.report.growth_text import (
 )
 from fieldcam.report.page import (
     Html,
-    beside,
+    bullet_list,
     column,
     element,
     figure,
-    listing,
-    page,
-    picture,
+    inline_image,
+    render_page,
     section,
+    side_by_side,
     table,
 )
-from fieldcam.report.row_map import row_map
+from fieldcam.report.row_map import plot_tree_map
 from fieldcam.values import SizeSource
-from fieldcam.words import give_or_take, number_of, signed
+from fieldcam.words import format_count, format_sd, format_signed
 
-LOOKS = {
+RECOMMENDATION_CLASSES = {
     RecommendationCode.THIN_AGAIN: "bad",
     RecommendationCode.ON_TARGET: "good",
     RecommendationCode.DO_NOT_THIN: "bad",
     RecommendationCode.NONE: "open",
 }
 """The CSS class for each recommendation."""
-ON_PAPER = 6
+PRINTED_CLUSTERS = 6
 """The number of clusters printed, as set by the `first-on-paper` CSS rule."""
-STATES = {
+STATE_LABELS = {
     FruitletState.PERSIST: "stays",
     FruitletState.ABSCISE: "will drop",
     FruitletState.FALLEN: "dropped",
@@ -60,8 +60,8 @@ STATES = {
 MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
 
 
-def growth_page(
-    growth: Outlook,
+def render_growth_page(
+    report: GrowthReport,
     notes: Sequence[str] = (),
     thumbnails: Mapping[int, bytes] | None = None,
     simulated: bool = False,
@@ -76,127 +76,132 @@ def growth_page(
         simulated: Whether to mark the page as simulated.
         trees: The per-tree forecasts for the map.
     """
-    found = growth.found
-    title = f"Fruit set of {found.block.name}"
-    window = growth.recommendation.evidence.window
-    changes = listing([*sensitivity_lines(found), *([format_window(window)] if window else [])])
+    forecast = report.forecast
+    title = f"Fruit set of {forecast.block.name}"
+    window = report.recommendation.evidence.window
+    changes = bullet_list(
+        [*sensitivity_lines(forecast), *([format_window(window)] if window else [])]
+    )
     parts = [
         element("h1", title),
-        element("p", _occasion(growth), "quiet"),
-        recommendation_box(growth),
-        listing([each.text for each in growth.warnings], "warnings"),
-        beside(
-            column(section("Counts", _counts(growth)), _trend_section(growth)),
+        element("p", _format_subtitle(report), "quiet"),
+        recommendation_box(report),
+        bullet_list([each.text for each in report.warnings], "warnings"),
+        side_by_side(
+            column(section("Counts", _counts_table(report)), _trend_section(report)),
             column(
                 section("Sensitivity", changes),
                 _tree_section(trees),
-                _rate_section(found),
+                _rate_section(forecast),
             ),
         ),
-        _match_section(found),
-        _cluster_section(growth, thumbnails or {}),
-        section("Method", listing([*_method(found), *notes])),
+        _match_section(forecast),
+        _cluster_section(report, thumbnails or {}),
+        section("Method", bullet_list([*_method_notes(forecast), *notes])),
     ]
-    return page(title, parts, simulated)
+    return render_page(title, parts, simulated)
 
 
-def _occasion(growth: Outlook) -> str:
-    found = growth.found
-    clusters = len(visits_of(found.block)[0].clusters)
+def _format_subtitle(report: GrowthReport) -> str:
+    forecast = report.forecast
+    clusters = len(group_visits(forecast.block)[0].clusters)
     return (
-        f"Growth from {_visit(found.start)} to {_visit(found.end)} ({found.days:g} days),"
-        f" measured by {MEASURED_BY[found.block.source]}. First visit:"
-        f" {number_of(clusters, 'cluster')},"
-        f" {number_of(found.counts.initial, 'fruitlet')}.{_sprayed(growth)}"
+        f"Growth from {_format_visit(forecast.start)} to {_format_visit(forecast.end)}"
+        f" ({forecast.days:g} days), measured by {MEASURED_BY[forecast.block.source]}. First visit:"
+        f" {format_count(clusters, 'cluster')},"
+        f" {format_count(forecast.counts.initial, 'fruitlet')}.{_format_last_spray(report)}"
     )
 
 
-def _sprayed(growth: Outlook) -> str:
-    spray, since = growth.last_spray, growth.days_since_spray
+def _format_last_spray(report: GrowthReport) -> str:
+    spray, since = report.last_spray, report.days_since_spray
     if spray is None or since is None:
         return ""
     what = f"spray of {spray.product}" if spray.product else "spray"
-    return f" The last {what} was {number_of(since, 'day')} before {_visit(growth.found.end)}."
+    return (
+        f" The last {what} was {format_count(since, 'day')} before"
+        f" {_format_visit(report.forecast.end)}."
+    )
 
 
-def recommendation_box(growth: Outlook | SizeOutlook) -> Html:
+def recommendation_box(report: GrowthReport | UntaggedReport) -> Html:
     """Return the recommendation with its reason, followed by the crop load and fruit set."""
-    recommendation = growth.recommendation
+    recommendation = report.recommendation
     headline = element("strong", HEADLINES[recommendation.code])
-    lines = _lines([headline, format_reason(recommendation), *figure_lines(growth)])
-    return element("p", lines, f"verdict {LOOKS[recommendation.code]}")
+    lines = _lines([headline, format_reason(recommendation), *figure_lines(report)])
+    return element("p", lines, f"verdict {RECOMMENDATION_CLASSES[recommendation.code]}")
 
 
-def _counts(growth: Outlook) -> Html:
-    found = growth.found
-    counts, reference = found.counts, found.reference
+def _counts_table(report: GrowthReport) -> Html:
+    forecast = report.forecast
+    counts, reference = forecast.counts, forecast.reference
     rows = [
         ["Fruitlets on the first visit", str(counts.initial)],
         ["Predicted to set", str(counts.persist)],
         ["Predicted to drop", f"{counts.abscise} ({counts.fallen} already dropped)"],
         ["No growth rate (excluded)", str(counts.not_seen)],
-        ["Others with no first size or an outlier (excluded)", str(found.ignored)],
-        ["Predicted fruit set", format_set(found)],
+        ["Others with no first size or an outlier (excluded)", str(forecast.ignored)],
+        ["Predicted fruit set", format_set(forecast)],
         [f"Reference rate ({reference.n} fastest)", f"{reference.rate_mm_per_day:.2f} mm/day"],
         ["Cutoff", f"{reference.cutoff_mm_per_day:.2f} mm/day"],
-        ["Simpler method: size order", format_percent(growth.by_size_order.set_pct)],
+        ["Simpler method: size order", format_percent(report.by_size_order.set_pct)],
     ]
-    if growth.by_sizes is not None:
-        rows.append(["Simpler method: size distribution", format_set(growth.by_sizes.found)])
-    if growth.crop is not None:
-        plan = growth.crop.plan
+    if report.untagged is not None:
+        rows.append(["Simpler method: size distribution", format_set(report.untagged.forecast)])
+    if report.crop is not None:
+        plan = report.crop.plan
         rows.append(["Flower clusters per tree", f"{plan.bloom_clusters:g}"])
     return table(["", ""], rows, "<>")
 
 
-def _trend_section(growth: Outlook) -> Html:
-    if len(growth.trend) < 2:
+def _trend_section(report: GrowthReport) -> Html:
+    if len(report.trend) < 2:
         text = "There is only one forecast so far. Another visit will show whether it holds."
         return section("Trend", element("p", text))
-    plan = None if growth.crop is None else growth.crop.plan
-    days = [spray.sprayed_on for spray in growth.sprays]
-    drawn = trend_plot(growth.trend, days, plan)
+    plan = None if report.crop is None else report.crop.plan
+    days = [spray.sprayed_on for spray in report.sprays]
+    plot = plot_trend(report.trend, days, plan)
     caption = "The forecast at each visit, with its 90% confidence interval for the whole block."
-    return section("Trend", figure(drawn, caption))
+    return section("Trend", figure(plot, caption))
 
 
-def _rate_section(found: Forecast) -> Html:
+def _rate_section(forecast: Forecast) -> Html:
     caption = (
         "Fruitlets growing faster than the cutoff will set. Not shown:"
-        f" {found.counts.fallen} dropped and {found.counts.not_seen} without a growth rate."
+        f" {forecast.counts.fallen} dropped and {forecast.counts.not_seen} without a growth rate."
     )
-    return section("Growth rates", figure(rate_histogram(found), caption))
+    return section("Growth rates", figure(plot_rate_histogram(forecast), caption))
 
 
 def _tree_section(trees: Sequence[TreeForecast]) -> Html:
-    drawn = row_map(trees)
-    if drawn is None:
+    plot = plot_tree_map(trees)
+    if plot is None:
         return Html("")
     caption = "Predicted fruit per tree. A tree often has too few clusters for a recommendation."
-    if unplaced := [tree.label for tree in trees if tree.place is None]:
+    if unplaced := [tree.label for tree in trees if tree.location is None]:
         caption += f" Location unknown: {', '.join(unplaced)}."
-    return section("By tree", figure(drawn, caption))
+    return section("By tree", figure(plot, caption))
 
 
-def _match_section(found: Forecast) -> Html:
+def _match_section(forecast: Forecast) -> Html:
     """List the uncertain matches briefly enough to fit in columns."""
-    told = [
-        f"tag {each.tag_id}, {each.fruitlet}: {each.certainty:.0%} sure, {STATES[each.state]}"
-        for each in doubtful_matches(found)
+    items = [
+        f"tag {each.tag_id}, {each.fruitlet}: {each.certainty:.0%} sure, {STATE_LABELS[each.state]}"
+        for each in find_uncertain_matches(forecast)
     ]
-    if not told:
+    if not items:
         return Html("")
     about = (
         "Fruitlets that may be mismatched between visits, by tag and number, least certain first."
     )
-    return section("Uncertain matches", element("p", about, "quiet"), listing(told, "columns"))
+    return section("Uncertain matches", element("p", about, "quiet"), bullet_list(items, "columns"))
 
 
-def _cluster_section(growth: Outlook, thumbnails: Mapping[int, bytes]) -> Html:
-    by_tag = growth.found.by_tag
+def _cluster_section(report: GrowthReport, thumbnails: Mapping[int, bytes]) -> Html:
+    by_tag = report.forecast.by_tag
     rows = [
-        _cluster_row(each, by_tag[each.tag_id], growth.found, thumbnails)
-        for each in growth.clusters
+        _cluster_row(each, by_tag[each.tag_id], report.forecast, thumbnails)
+        for each in report.clusters
     ]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized", "Points"]
     about = (
@@ -207,7 +212,7 @@ def _cluster_section(growth: Outlook, thumbnails: Mapping[int, bytes]) -> Html:
     if thumbnails:
         head, columns = ["", *head], f"<{columns}"
     more = "Only the first clusters are printed. View this page on a screen to see them all."
-    rest = element("p", more, "paper") if len(rows) > ON_PAPER else ""
+    rest = element("p", more, "paper") if len(rows) > PRINTED_CLUSTERS else ""
     listed = Html(f'<div class="first-on-paper">{table(head, rows, columns)}</div>')
     return section("Clusters", element("p", about, "quiet"), rest, listed)
 
@@ -215,77 +220,77 @@ def _cluster_section(growth: Outlook, thumbnails: Mapping[int, bytes]) -> Html:
 def _cluster_row(
     cluster: ClusterInfluence,
     fruitlets: Sequence[FruitletForecast],
-    found: Forecast,
+    forecast: Forecast,
     thumbnails: Mapping[int, bytes],
 ) -> list[str]:
     name = [f"tag {cluster.tag_id}", *([] if cluster.tree is None else [f"tree {cluster.tree}"])]
     row = [
         _lines(name),
-        _lines(_fruitlet(each, found) for each in fruitlets),
+        _lines(_format_fruitlet(each, forecast) for each in fruitlets),
         str(cluster.counts.persist),
         str(cluster.counts.abscise),
         str(cluster.counts.not_seen),
-        signed(cluster.influence_points, 1),
+        format_signed(cluster.influence_points, 1),
     ]
     if not thumbnails:
         return row
     data = thumbnails.get(cluster.tag_id)
-    return ["" if data is None else picture(data, f"The cluster at {name[0]}"), *row]
+    return ["" if data is None else inline_image(data, f"The cluster at {name[0]}"), *row]
 
 
-def _fruitlet(each: FruitletForecast, found: Forecast) -> str:
-    visits = visits_between(found.block, found.start, found.end)
-    began, ended = ends_of(each.fruitlet, visits)
-    later = began is not None and began[0] not in found.start.days
+def _format_fruitlet(each: FruitletForecast, forecast: Forecast) -> str:
+    visits = visits_between(forecast.block, forecast.start, forecast.end)
+    began, ended = find_endpoints(each.fruitlet, visits)
+    later = began is not None and began[0] not in forecast.start.days
     since = f" ({began[0]:%d %b})" if began is not None and later else ""
-    grown = f"{_size(began)}{since} \N{RIGHTWARDS ARROW} {_size(ended)}"
-    doubtful = f" (check: {_doubts(each, found, began, ended)})" if each.doubts else ""
-    return f"{each.fruitlet.fruitlet}: {grown} {_fate(each, ended)}{doubtful}"
+    grown = f"{_format_size(began)}{since} \N{RIGHTWARDS ARROW} {_format_size(ended)}"
+    flag_note = f" (check: {_format_flags(each, forecast, began, ended)})" if each.flags else ""
+    return f"{each.fruitlet.fruitlet}: {grown} {_format_state(each, ended)}{flag_note}"
 
 
-def _fate(each: FruitletForecast, ended: Measured | None) -> str:
+def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
     """Describe a fruitlet's state, or which size is missing if it is still on the tree."""
-    if each.state is not FruitletState.NOT_SEEN or not hangs(ended):
-        return STATES[each.state]
+    if each.state is not FruitletState.NOT_SEEN or not is_present(ended):
+        return STATE_LABELS[each.state]
     sized = ended is not None and ended[1].diameter_mm is not None
     return "no earlier size" if sized else "no later size"
 
 
-def _doubts(
-    each: FruitletForecast, found: Forecast, began: Measured | None, ended: Measured | None
+def _format_flags(
+    each: FruitletForecast, forecast: Forecast, began: Measured | None, ended: Measured | None
 ) -> str:
     days = [known[0] for known in (began, ended) if known is not None]
-    return "; ".join(doubts_told(each.fruitlet, days, found.block.source))
+    return "; ".join(describe_flags(each.fruitlet, days, forecast.block.source))
 
 
 def _lines(lines: Iterable[str]) -> Html:
     return element("span", Html("".join(element("span", line) for line in lines)), "lines")
 
 
-def _size(known: Measured | None) -> str:
+def _format_size(known: Measured | None) -> str:
     if known is None or known[1].diameter_mm is None:
         return "\N{EN DASH}"
     digits = 1 if known[1].sd_mm is None else 2
-    return f"{known[1].diameter_mm:.{digits}f}{give_or_take(known[1].sd_mm)}"
+    return f"{known[1].diameter_mm:.{digits}f}{format_sd(known[1].sd_mm)}"
 
 
-def _method(found: Forecast) -> Iterator[str]:
+def _method_notes(forecast: Forecast) -> Iterator[str]:
     yield (
         "Fruitlet Growth Model (Greene et al. 2013): a fruitlet is predicted to set if it"
-        f" grows faster than {PERSISTS_ABOVE:.0%} of the mean rate of the block's {FASTEST}"
-        " fastest fruitlets."
+        f" grows faster than {CUTOFF_FRACTION:.0%} of the mean rate of the block's"
+        f" {REFERENCE_COUNT} fastest fruitlets."
     )
-    yield _counted(found)
+    yield _describe_denominator(forecast)
     yield (
         "The confidence interval is for the whole block. It includes measurement error and"
         " the sampling error from the choice of clusters."
     )
-    if any(Doubt.MATCH in each.doubts for each in found.fruitlets):
+    if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (
-            f"Matches with less than {SURE * 100:.0f}% confidence are excluded from the"
-            " reference rate."
+            f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"
+            " from the reference rate."
         )
-    measured, used = found.reference.measured_mm_per_day, found.reference.rate_mm_per_day
+    measured, used = forecast.reference.measured_mm_per_day, forecast.reference.rate_mm_per_day
     if measured != used:
         yield (
             f"The fastest fruitlets grew {measured:.2f} mm/day as measured. The reference"
@@ -294,14 +299,14 @@ def _method(found: Forecast) -> Iterator[str]:
         )
 
 
-def _counted(found: Forecast) -> str:
+def _describe_denominator(forecast: Forecast) -> str:
     late = ", including those first seen in a later photo because they were small or hidden"
     return (
         "Fruit set is based on all fruitlets present on the block's first"
-        f" visit{late if found.block.source is SizeSource.CAMERA else ''}. Dropped"
+        f" visit{late if forecast.block.source is SizeSource.CAMERA else ''}. Dropped"
         " fruitlets stay in the total, and those without a growth rate are excluded."
     )
 
 
-def _visit(visit: BlockVisit) -> str:
+def _format_visit(visit: BlockVisit) -> str:
     return " and ".join(f"{day.day} {day:%B %Y}" for day in visit.days)

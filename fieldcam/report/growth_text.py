@@ -6,11 +6,11 @@ Lines have no final period, so that screens can use them as labels. A reason is 
 from collections.abc import Iterator
 from datetime import date, timedelta
 
-from fieldcam.growth.by_sizes.forecast import ENOUGH_DAYS, SizeForecast
-from fieldcam.growth.by_sizes.outlook import SizeOutlook
-from fieldcam.growth.crop import CropForecast, crop_forecast
+from fieldcam.growth.by_sizes.forecast import MIN_WALK_GAP_DAYS, SizeForecast
+from fieldcam.growth.by_sizes.outlook import UntaggedReport
+from fieldcam.growth.crop import CropForecast, compute_crop_forecast
 from fieldcam.growth.forecast import Forecast
-from fieldcam.growth.outlook import Outlook
+from fieldcam.growth.outlook import GrowthReport
 from fieldcam.growth.recommendation import (
     SPRAY_ACTS_AFTER_DAYS,
     THINNING_LIMIT_MM,
@@ -24,7 +24,7 @@ from fieldcam.growth.recommendation import (
 from fieldcam.growth.reference import PLAUSIBLE_MM_PER_DAY
 from fieldcam.growth.resampling import Interval
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 HEADLINES = {
     RecommendationCode.THIN_AGAIN: "THIN AGAIN",
@@ -46,7 +46,7 @@ _OBSTACLES = {
     ),
     Cause.UNDECIDED_BY_SIZES: (
         "The sizes do not yet separate growing fruitlets from stalled ones. Walk the block again in"
-        f" a few days, at least {ENOUGH_DAYS} days after the first walk."
+        f" a few days, at least {MIN_WALK_GAP_DAYS} days after the first walk."
     ),
     Cause.TOO_FEW_CLUSTERS: (
         "Too few clusters were measured on both visits ({value:g}). Measure at least {limit:g}."
@@ -137,7 +137,7 @@ def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
             " different seasons. Correct the year of one of them."
         )
     if obstacle.cause is Cause.WIDE_INTERVAL:
-        more = number_of(int(obstacle.limit or 0) - evidence.clusters, "more cluster")
+        more = format_count(int(obstacle.limit or 0) - evidence.clusters, "more cluster")
         time = (
             "There is still time to tag them and measure them twice."
             if evidence.has_time_to_remeasure
@@ -165,33 +165,33 @@ def format_day(day: date) -> str:
     return f"{day:%b} {day.day}"
 
 
-def format_interval(interval: Interval, form: str = ".0f") -> str:
+def format_interval(interval: Interval, spec: str = ".0f") -> str:
     """Return an interval such as "92\N{EN DASH}129"; `spec` is the format of each number."""
-    return f"{interval[0]:{form}}\N{EN DASH}{interval[1]:{form}}"
+    return f"{interval[0]:{spec}}\N{EN DASH}{interval[1]:{spec}}"
 
 
-def format_percent(value_pct: float | None, form: str = ".0f") -> str:
+def format_percent(value_pct: float | None, spec: str = ".0f") -> str:
     """Return a percentage such as "31%", or "unknown" for None."""
-    return "unknown" if value_pct is None else f"{value_pct:{form}}%"
+    return "unknown" if value_pct is None else f"{value_pct:{spec}}%"
 
 
-def format_set(found: Forecast | SizeForecast) -> str:
+def format_set(forecast: Forecast | SizeForecast) -> str:
     """Return the predicted fruit set with its confidence interval for the whole block."""
-    if found.set_pct is None or (isinstance(found, SizeForecast) and found.undecided):
+    if forecast.set_pct is None or (isinstance(forecast, SizeForecast) and forecast.undecided):
         return "unknown"
-    if found.interval90_pct is None:
-        return f"{found.set_pct:.0f}% (one cluster, so no confidence interval)"
-    return f"{found.set_pct:.0f}% (90% CI {format_interval(found.interval90_pct)}%)"
+    if forecast.interval90_pct is None:
+        return f"{forecast.set_pct:.0f}% (one cluster, so no confidence interval)"
+    return f"{forecast.set_pct:.0f}% (90% CI {format_interval(forecast.interval90_pct)}%)"
 
 
-def figure_lines(growth: Outlook | SizeOutlook) -> Iterator[str]:
+def figure_lines(report: GrowthReport | UntaggedReport) -> Iterator[str]:
     """Yield the crop load against the target, if it is known, and the predicted fruit set."""
-    if (crop := growth.crop) is not None:
+    if (crop := report.crop) is not None:
         interval, target = crop.interval90_fruit, crop.plan.target_fruit
         within = "" if interval is None else f" (90% CI {format_interval(interval)})"
         against = "" if target is None else f", target {round(target, 1):g}"
         yield f"Crop load: {crop.fruit:.0f} fruit/tree{within}{against}"
-    yield f"Predicted fruit set: {format_set(growth.found)}"
+    yield f"Predicted fruit set: {format_set(report.forecast)}"
     if crop is not None and (other_units := "; ".join(_other_units(crop))):
         yield other_units
 
@@ -208,26 +208,28 @@ def _other_units(crop: CropForecast) -> Iterator[str]:
         )
 
 
-def basis_lines(growth: Outlook) -> Iterator[str]:
+def basis_lines(report: GrowthReport) -> Iterator[str]:
     """Yield the counts and rates behind a forecast, and the results of the simpler methods."""
-    found, counts, reference = growth.found, growth.found.counts, growth.found.reference
+    forecast, counts, reference = report.forecast, report.forecast.counts, report.forecast.reference
     fallen = f" ({counts.fallen} already fallen)" if counts.fallen else ""
     unknown = f", {counts.not_seen} not measured" if counts.not_seen else ""
-    excluded = f"; {found.ignored} more excluded" if found.ignored else ""
+    excluded = f"; {forecast.ignored} more excluded" if forecast.ignored else ""
     yield (
-        f"{number_of(counts.initial, 'fruitlet')}: {counts.persist} set,"
+        f"{format_count(counts.initial, 'fruitlet')}: {counts.persist} set,"
         f" {counts.abscise} drop{fallen}{unknown}{excluded}"
     )
     yield (
         f"The {reference.n} fastest grew {reference.rate_mm_per_day:.2f} mm/day;"
         f" the cutoff is {reference.cutoff_mm_per_day:.2f} mm/day"
     )
-    if (window := growth.recommendation.evidence.window) is not None:
+    if (window := report.recommendation.evidence.window) is not None:
         yield format_window(window)
-    simpler = f"Simpler methods: {format_percent(growth.by_size_order.set_pct)} by size order"
-    by_sizes = growth.by_sizes
-    if found.set_pct is not None:
-        yield simpler if by_sizes is None else f"{simpler}, {format_set(by_sizes.found)} by sizes"
+    simpler = f"Simpler methods: {format_percent(report.by_size_order.set_pct)} by size order"
+    by_sizes = report.untagged
+    if forecast.set_pct is not None:
+        yield (
+            simpler if by_sizes is None else f"{simpler}, {format_set(by_sizes.forecast)} by sizes"
+        )
 
 
 def format_window(window: ThinningWindow) -> str:
@@ -239,32 +241,38 @@ def format_window(window: ThinningWindow) -> str:
     )
 
 
-def sensitivity_lines(found: Forecast) -> Iterator[str]:
+def sensitivity_lines(forecast: Forecast) -> Iterator[str]:
     """Yield the predicted fruit set under other assumptions about uncertain fruitlets."""
-    for each in compute_scenarios(found, found.fruitlets):
+    for each in compute_scenarios(forecast, forecast.fruitlets):
         yield f"{_ASSUMPTIONS[each.assumption]} ({each.fruitlets}): {each.set_pct:.0f}%"
 
 
-def trend_lines(growth: Outlook) -> Iterator[str]:
+def trend_lines(report: GrowthReport) -> Iterator[str]:
     """Yield the forecast of each visit, or nothing if there is only one forecast."""
-    plan = growth.recommendation.evidence.plan
-    for each in growth.trend if len(growth.trend) > 1 else ():
+    plan = report.recommendation.evidence.plan
+    for each in report.trend if len(report.trend) > 1 else ():
         days = f"{format_day(each.start.first)} to {format_day(each.end.first)}"
-        crop = None if plan is None else crop_forecast(each, plan)
+        crop = None if plan is None else compute_crop_forecast(each, plan)
         fruit = "" if crop is None else f", {crop.fruit:.0f}/tree"
         yield f"{days}: {format_percent(each.set_pct)}{fruit}"
 
 
-def untagged_lines(growth: SizeOutlook) -> Iterator[str]:
+def untagged_lines(report: UntaggedReport) -> Iterator[str]:
     """Yield the samples and rates behind the forecast of an untagged block."""
-    found = growth.found
-    for walk in (found.before, found.after):
+    forecast = report.forecast
+    for walk in (forecast.before, forecast.after):
         sizes = walk.diameters_mm
-        clusters, fruitlets = number_of(walk.sized, "cluster"), number_of(sizes.size, "fruitlet")
-        yield f"{format_day(walk.day)}: {clusters}, {fruitlets}, mean {sizes.mean():.1f} mm"
-    if not found.undecided:
-        yield (
-            f"Setting fruit grew {found.fast_mm_per_day:.2f} mm/day,"
-            f" the others {found.slow_mm_per_day:.2f}"
+        clusters, fruitlets = (
+            format_count(walk.sized, "cluster"),
+            format_count(sizes.size, "fruitlet"),
         )
-        yield f"By MSU's published rule, {found.set_by_half_pct:.0f}% of the current fruit will set"
+        yield f"{format_day(walk.day)}: {clusters}, {fruitlets}, mean {sizes.mean():.1f} mm"
+    if not forecast.undecided:
+        yield (
+            f"Setting fruit grew {forecast.fast_mm_per_day:.2f} mm/day,"
+            f" the others {forecast.slow_mm_per_day:.2f}"
+        )
+        yield (
+            f"By MSU's published rule, {forecast.set_by_half_pct:.0f}% of the current fruit"
+            " will set"
+        )

@@ -19,7 +19,7 @@ import numpy.typing as npt
 
 from fieldcam.values import Ellipse, Floats, ImageU8, Region
 
-Colour = tuple[int, int, int]
+Color = tuple[int, int, int]
 """RGB, 0 to 255."""
 Point = tuple[float, float]
 Coverage = npt.NDArray[np.uint8]
@@ -54,7 +54,7 @@ class Rect:
         """The four corners in order."""
         return [(self.x0, self.y0), (self.x1, self.y0), (self.x1, self.y1), (self.x0, self.y1)]
 
-    def grown(self, margin: float) -> Rect:
+    def expand(self, margin: float) -> Rect:
         """Return the rectangle with a margin on each side."""
         return Rect(self.x0 - margin, self.y0 - margin, self.x1 + margin, self.y1 + margin)
 
@@ -96,24 +96,24 @@ class Canvas:
         height, width = self.image.shape[:2]
         return Rect(0, 0, width, height)
 
-    def text(self, at: Point, text: str, face: Typeface, colour: Colour) -> None:
+    def text(self, at: Point, text: str, face: Typeface, color: Color) -> None:
         """Draw a line of text whose baseline starts at `at`."""
         width = math.ceil(face.width_px(text)) + 4
         white = np.zeros((2 * face.size_px, width, 3), np.uint8)
         baseline = (2, round(1.4 * face.size_px))
         cv2.putText(white, text, baseline, (255, 255, 255), _font(), face.size_px, face.weight)
         x0, y0 = round(at[0]) - baseline[0], round(at[1]) - baseline[1]
-        self.tint(x0, y0, white[..., 0], colour, 1.0)
+        self.tint(x0, y0, white[..., 0], color, 1.0)
 
-    def panel(self, rect: Rect, colour: Colour, alpha: float, radius_px: float = 0.0) -> None:
+    def panel(self, rect: Rect, color: Color, alpha: float, radius_px: float = 0.0) -> None:
         """Fill a rectangle with rounded corners."""
         radius = min(radius_px, (rect.x1 - rect.x0) / 2, (rect.y1 - rect.y0) / 2)
-        self._fill(_rounded(rect, radius) if radius > 0 else rect.corners, colour, alpha)
+        self._fill(_rounded_rect(rect, radius) if radius > 0 else rect.corners, color, alpha)
 
     def polyline(
         self,
         points: Sequence[Point],
-        colour: Colour,
+        color: Color,
         width_px: float,
         alpha: float = 1.0,
         closed: bool = False,
@@ -122,18 +122,18 @@ class Canvas:
         window, x, y = self._window(points, width_px)
         thickness = max(1, round(width_px))
         cv2.polylines(
-            window, [_fixed(points, x, y)], closed, 255, thickness, cv2.LINE_AA, _SHIFT
+            window, [_to_fixed_point(points, x, y)], closed, 255, thickness, cv2.LINE_AA, _SHIFT
         )  # fmt: skip
-        self.tint(x, y, window, colour, alpha)
+        self.tint(x, y, window, color, alpha)
 
-    def dot(self, at: Point, radius_px: float, colour: Colour, alpha: float = 1.0) -> None:
+    def dot(self, at: Point, radius_px: float, color: Color, alpha: float = 1.0) -> None:
         """Fill a small circle."""
-        self._fill(circle(at, radius_px), colour, alpha)
+        self._fill(circle(at, radius_px), color, alpha)
 
-    def _fill(self, corners: Sequence[Point], colour: Colour, alpha: float) -> None:
+    def _fill(self, corners: Sequence[Point], color: Color, alpha: float) -> None:
         window, x, y = self._window(corners, 1.0)
-        cv2.fillPoly(window, [_fixed(corners, x, y)], 255, cv2.LINE_AA, _SHIFT)
-        self.tint(x, y, window, colour, alpha)
+        cv2.fillPoly(window, [_to_fixed_point(corners, x, y)], 255, cv2.LINE_AA, _SHIFT)
+        self.tint(x, y, window, color, alpha)
 
     def _window(self, points: Sequence[Point], margin_px: float) -> tuple[Coverage, int, int]:
         """Return an empty mask around points, clipped to the image, and its origin."""
@@ -146,23 +146,23 @@ class Canvas:
         # OpenCV cannot draw on an empty array, which a shape outside the image would give.
         return np.zeros((max(1, y1 - y0), max(1, x1 - x0)), np.uint8), x0, y0
 
-    def tint(self, x0: int, y0: int, coverage: Coverage, colour: Colour, alpha: float) -> None:
+    def tint(self, x0: int, y0: int, coverage: Coverage, color: Color, alpha: float) -> None:
         """Blend in a color weighted by `coverage`, whose origin is at (x0, y0)."""
         height, width = self.image.shape[:2]
         own = Region(x0, y0, x0 + coverage.shape[1], y0 + coverage.shape[0])
-        seen = own.overlap(Region.whole(width, height))
+        seen = own.intersect(Region.whole(width, height))
         part = coverage[seen.slices_in(own)][..., None].astype(np.float32) * (alpha / 255)
         under = self.image[seen.slices]
-        under[:] = np.rint(under + (np.array(colour, np.float32) - under) * part).astype(np.uint8)
+        under[:] = np.rint(under + (np.array(color, np.float32) - under) * part).astype(np.uint8)
 
 
 def circle(center: Point, radius_px: float, corners: int = 24) -> list[Point]:
     """Return a polygon that approximates a circle."""
     around = Ellipse(center, 2 * radius_px, 2 * radius_px, 0.0).points_px(corners)
-    return [point(xy) for xy in around]
+    return [to_point(xy) for xy in around]
 
 
-def point(xy: Floats) -> Point:
+def to_point(xy: Floats) -> Point:
     """Convert a (2,) array to a point."""
     return float(xy[0]), float(xy[1])
 
@@ -171,13 +171,13 @@ def _font() -> cv2.FontFace:
     return cv2.FontFace("sans")
 
 
-def _fixed(points: Sequence[Point], x0: int, y0: int) -> npt.NDArray[np.int32]:
+def _to_fixed_point(points: Sequence[Point], x0: int, y0: int) -> npt.NDArray[np.int32]:
     """Convert points to (N, 1, 2) int32 fixed-point coordinates within a window."""
     moved = np.asarray(points, np.float64) - (x0, y0)
     return np.rint(moved * (1 << _SHIFT)).astype(np.int32).reshape(-1, 1, 2)
 
 
-def _rounded(rect: Rect, radius: float) -> list[Point]:
+def _rounded_rect(rect: Rect, radius: float) -> list[Point]:
     centers = [
         (rect.x1 - radius, rect.y1 - radius, 0.0),
         (rect.x0 + radius, rect.y1 - radius, 0.5),

@@ -12,21 +12,21 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.report.ink import Point, Rect, point
+from fieldcam.report.ink import Point, Rect, to_point
 
 _ANGLES = 24
 _OVERLAP_COST = 4.0
 """The cost per pixel of the overlap's side length."""
 _OUTSIDE_COST = 10_000.0
 _CROSSING_COST = 400.0
-_TURN_COST = 45.0
+_DIRECTION_COST = 45.0
 """The cost of pointing straight inward instead of outward."""
 
 _Floats = npt.NDArray[np.float64]
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class LabelRequest:
     """A label to be placed."""
 
     anchor: Point
@@ -49,32 +49,34 @@ class PlacedLabel:
     leader: tuple[Point, Point]
 
 
-def place_labels(wishes: Sequence[Wish], frame: Rect, avoid: Sequence[Rect]) -> list[PlacedLabel]:
+def place_labels(
+    requests: Sequence[LabelRequest], frame: Rect, avoid: Sequence[Rect]
+) -> list[PlacedLabel]:
     """Place the labels in order, inside `frame` and clear of `avoid`."""
     taken = [(r.x0, r.y0, r.x1, r.y1) for r in avoid]
     placed: list[PlacedLabel] = []
-    for wish in wishes:
-        rects, starts, ends = _candidates(wish)
-        cost = _shape_cost(wish, rects, starts, ends)
+    for request in requests:
+        rects, starts, ends = _candidates(request)
+        cost = _shape_cost(request, rects, starts, ends)
         cost += _OVERLAP_COST * _overlap_px(rects, np.array(taken).reshape(-1, 4))
         cost += _OUTSIDE_COST * _outside(rects, frame)
         for other in placed:
             cost += _CROSSING_COST * _crossings(starts, ends, other.leader)
         best = int(np.argmin(cost))
         rect = Rect(*rects[best])
-        placed.append(PlacedLabel(rect, (point(starts[best]), point(ends[best]))))
+        placed.append(PlacedLabel(rect, (to_point(starts[best]), to_point(ends[best]))))
         taken.append((rect.x0, rect.y0, rect.x1, rect.y1))
     return placed
 
 
-def _candidates(wish: Wish) -> tuple[_Floats, _Floats, _Floats]:
+def _candidates(request: LabelRequest) -> tuple[_Floats, _Floats, _Floats]:
     """Return (N, 4) candidate rectangles and the (N, 2) starts and ends of their leaders."""
     angles = np.linspace(0, 2 * math.pi, _ANGLES, endpoint=False)
     directions = np.column_stack([np.cos(angles), np.sin(angles)])
-    half = np.array([wish.width_px, wish.height_px]) / 2
+    half = np.array([request.width_px, request.height_px]) / 2
     starts, ends, rects = [], [], []
-    for reach in wish.reaches_px:
-        start = np.array(wish.anchor) + directions * wish.radius_px
+    for reach in request.reaches_px:
+        start = np.array(request.anchor) + directions * request.radius_px
         end = start + directions * reach
         # The leader ends at the label's near edge, so the center is half a label further out.
         center = end + directions * half
@@ -84,16 +86,16 @@ def _candidates(wish: Wish) -> tuple[_Floats, _Floats, _Floats]:
     return np.vstack(rects), np.vstack(starts), np.vstack(ends)
 
 
-def _shape_cost(wish: Wish, rects: _Floats, starts: _Floats, ends: _Floats) -> _Floats:
+def _shape_cost(request: LabelRequest, rects: _Floats, starts: _Floats, ends: _Floats) -> _Floats:
     """Return a cost that favors short leaders that point outward."""
     length = np.asarray(np.linalg.norm(ends - starts, axis=1), np.float64)
-    outwards = np.array(wish.outwards, np.float64)
+    outwards = np.array(request.outwards, np.float64)
     norm = float(np.linalg.norm(outwards))
     if norm == 0:
         return length
-    middle = (rects[:, :2] + rects[:, 2:]) / 2 - np.array(wish.anchor)
-    cosine = (middle @ outwards) / (norm * np.linalg.norm(middle, axis=1))
-    return np.asarray(length + _TURN_COST * (1 - cosine) / 2, np.float64)
+    offset = (rects[:, :2] + rects[:, 2:]) / 2 - np.array(request.anchor)
+    cosine = (offset @ outwards) / (norm * np.linalg.norm(offset, axis=1))
+    return np.asarray(length + _DIRECTION_COST * (1 - cosine) / 2, np.float64)
 
 
 def _overlap_px(rects: _Floats, taken: _Floats) -> _Floats:

@@ -8,24 +8,24 @@ import cv2
 import numpy as np
 
 from fieldcam.images.pixels import as_rgb
-from fieldcam.report.ink import Canvas, Colour, Point, Rect, Typeface, circle, point
-from fieldcam.report.labels import PlacedLabel, Wish, place_labels
-from fieldcam.values import ClusterReading, Flag, Fruitlet, ImageU8, ReasonCode, Status, TagPose
-from fieldcam.vision.sizing.outline import pixel_outline
+from fieldcam.report.ink import Canvas, Color, Point, Rect, Typeface, circle, to_point
+from fieldcam.report.labels import LabelRequest, PlacedLabel, place_labels
+from fieldcam.values import AnalysisResult, Flag, Fruitlet, ImageU8, ReasonCode, Status, TagPose
+from fieldcam.vision.sizing.outline import trace_pixel_outline
 
 # Okabe and Ito's colorblind-safe palette.
-TARGET: Colour = (255, 200, 40)
-NEIGHBOURS: tuple[Colour, ...] = ((86, 180, 233), (204, 121, 167), (213, 94, 0), (0, 158, 115))
-UNASSIGNED: Colour = (200, 200, 200)
-INK: Colour = (16, 18, 22)
-PAPER: Colour = (246, 246, 242)
-MUTED: Colour = (176, 180, 186)
-STATUS_COLOURS: dict[Status, Colour] = {
+TARGET: Color = (255, 200, 40)
+NEIGHBOR_COLORS: tuple[Color, ...] = ((86, 180, 233), (204, 121, 167), (213, 94, 0), (0, 158, 115))
+UNASSIGNED: Color = (200, 200, 200)
+INK: Color = (16, 18, 22)
+PAPER: Color = (246, 246, 242)
+MUTED: Color = (176, 180, 186)
+STATUS_COLORS: dict[Status, Color] = {
     Status.ACCEPT: (0, 158, 115),
     Status.CONFIRM: (230, 159, 0),
     Status.RETAKE: (213, 94, 0),
 }
-STATUS_INKS: dict[Status, Colour] = {
+STATUS_INKS: dict[Status, Color] = {
     Status.ACCEPT: PAPER,
     Status.CONFIRM: INK,
     Status.RETAKE: PAPER,
@@ -35,20 +35,20 @@ _DESIGN_WIDTH_PX = 1440
 _SCALE_BAR_MM = 10.0
 
 
-def draw_overlay(left: ImageU8, reading: ClusterReading, footnote: str) -> ImageU8:
+def draw_overlay(left: ImageU8, result: AnalysisResult, footnote: str) -> ImageU8:
     """Draw a result over its rectified (H, W, 3) or (H, W) left image.
 
     `footnote` is the notice about the networks, from `Models.notice`.
     """
-    return _Overlay(left, reading).draw(footnote)
+    return _Overlay(left, result).draw(footnote)
 
 
 @dataclass(frozen=True, slots=True)
-class _Look:
+class _Styled:
     """A fruitlet with its drawing style."""
 
     fruitlet: Fruitlet
-    colour: Colour
+    color: Color
     zoom: float
 
     @property
@@ -57,12 +57,12 @@ class _Look:
         ellipse = self.fruitlet.outline
         fits = not {Flag.BAD_OUTLINE, Flag.OUTLIER} & set(self.fruitlet.flags)
         if ellipse is not None and (fits or self.fruitlet.mask.area_px == 0):
-            return [_zoomed((x, y), self.zoom) for x, y in ellipse.points_px(72).tolist()]
-        return [_zoomed((x, y), self.zoom) for x, y in pixel_outline(self.fruitlet.mask)]
+            return [_to_canvas((x, y), self.zoom) for x, y in ellipse.points_px(72).tolist()]
+        return [_to_canvas((x, y), self.zoom) for x, y in trace_pixel_outline(self.fruitlet.mask)]
 
     @property
     def center(self) -> Point:
-        return _zoomed(self.fruitlet.center_px, self.zoom)
+        return _to_canvas(self.fruitlet.center_px, self.zoom)
 
     @property
     def bounds(self) -> Rect:
@@ -72,28 +72,28 @@ class _Look:
 class _Overlay:
     """A renderer that draws the overlay's layers from back to front."""
 
-    def __init__(self, left: ImageU8, reading: ClusterReading) -> None:
+    def __init__(self, left: ImageU8, result: AnalysisResult) -> None:
         rgb = as_rgb(left)
         self._zoom = max(1.0, _DESIGN_WIDTH_PX / rgb.shape[1])
-        self._reading = reading
-        self._canvas = Canvas(_enlarged(rgb, self._zoom))
+        self._result = result
+        self._canvas = Canvas(_upscale(rgb, self._zoom))
         self._unit: float = self._canvas.image.shape[1] / _DESIGN_WIDTH_PX
         self._banner_px = 60 * self._unit
         self._footer_px = 30 * self._unit
-        self._looks = [
-            _Look(f, _colour(f, reading), self._zoom)
-            for f in sorted(reading.fruitlets, key=lambda f: f.in_target)
+        self._styled = [
+            _Styled(f, _fruitlet_color(f, result), self._zoom)
+            for f in sorted(result.fruitlets, key=lambda f: f.in_target)
             if f.mask.area_px or f.outline
         ]
 
     def draw(self, footnote: str) -> ImageU8:
         """Return the (H, W, 3) overlay, which is at least the design width."""
         self._dim_surroundings()
-        for look in self._looks:
-            self._paint_mask(look)
-        for look in self._looks:
-            self._paint_outline(look)
-        self._paint_unsure()
+        for styled in self._styled:
+            self._paint_mask(styled)
+        for styled in self._styled:
+            self._paint_outline(styled)
+        self._paint_uncertain()
         tag_rect = self._paint_tag()
         self._paint_labels([] if tag_rect is None else [tag_rect])
         self._paint_scale_bar()
@@ -109,12 +109,12 @@ class _Overlay:
 
     def _dim_surroundings(self) -> None:
         """Darken and desaturate everything except the target, with a soft edge."""
-        target = [look for look in self._looks if look.fruitlet.in_target]
+        target = [styled for styled in self._styled if styled.fruitlet.in_target]
         if not target:
             return
         image = self._canvas.image
         spot = np.zeros(image.shape[:2], np.uint8)
-        points = np.rint([p for look in target for p in look.outline]).astype(np.int32)
+        points = np.rint([p for styled in target for p in styled.outline]).astype(np.int32)
         cv2.fillConvexPoly(spot, cv2.convexHull(points.reshape(-1, 1, 2)), 255)
         # Quarter resolution is enough for such a wide blur, and 16 times faster.
         small = cv2.resize(spot, None, fx=0.25, fy=0.25, interpolation=cv2.INTER_AREA)
@@ -122,39 +122,39 @@ class _Overlay:
         small = cv2.dilate(small, np.ones((reach, reach), np.uint8))
         small = cv2.GaussianBlur(small, (0, 0), self._px(9))
         weight = cv2.resize(small, image.shape[1::-1]).astype(np.float32)[..., None] / 255
-        grey = image.mean(axis=2, keepdims=True, dtype=np.float32)
-        dimmed = (0.6 * image + 0.4 * grey) * 0.6
+        gray = image.mean(axis=2, keepdims=True, dtype=np.float32)
+        dimmed = (0.6 * image + 0.4 * gray) * 0.6
         image[:] = np.rint(weight * image + (1 - weight) * dimmed).astype(np.uint8)
 
-    def _paint_mask(self, look: _Look) -> None:
-        mask = look.fruitlet.mask
+    def _paint_mask(self, styled: _Styled) -> None:
+        mask = styled.fruitlet.mask
         if mask.area_px == 0:
             return
         padded = np.pad(mask.window.astype(np.uint8) * 255, 2)
-        soft = cv2.GaussianBlur(_enlarged(padded, self._zoom), (0, 0), 0.8 * self._zoom)
+        soft = cv2.GaussianBlur(_upscale(padded, self._zoom), (0, 0), 0.8 * self._zoom)
         corner = (round((mask.x0 - 2) * self._zoom), round((mask.y0 - 2) * self._zoom))
-        alpha = 0.3 if look.fruitlet.in_target else 0.22
-        self._canvas.tint(*corner, np.asarray(soft, np.uint8), look.colour, alpha)
+        alpha = 0.3 if styled.fruitlet.in_target else 0.22
+        self._canvas.tint(*corner, np.asarray(soft, np.uint8), styled.color, alpha)
 
-    def _paint_outline(self, look: _Look) -> None:
-        outline = look.outline
-        if look.fruitlet.diameter_mm is None:
+    def _paint_outline(self, styled: _Styled) -> None:
+        outline = styled.outline
+        if styled.fruitlet.diameter_mm is None:
             for dash in _dashes(outline, self._px(6)):
-                self._canvas.polyline(dash, look.colour, self._px(1.4), alpha=0.9)
+                self._canvas.polyline(dash, styled.color, self._px(1.4), alpha=0.9)
             return
-        if not look.fruitlet.in_target:
-            self._canvas.polyline(outline, look.colour, self._px(1), alpha=0.8, closed=True)
+        if not styled.fruitlet.in_target:
+            self._canvas.polyline(outline, styled.color, self._px(1), alpha=0.8, closed=True)
             return
         self._canvas.polyline(outline, INK, self._px(4), alpha=0.35, closed=True)
-        self._canvas.polyline(outline, look.colour, self._px(2), closed=True)
+        self._canvas.polyline(outline, styled.color, self._px(2), closed=True)
 
-    def _paint_unsure(self) -> None:
+    def _paint_uncertain(self) -> None:
         """Mark possibly unmeasured fruit with a question mark if the verdict asks about it."""
-        if all(r.code is not ReasonCode.UNSURE_FRUIT for r in self._reading.verdict.reasons):
+        if all(r.code is not ReasonCode.UNCERTAIN_FRUIT for r in self._result.verdict.reasons):
             return
         face, radius = self._face(17, bold=True), self._px(13)
-        for place in self._reading.unsure_px:
-            x, y = _zoomed(place, self._zoom)
+        for placement in self._result.unsure_px:
+            x, y = _to_canvas(placement, self._zoom)
             ring = circle((x, y), radius)
             self._canvas.polyline(ring, INK, self._px(4), alpha=0.4, closed=True)
             self._canvas.polyline(ring, PAPER, self._px(1.6), closed=True)
@@ -162,10 +162,10 @@ class _Overlay:
 
     def _paint_tag(self) -> Rect | None:
         """Outline and label the tag, and return the rectangle that both occupy."""
-        tag = self._reading.tag
+        tag = self._result.tag
         if tag is None:
             return None
-        corners = [_zoomed(p, self._zoom) for p in tag.corners_px]
+        corners = [_to_canvas(p, self._zoom) for p in tag.corners_px]
         self._canvas.polyline(corners, INK, self._px(5), alpha=0.4, closed=True)
         self._canvas.polyline(corners, PAPER, self._px(2), closed=True)
         drawn = Rect.around(corners)
@@ -178,58 +178,65 @@ class _Overlay:
         return Rect(min(drawn.x0, x), drawn.y0, max(drawn.x1, placed.x1), placed.y1)
 
     def _paint_labels(self, avoid: Sequence[Rect]) -> None:
-        target = [look for look in self._looks if look.fruitlet.in_target]
-        others = [look for look in self._looks if not look.fruitlet.in_target]
+        target = [styled for styled in self._styled if styled.fruitlet.in_target]
+        others = [styled for styled in self._styled if not styled.fruitlet.in_target]
         bounds, edge = self._canvas.bounds, self._px(8)
         frame = Rect(
             edge, self._banner_px + edge, bounds.x1 - edge, bounds.y1 - self._footer_px - edge
         )
         # Place the target's labels first, so that the neighbors' small ones yield to them.
-        fruits = [look.bounds for look in self._looks]
-        wishes = [self._wish(look, _middle(target), 21, (14, 26, 42, 62, 90)) for look in target]
-        wishes += [self._wish(look, look.center, 14, (3, 14, 30)) for look in others]
-        places = place_labels(wishes, frame, [*avoid, *fruits])
-        for look, place in zip([*target, *others], places, strict=True):
-            self._paint_label(look, place)
+        fruits = [styled.bounds for styled in self._styled]
+        requests = [
+            self._request_label(styled, _centroid(target), 21, (14, 26, 42, 62, 90))
+            for styled in target
+        ]
+        requests += [
+            self._request_label(styled, styled.center, 14, (3, 14, 30)) for styled in others
+        ]
+        placements = place_labels(requests, frame, [*avoid, *fruits])
+        for styled, placement in zip([*target, *others], placements, strict=True):
+            self._paint_label(styled, placement)
 
-    def _wish(self, look: _Look, middle: Point, size_px: float, reaches: Iterable[float]) -> Wish:
-        text, face = _label(look.fruitlet), self._face(size_px, bold=look.fruitlet.in_target)
-        bounds, center = look.bounds, look.center
-        return Wish(
+    def _request_label(
+        self, styled: _Styled, centroid: Point, size_px: float, reaches: Iterable[float]
+    ) -> LabelRequest:
+        text, face = _label(styled.fruitlet), self._face(size_px, bold=styled.fruitlet.in_target)
+        bounds, center = styled.bounds, styled.center
+        return LabelRequest(
             anchor=center,
             radius_px=max(bounds.x1 - bounds.x0, bounds.y1 - bounds.y0) / 2,
-            outwards=(center[0] - middle[0], center[1] - middle[1]),
-            width_px=face.width_px(text) + self._px(18 if look.fruitlet.in_target else 8),
+            outwards=(center[0] - centroid[0], center[1] - centroid[1]),
+            width_px=face.width_px(text) + self._px(18 if styled.fruitlet.in_target else 8),
             height_px=self._px(size_px * 1.5),
             reaches_px=tuple(self._px(r) for r in reaches),
         )
 
-    def _paint_label(self, look: _Look, place: PlacedLabel) -> None:
-        text = _label(look.fruitlet)
-        if not look.fruitlet.in_target:
-            self._chip(place.rect, text, self._face(14), look.colour, 0.35)
+    def _paint_label(self, styled: _Styled, placement: PlacedLabel) -> None:
+        text = _label(styled.fruitlet)
+        if not styled.fruitlet.in_target:
+            self._chip(placement.rect, text, self._face(14), styled.color, 0.35)
             return
-        start, end = place.leader
+        start, end = placement.leader
         self._canvas.polyline([start, end], INK, self._px(3.4), alpha=0.35)
-        self._canvas.polyline([start, end], look.colour, self._px(1.4))
-        self._canvas.dot(start, self._px(3), look.colour)
-        sized = look.fruitlet.diameter_mm is not None
+        self._canvas.polyline([start, end], styled.color, self._px(1.4))
+        self._canvas.dot(start, self._px(3), styled.color)
+        sized = styled.fruitlet.diameter_mm is not None
         self._chip(
-            place.rect, text, self._face(21, bold=True), look.colour if sized else MUTED, 0.8
+            placement.rect, text, self._face(21, bold=True), styled.color if sized else MUTED, 0.8
         )  # fmt: skip
 
-    def _chip(self, rect: Rect, text: str, face: Typeface, colour: Colour, alpha: float) -> None:
+    def _chip(self, rect: Rect, text: str, face: Typeface, color: Color, alpha: float) -> None:
         """Draw text on a dark rounded background."""
         self._canvas.panel(rect, INK, alpha, self._px(6))
         x, y = rect.center
         at = (x - face.width_px(text) / 2, y + face.cap_height_px / 2)
-        self._canvas.text(at, text, face, colour)
+        self._canvas.text(at, text, face, color)
 
     def _paint_scale_bar(self) -> None:
-        range_mm = _target_range_mm(self._reading)
+        range_mm = _target_range_mm(self._result)
         if range_mm is None:
             return
-        length = self._reading.calibration.px_per_mm(range_mm) * _SCALE_BAR_MM * self._zoom
+        length = self._result.calibration.px_per_mm(range_mm) * _SCALE_BAR_MM * self._zoom
         text = f"10 mm at {range_mm:.0f} mm"
         face, pad = self._face(15), self._px(12)
         x0, y1 = self._px(16), self._canvas.bounds.y1 - self._footer_px - self._px(14)
@@ -243,23 +250,23 @@ class _Overlay:
             self._canvas.polyline([(x, y - tick), (x, y + tick)], PAPER, self._px(2))
 
     def _paint_banner(self) -> None:
-        bounds, verdict = self._canvas.bounds, self._reading.verdict
+        bounds, verdict = self._canvas.bounds, self._result.verdict
         self._canvas.panel(Rect(0, 0, bounds.x1, self._banner_px), INK, 0.82)
         face, pad = self._face(24, bold=True), self._px(14)
-        word = verdict.status.upper()
+        status = verdict.status.upper()
         pill = Rect(
-            pad, self._px(11), pad + face.width_px(word) + 2 * pad, self._banner_px - self._px(11)
+            pad, self._px(11), pad + face.width_px(status) + 2 * pad, self._banner_px - self._px(11)
         )
-        self._canvas.panel(pill, STATUS_COLOURS[verdict.status], 1.0, self._px(8))
+        self._canvas.panel(pill, STATUS_COLORS[verdict.status], 1.0, self._px(8))
         baseline = self._banner_px / 2 + face.cap_height_px / 2
-        self._canvas.text((pill.x0 + pad, baseline), word, face, STATUS_INKS[verdict.status])
-        counts, small = _counts(self._reading), self._face(19)
+        self._canvas.text((pill.x0 + pad, baseline), status, face, STATUS_INKS[verdict.status])
+        counts, small = _counts(self._result), self._face(19)
         right = bounds.x1 - pad - small.width_px(counts)
         self._canvas.text((right, baseline), counts, small, MUTED)
         reasons = "   ".join(reason.text for reason in verdict.reasons)
-        room = right - pill.x1 - 2 * self._px(18)
+        space = right - pill.x1 - 2 * self._px(18)
         self._canvas.text(
-            (pill.x1 + self._px(18), baseline), _shortened(reasons, small, room), small, PAPER
+            (pill.x1 + self._px(18), baseline), _truncate(reasons, small, space), small, PAPER
         )  # fmt: skip
 
     def _paint_footer(self, footnote: str) -> None:
@@ -267,36 +274,36 @@ class _Overlay:
         top, pad, face = bounds.y1 - self._footer_px, self._px(14), self._face(14)
         self._canvas.panel(Rect(0, top, bounds.x1, bounds.y1), INK, 0.82)
         baseline = top + self._footer_px / 2 + face.cap_height_px / 2
-        settings = self._reading.settings
+        settings = self._result.settings
         made = f"method {settings.method}, stereo {settings.stereo}"
-        if self._reading.software_version:
-            made += f", fieldcam {self._reading.software_version}"
+        if self._result.software_version:
+            made += f", fieldcam {self._result.software_version}"
         right = bounds.x1 - pad - face.width_px(made)
         self._canvas.text((right, baseline), made, face, MUTED)
-        self._canvas.text((pad, baseline), _shortened(footnote, face, right - 2 * pad), face, PAPER)
+        self._canvas.text((pad, baseline), _truncate(footnote, face, right - 2 * pad), face, PAPER)
 
 
-def _enlarged(image: ImageU8, zoom: float) -> ImageU8:
+def _upscale(image: ImageU8, zoom: float) -> ImageU8:
     if zoom == 1.0:
         return image.copy()
     size = (round(image.shape[1] * zoom), round(image.shape[0] * zoom))
     return np.asarray(cv2.resize(image, size, interpolation=cv2.INTER_CUBIC), np.uint8)
 
 
-def _zoomed(point: Point, zoom: float) -> Point:
+def _to_canvas(point: Point, zoom: float) -> Point:
     """Convert an image position to the canvas, keeping pixel centers aligned."""
     return (point[0] + 0.5) * zoom - 0.5, (point[1] + 0.5) * zoom - 0.5
 
 
-def _colour(fruitlet: Fruitlet, reading: ClusterReading) -> Colour:
+def _fruitlet_color(fruitlet: Fruitlet, result: AnalysisResult) -> Color:
     if fruitlet.in_target:
         return TARGET
     if fruitlet.cluster is None:
         return UNASSIGNED
-    neighbours = sorted(
-        {f.cluster for f in reading.fruitlets if not f.in_target and f.cluster is not None}
+    neighbors = sorted(
+        {f.cluster for f in result.fruitlets if not f.in_target and f.cluster is not None}
     )
-    return NEIGHBOURS[neighbours.index(fruitlet.cluster) % len(NEIGHBOURS)]
+    return NEIGHBOR_COLORS[neighbors.index(fruitlet.cluster) % len(NEIGHBOR_COLORS)]
 
 
 def _dashes(outline: Sequence[Point], length_px: float) -> list[list[Point]]:
@@ -314,39 +321,43 @@ def _dashes(outline: Sequence[Point], length_px: float) -> list[list[Point]]:
     ]
 
 
-def _middle(looks: Sequence[_Look]) -> Point:
-    return point(np.mean([look.center for look in looks], axis=0)) if looks else (0.0, 0.0)
+def _centroid(fruitlets: Sequence[_Styled]) -> Point:
+    return (
+        to_point(np.mean([styled.center for styled in fruitlets], axis=0))
+        if fruitlets
+        else (0.0, 0.0)
+    )
 
 
 def _label(fruitlet: Fruitlet) -> str:
     if fruitlet.diameter_mm is not None:
         return f"{fruitlet.diameter_mm:.1f}{' mm' if fruitlet.in_target else ''}"
-    return ", ".join(flag.told for flag in fruitlet.flags) or "not sized"
+    return ", ".join(flag.label for flag in fruitlet.flags) or "not sized"
 
 
 def _tag_name(tag: TagPose) -> str:
     return f"tag {tag.id}" if tag.range_mm is None else f"tag {tag.id}  ·  {tag.range_mm:.0f} mm"
 
 
-def _target_range_mm(reading: ClusterReading) -> float | None:
-    ranges = [f.range_mm for f in reading.target if f.range_mm is not None]
+def _target_range_mm(result: AnalysisResult) -> float | None:
+    ranges = [f.range_mm for f in result.target if f.range_mm is not None]
     if ranges:
         return median(ranges)
-    return None if reading.tag is None else reading.tag.range_mm
+    return None if result.tag is None else result.tag.range_mm
 
 
-def _counts(reading: ClusterReading) -> str:
-    target = reading.target
+def _counts(result: AnalysisResult) -> str:
+    target = result.target
     sized = sum(f.diameter_mm is not None for f in target)
     text = f"{sized} of {len(target)} sized"
-    expected = reading.expectation.fruitlets
+    expected = result.expectation.fruitlets
     return text if expected is None else f"{text},  {expected} last visit"
 
 
-def _shortened(text: str, face: Typeface, room_px: float) -> str:
+def _truncate(text: str, face: Typeface, max_px: float) -> str:
     """Truncate text with an ellipsis if it does not fit."""
-    if face.width_px(text) <= room_px:
+    if face.width_px(text) <= max_px:
         return text
-    while text and face.width_px(text + "…") > room_px:
+    while text and face.width_px(text + "…") > max_px:
         text = text[:-1]
     return text.rstrip() + "…" if text else ""

@@ -8,7 +8,7 @@ POINTS_PER_MM = 72 / 25.4
 _CATALOG, _PAGES, _FONT, _FIRST_PAGE = 1, 2, 3, 4
 
 
-def pdf_document(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
+def encode_pdf(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
     """Encode sheets as a PDF file with one page each."""
     numbers = range(_FIRST_PAGE, _FIRST_PAGE + 2 * len(sheets), 2)
     kids = " ".join(f"{number} 0 R" for number in numbers)
@@ -19,11 +19,11 @@ def pdf_document(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
         "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>",
     ]
     for number, sheet in zip(numbers, sheets, strict=True):
-        bodies += [_page(number + 1, paper), _stream("\n".join(_content(sheet)))]
-    return _file(bodies)
+        bodies += [_pdf_page(number + 1, paper), _pdf_stream("\n".join(_pdf_content(sheet)))]
+    return _pdf_file(bodies)
 
 
-def _page(content: int, paper: Paper) -> str:
+def _pdf_page(content: int, paper: Paper) -> str:
     width, height = (side * POINTS_PER_MM for side in paper.value)
     return (
         f"<< /Type /Page /Parent {_PAGES} 0 R /MediaBox [0 0 {width:.4f} {height:.4f}]"
@@ -31,30 +31,30 @@ def _page(content: int, paper: Paper) -> str:
     )
 
 
-def _stream(text: str) -> str:
+def _pdf_stream(text: str) -> str:
     return f"<< /Length {len(text)} >>\nstream\n{text}\nendstream"
 
 
-def _content(sheet: PaperSheet) -> Iterator[str]:
+def _pdf_content(sheet: PaperSheet) -> Iterator[str]:
     """Yield drawing commands in mm. One path for all rectangles avoids visible seams."""
     scale = f"{POINTS_PER_MM:.8f}"
     yield f"{scale} 0 0 {scale} 0 0 cm"
-    yield from map(_rectangle, sheet.rectangles)
+    yield from map(_pdf_rectangle, sheet.rectangles)
     yield "f"
-    yield from map(_text, sheet.texts)
+    yield from map(_pdf_text, sheet.texts)
 
 
-def _rectangle(box: Rectangle) -> str:
+def _pdf_rectangle(box: Rectangle) -> str:
     return f"{box.x_mm:.4f} {box.y_mm:.4f} {box.width_mm:.4f} {box.height_mm:.4f} re"
 
 
-def _text(line: Text) -> str:
+def _pdf_text(line: Text) -> str:
     escaped = line.text.replace("\\", r"\\").replace("(", r"\(").replace(")", r"\)")
-    place = f"{line.x_mm:.4f} {line.y_mm:.4f}"
-    return f"BT /F {line.height_mm:g} Tf {place} Td ({escaped}) Tj ET"
+    position = f"{line.x_mm:.4f} {line.y_mm:.4f}"
+    return f"BT /F {line.height_mm:g} Tf {position} Td ({escaped}) Tj ET"
 
 
-def _file(bodies: Sequence[str]) -> bytes:
+def _pdf_file(bodies: Sequence[str]) -> bytes:
     """Assemble the objects, numbered from 1, and their cross-reference table."""
     written = b"%PDF-1.4\n%\xe2\xe3\xcf\xd3\n"
     entries = [b"0000000000 65535 f \n"]

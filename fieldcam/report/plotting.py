@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from fieldcam.errors import ExtraMissing
-from fieldcam.report.page import Html, escaped
+from fieldcam.errors import MissingExtraError
+from fieldcam.report.page import Html, escape
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -26,7 +26,7 @@ GOOD, BAD, QUIET = "#2e9e5b", "#c8503c", "#888888"
 INK = "#123456"
 """A placeholder for the page's text color, which follows the light, dark and print styles."""
 INCH_PX = 72
-READABLE, LARGEST = 0.6, 1.4
+MIN_SCALE, MAX_SCALE = 0.6, 1.4
 """The smallest scale of a plot on a phone and the largest on a wide screen."""
 _STYLE: dict[RcKeyType, Any] = {
     "svg.fonttype": "none",
@@ -52,13 +52,13 @@ _STYLE: dict[RcKeyType, Any] = {
 _NO_METADATA = dict.fromkeys(("Creator", "Date", "Format", "Type"))
 
 
-def drawn(size_in: tuple[float, float], draw: Callable[[Figure], None], says: str) -> Html:
+def render_svg(size_in: tuple[float, float], draw: Callable[[Figure], None], alt_text: str) -> Html:
     """Return the SVG of the figure that `draw` fills, with `alt_text` for screen readers.
 
     Raises:
         MissingExtraError: If matplotlib is not installed.
     """
-    with _styled():
+    with _plot_style():
         from matplotlib.figure import Figure
 
         figure = Figure(figsize=size_in, layout="constrained")
@@ -68,21 +68,21 @@ def drawn(size_in: tuple[float, float], draw: Callable[[Figure], None], says: st
             axes.patch.set_alpha(0.0)
         written = io.StringIO()
         figure.savefig(written, format="svg", metadata=_NO_METADATA)
-    return _for_a_page(written.getvalue(), size_in, says)
+    return _to_inline_svg(written.getvalue(), size_in, alt_text)
 
 
-def empty(axes: Axes, text: str) -> None:
+def draw_placeholder(axes: Axes, text: str) -> None:
     """Replace empty axes with an explanation."""
     axes.set_axis_off()
     axes.text(0.5, 0.5, text, ha="center", va="center", transform=axes.transAxes, color=QUIET)
 
 
 @contextmanager
-def _styled() -> Iterator[None]:
+def _plot_style() -> Iterator[None]:
     try:
         from matplotlib import rc_context
     except ModuleNotFoundError as error:
-        raise ExtraMissing(
+        raise MissingExtraError(
             f"Reports with plots need the module {error.name}.",
             "Install it with: pip install 'fieldcam[report]'",
         ) from error
@@ -90,12 +90,12 @@ def _styled() -> Iterator[None]:
         yield
 
 
-def _for_a_page(svg: str, size_in: tuple[float, float], says: str) -> Html:
+def _to_inline_svg(svg: str, size_in: tuple[float, float], alt_text: str) -> Html:
     """Strip the XML prolog and the group IDs, which would collide between plots."""
     body = svg[svg.index("<defs>") :] if "<defs>" in svg else svg[svg.index("<g") :]
     body = re.sub(r'<g id="[^"]*"', "<g", body).replace(INK, "currentColor")
     width, height = (round(INCH_PX * side, 2) for side in size_in)
     return Html(
-        f'<svg role="img" aria-label="{escaped(says)}" viewBox="0 0 {width} {height}"'
-        f' style="width: {LARGEST * width:.0f}pt; min-width: {READABLE * width:.0f}pt" xmlns:xlink="http://www.w3.org/1999/xlink">\n{body}'
+        f'<svg role="img" aria-label="{escape(alt_text)}" viewBox="0 0 {width} {height}"'
+        f' style="width: {MAX_SCALE * width:.0f}pt; min-width: {MIN_SCALE * width:.0f}pt" xmlns:xlink="http://www.w3.org/1999/xlink">\n{body}'
     )

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.report.page import Html
-from fieldcam.report.plotting import BAD, CAMERA, GOOD, INK, QUIET, drawn
+from fieldcam.report.plotting import BAD, CAMERA, GOOD, INK, QUIET, render_svg
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -30,9 +30,9 @@ SCALES_M = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000)
 class _Mark:
     """A marker style whose shape and fill also work without color."""
 
-    words: str
+    label: str
     shape: str
-    colour: str
+    color: str
     filled: bool = False
 
 
@@ -51,19 +51,19 @@ class _Spot:
     y_m: float
 
 
-def row_map(trees: Sequence[TreeForecast]) -> Html | None:
+def plot_tree_map(trees: Sequence[TreeForecast]) -> Html | None:
     """Draw the located trees to scale, or return None if no location is known.
 
     The block's long side is horizontal. A band joins consecutive trees that form a row.
     """
-    placed = [(tree, tree.place) for tree in trees if tree.place is not None]
+    placed = [(tree, tree.location) for tree in trees if tree.location is not None]
     if not placed:
         return None
-    offsets = [placed[0][1].offset_m(place) for _, place in placed]
+    offsets = [placed[0][1].offset_m(location) for _, location in placed]
     east_m, north_m = (_extent(axis) for axis in zip(*offsets, strict=True))
-    turned = north_m > east_m
+    rotated = north_m > east_m
     spots = [
-        _Spot(tree, north, -east) if turned else _Spot(tree, east, north)
+        _Spot(tree, north, -east) if rotated else _Spot(tree, east, north)
         for (tree, _), (east, north) in zip(placed, offsets, strict=True)
     ]
     long_m, short_m = max(east_m, north_m), min(east_m, north_m)
@@ -74,8 +74,8 @@ def row_map(trees: Sequence[TreeForecast]) -> Html | None:
         axes.set_axis_off()
         axes.set_aspect("equal", adjustable="datalim")
         axes.margins(0.08, 0.3)
-        for row in _rows(spots):
-            x_m, y_m = _axes(row)
+        for row in _split_rows(spots):
+            x_m, y_m = _coordinates(row)
             axes.plot(
                 x_m,
                 y_m,
@@ -88,13 +88,13 @@ def row_map(trees: Sequence[TreeForecast]) -> Html | None:
             )
         _draw_trees(axes, spots)
         _draw_scale(axes, long_m)
-        _draw_north(axes, turned)
+        _draw_north(axes, rotated)
         axes.legend(loc="upper center", bbox_to_anchor=(0.5, 0.0), ncols=3, columnspacing=1.2)
 
-    return drawn((WIDTH_IN, height_in), draw, "Map of the block's trees")
+    return render_svg((WIDTH_IN, height_in), draw, "Map of the block's trees")
 
 
-def _axes(spots: Sequence[_Spot]) -> tuple[list[float], list[float]]:
+def _coordinates(spots: Sequence[_Spot]) -> tuple[list[float], list[float]]:
     return [spot.x_m for spot in spots], [spot.y_m for spot in spots]
 
 
@@ -102,7 +102,7 @@ def _extent(along_m: Sequence[float]) -> float:
     return max(max(along_m) - min(along_m), 5.0)
 
 
-def _rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
+def _split_rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
     """Split trees in walking order into rows wherever the step is unusually long."""
     steps = [math.hypot(two.x_m - one.x_m, two.y_m - one.y_m) for one, two in pairwise(spots)]
     row = [spots[0]]
@@ -119,23 +119,23 @@ def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
         chosen = [spot for spot in spots if spot.tree.recommendation.code is code]
         if chosen:
             axes.scatter(
-                *_axes(chosen), s=80, marker=mark.shape, linewidths=1.8, zorder=2,
-                facecolors=mark.colour if mark.filled else "none", edgecolors=mark.colour,
-                label=f"{mark.words} ({len(chosen)})", clip_on=False,
+                *_coordinates(chosen), s=80, marker=mark.shape, linewidths=1.8, zorder=2,
+                facecolors=mark.color if mark.filled else "none", edgecolors=mark.color,
+                label=f"{mark.label} ({len(chosen)})", clip_on=False,
             )  # fmt: skip
     for spot in spots if len(spots) <= MAX_NAMED else ():
         axes.annotate(
-            _told(spot.tree), (spot.x_m, spot.y_m), (0, 9), textcoords="offset points",
+            _format_tree_label(spot.tree), (spot.x_m, spot.y_m), (0, 9), textcoords="offset points",
             ha="center",
         )  # fmt: skip
 
 
-def _told(tree: TreeForecast) -> str:
+def _format_tree_label(tree: TreeForecast) -> str:
     """Return a tree's label with its crop load, or else its fruit set."""
     if tree.crop is not None:
         return f"{tree.label}: {tree.crop.fruit:.0f}"
-    share = tree.counts.set_pct
-    return tree.label if share is None else f"{tree.label}: {share:.0f} %"
+    set_pct = tree.counts.set_pct
+    return tree.label if set_pct is None else f"{tree.label}: {set_pct:.0f} %"
 
 
 def _draw_scale(axes: Axes, extent_m: float) -> None:
@@ -149,9 +149,9 @@ def _draw_scale(axes: Axes, extent_m: float) -> None:
     )
 
 
-def _draw_north(axes: Axes, turned: bool) -> None:
+def _draw_north(axes: Axes, rotated: bool) -> None:
     """Draw a north arrow, which points right on a rotated map."""
-    tail, head = ((0.9, 0.03), (0.99, 0.03)) if turned else ((0.97, 0.02), (0.97, 0.2))
+    tail, head = ((0.9, 0.03), (0.99, 0.03)) if rotated else ((0.97, 0.02), (0.97, 0.2))
     axes.annotate(
         "N", head, tail, "axes fraction", ha="center", va="center",
         arrowprops={"arrowstyle": "->", "color": INK, "linewidth": 1.5},

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from fieldcam.growth.agreement import agreement, stated
-from fieldcam.growth.evaluation.sizing import SizePair, compared, line_r2
+from fieldcam.growth.agreement import compute_agreement, if_reportable
+from fieldcam.growth.evaluation.sizing import SizePair, get_paired_sizes, line_r2
 from fieldcam.report.page import Html
-from fieldcam.report.plotting import CALIPERS, CAMERA, QUIET, drawn, empty
+from fieldcam.report.plotting import CALIPERS, CAMERA, QUIET, draw_placeholder, render_svg
 from fieldcam.values import Floats
-from fieldcam.words import signed
+from fieldcam.words import format_signed
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -33,17 +33,19 @@ _LINES = {"camera": (CAMERA, "-"), "calipers": (CALIPERS, "--")}
 _MARKS = ("o", "^", "s", "D", "v", "P", "X")
 
 
-def size_boxes(sets: Sets) -> Html:
+def plot_size_boxes(sets: Sets) -> Html:
     """Draw box plots of sizes by day, with crosses for means and bars for medians."""
-    return _each_set(sets, _boxes, "Box plots of sizes by day")
+    return _plot_each_set(sets, _draw_boxes, "Box plots of sizes by day")
 
 
-def size_cdfs(sets: Sets) -> Html:
+def plot_size_cdfs(sets: Sets) -> Html:
     """Draw the cumulative size distributions by day."""
-    return _each_set(sets, _cdfs, "Cumulative distributions of sizes by day")
+    return _plot_each_set(sets, _draw_cdfs, "Cumulative distributions of sizes by day")
 
 
-def _each_set(sets: Sets, draw_one: Callable[[Axes, Sequence[SizePair]], None], says: str) -> Html:
+def _plot_each_set(
+    sets: Sets, draw_one: Callable[[Axes, Sequence[SizePair]], None], alt_text: str
+) -> Html:
     """Draw one panel per data set, with a shared legend."""
 
     def draw(figure: Figure) -> None:
@@ -51,60 +53,65 @@ def _each_set(sets: Sets, draw_one: Callable[[Axes, Sequence[SizePair]], None], 
             draw_one(axes, pairs)
             axes.set_title(name)
         shown = [
-            figure.axes[0].plot([], [], color=colour, linestyle=dash, label=name)[0]
-            for name, (colour, dash) in _LINES.items()
+            figure.axes[0].plot([], [], color=color, linestyle=dash, label=name)[0]
+            for name, (color, dash) in _LINES.items()
         ]
         figure.legend(handles=shown, loc="outside lower center", ncols=len(shown))
 
     rows = -(-len(sets) // MAX_PANELS) or 1
     size_in = (4.8, 3.4) if len(sets) <= 1 else (PAGE_IN, 0.3 + 2.7 * rows)
-    return drawn(size_in, draw, says)
+    return render_svg(size_in, draw, alt_text)
 
 
-def line_fits(pairs: Sequence[SizePair]) -> Html:
+def plot_line_fits(pairs: Sequence[SizePair]) -> Html:
     """Plot camera against caliper sizes for each day, with the fit and the identity line."""
     days = _days(pairs)
 
     def draw(figure: Figure) -> None:
         for axes, day in zip(_panels(figure, len(days)), days, strict=True):
-            _fit(axes, [p for p in pairs if p.day == day])
-            axes.set_title(_day(day))
+            _draw_fit(axes, [p for p in pairs if p.day == day])
+            axes.set_title(_format_day(day))
 
     rows = -(-len(days) // MAX_PANELS) or 1
-    return drawn((PAGE_IN, 2.5 * rows), draw, "Camera against caliper sizes by day")
+    return render_svg((PAGE_IN, 2.5 * rows), draw, "Camera against caliper sizes by day")
 
 
-def bland_altman(pairs: Sequence[SizePair]) -> Html:
+def plot_bland_altman(pairs: Sequence[SizePair]) -> Html:
     """Plot differences against means, with the bias and the 95% limits of agreement."""
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
-        found = agreement(*(sizes.tolist() for sizes in compared(pairs)))
+        found = compute_agreement(*(sizes.tolist() for sizes in get_paired_sizes(pairs)))
         if found is None:
-            empty(axes, "no paired measurements")
+            draw_placeholder(axes, "no paired measurements")
             return
         for mark, day in zip(cycle(_MARKS), _days(pairs), strict=False):
-            camera, calipers = compared([p for p in pairs if p.day == day])
+            camera, calipers = get_paired_sizes([p for p in pairs if p.day == day])
             axes.plot(
-                (camera + calipers) / 2, camera - calipers, mark, ms=3.5, alpha=0.6, label=_day(day)
+                (camera + calipers) / 2,
+                camera - calipers,
+                mark,
+                ms=3.5,
+                alpha=0.6,
+                label=_format_day(day),
             )
         title = ""
-        if found.stated_bias_mm is not None:
+        if found.reportable_bias_mm is not None:
             axes.axhline(found.bias_mm, color=QUIET, linewidth=1.2)
-            title = f"bias {signed(found.bias_mm)} mm"
+            title = f"bias {format_signed(found.bias_mm)} mm"
         if found.limits_mm is not None:
             low, high = found.limits_mm
-            title += f", 95% limits {signed(low)} to {signed(high)} mm"
+            title += f", 95% limits {format_signed(low)} to {format_signed(high)} mm"
             for at in found.limits_mm:
                 axes.axhline(at, color=QUIET, linestyle="--", linewidth=1.2)
-        middle, reach = np.mean(axes.get_ylim()), np.ptp(axes.get_ylim()) / 2
-        axes.set_ylim(*(middle + max(float(reach), MIN_REACH_MM) * np.array([-1, 1])))
+        center, reach = np.mean(axes.get_ylim()), np.ptp(axes.get_ylim()) / 2
+        axes.set_ylim(*(center + max(float(reach), MIN_REACH_MM) * np.array([-1, 1])))
         axes.set_title(title, loc="right")
         axes.set_xlabel("mean of camera and calipers (mm)")
         axes.set_ylabel("camera minus calipers (mm)")
         figure.legend(loc="outside lower center", ncols=len(_MARKS))
 
-    return drawn((PAGE_IN, 3.2), draw, "Camera minus caliper size against their mean")
+    return render_svg((PAGE_IN, 3.2), draw, "Camera minus caliper size against their mean")
 
 
 def _panels(figure: Figure, count: int) -> list[Axes]:
@@ -116,55 +123,55 @@ def _panels(figure: Figure, count: int) -> list[Axes]:
     return panels[:count]
 
 
-def _boxes(axes: Axes, pairs: Sequence[SizePair]) -> None:
+def _draw_boxes(axes: Axes, pairs: Sequence[SizePair]) -> None:
     days = _days(pairs)
     if not days:
-        empty(axes, "no sizes")
+        draw_placeholder(axes, "no sizes")
         return
-    for shift, (name, (colour, dash)) in zip((-0.2, 0.2), _LINES.items(), strict=True):
+    for shift, (name, (color, dash)) in zip((-0.2, 0.2), _LINES.items(), strict=True):
         sizes = [_sizes(pairs, name, day) for day in days]
-        lines = {"color": colour, "linewidth": 1.3}
+        lines = {"color": color, "linewidth": 1.3}
         axes.boxplot(
             sizes,
             positions=[k + shift for k in range(len(days))],
             widths=0.32,
             showmeans=True,
-            meanprops={"marker": "x", "markeredgecolor": colour, "markersize": 5},
+            meanprops={"marker": "x", "markeredgecolor": color, "markersize": 5},
             medianprops=lines | {"linewidth": 2},
             boxprops=lines | {"linestyle": dash},
             whiskerprops=lines,
             capprops=lines,
-            flierprops={"marker": ".", "markersize": 3, "markeredgecolor": colour},
+            flierprops={"marker": ".", "markersize": 3, "markeredgecolor": color},
             manage_ticks=False,
         )
-    axes.set_xticks(range(len(days)), [_day(day) for day in days])
+    axes.set_xticks(range(len(days)), [_format_day(day) for day in days])
     axes.set_xlim(-0.6, len(days) - 0.4)
     axes.set_ylabel("diameter (mm)")
 
 
-def _cdfs(axes: Axes, pairs: Sequence[SizePair]) -> None:
+def _draw_cdfs(axes: Axes, pairs: Sequence[SizePair]) -> None:
     days = _days(pairs)
     if not days:
-        empty(axes, "no sizes")
+        draw_placeholder(axes, "no sizes")
         return
     for k, day in enumerate(days):
         strength = 0.35 + 0.65 * (k + 1) / len(days)
-        for name, (colour, dash) in _LINES.items():
+        for name, (color, dash) in _LINES.items():
             sizes = np.sort(_sizes(pairs, name, day))
             if len(sizes):
                 rising = np.arange(1, len(sizes) + 1) / len(sizes)
                 axes.step(
-                    sizes, rising, dash, where="post", color=colour, alpha=strength, linewidth=1.3
+                    sizes, rising, dash, where="post", color=color, alpha=strength, linewidth=1.3
                 )
     axes.set_ylim(0, 1.02)
     axes.set_xlabel("diameter (mm)")
     axes.set_ylabel("fraction of fruitlets")
 
 
-def _fit(axes: Axes, pairs: Sequence[SizePair]) -> None:
-    camera, calipers = compared(pairs)
+def _draw_fit(axes: Axes, pairs: Sequence[SizePair]) -> None:
+    camera, calipers = get_paired_sizes(pairs)
     if not len(camera):
-        empty(axes, "no paired\nmeasurements")
+        draw_placeholder(axes, "no paired\nmeasurements")
         return
     low = float(min(camera.min(), calipers.min())) - 0.5
     high = float(max(camera.max(), calipers.max())) + 0.5
@@ -181,8 +188,8 @@ def _fit(axes: Axes, pairs: Sequence[SizePair]) -> None:
     axes.set_xlabel("calipers (mm)")
     axes.set_ylabel("camera (mm)")
     fit = "" if r2 is None else f"\nR² {r2:.3f}"
-    bias_mm = stated(float((camera - calipers).mean()), len(camera))
-    bias = "" if bias_mm is None else f"\nbias {signed(bias_mm)} mm"
+    bias_mm = if_reportable(float((camera - calipers).mean()), len(camera))
+    bias = "" if bias_mm is None else f"\nbias {format_signed(bias_mm)} mm"
     axes.text(
         0.04, 0.96, f"n {len(camera)}{fit}{bias}", transform=axes.transAxes, va="top", fontsize=8
     )
@@ -201,5 +208,5 @@ def _days(pairs: Sequence[SizePair]) -> list[date]:
     return sorted({pair.day for pair in pairs})
 
 
-def _day(day: date) -> str:
+def _format_day(day: date) -> str:
     return f"{day.day} {day:%b}"

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import groupby, product
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.values import ImageU8
-from fieldcam.vision.tags.pattern import CELLS, tag_cells
+from fieldcam.vision.tags.pattern import CELLS, render_tag_cells
 
 MARGIN_MM = 10.0
 """Printers cannot print to the paper's edge."""
@@ -94,39 +94,39 @@ class SheetLayout:
         columns, rows = self.grid
         return columns * rows
 
-    def corner_mm(self, place: int) -> tuple[float, float]:
+    def corner_mm(self, index: int) -> tuple[float, float]:
         """Return the lower left corner of the card at an index on the page."""
-        row, column = divmod(place, self.grid[0])
+        row, column = divmod(index, self.grid[0])
         width, height = self.card_mm
         return MARGIN_MM + column * width, self.paper.value[1] - MARGIN_MM - (row + 1) * height
 
 
-def tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperSheet, ...]:
+def make_tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperSheet, ...]:
     """Lay out consecutive tags on as many pages as needed."""
     if layout.tag_size_mm < MIN_TAG_MM or not layout.per_page:
-        raise BadInput(
+        raise InputError(
             f"Tags of {layout.tag_size_mm:g} mm cannot be printed on {layout.paper.name.lower()}.",
             f"Choose a size of at least {MIN_TAG_MM:g} mm that fits the paper's width.",
         )
     ids = range(first, first + count)
     steps = range(0, count, layout.per_page)
-    return tuple(_sheet(ids[step : step + layout.per_page], layout) for step in steps)
+    return tuple(_make_tag_sheet(ids[step : step + layout.per_page], layout) for step in steps)
 
 
-def _sheet(ids: range, layout: SheetLayout) -> PaperSheet:
-    rectangles = [*_cut_marks(len(ids), layout), *ruler()]
-    texts = [_title(ids, layout), *ruler_texts()]
-    for place, tag_id in enumerate(ids):
-        x_mm, y_mm = layout.corner_mm(place)
-        rectangles += _tag(tag_id, x_mm, y_mm + LABEL_MM, layout.cell_mm)
-        middle_mm = x_mm + layout.card_mm[0] / 2
-        texts.append(_centred(middle_mm, y_mm + 1.5, LABEL_MM, str(tag_id)))
+def _make_tag_sheet(ids: range, layout: SheetLayout) -> PaperSheet:
+    rectangles = [*_cut_marks(len(ids), layout), *ruler_rectangles()]
+    texts = [_tag_title(ids, layout), *ruler_texts()]
+    for index, tag_id in enumerate(ids):
+        x_mm, y_mm = layout.corner_mm(index)
+        rectangles += _tag_rectangles(tag_id, x_mm, y_mm + LABEL_MM, layout.cell_mm)
+        center_mm = x_mm + layout.card_mm[0] / 2
+        texts.append(_center_digits(center_mm, y_mm + 1.5, LABEL_MM, str(tag_id)))
     return PaperSheet(tuple(rectangles), tuple(texts))
 
 
-def _tag(tag_id: int, x_mm: float, y_mm: float, cell_mm: float) -> Iterator[Rectangle]:
+def _tag_rectangles(tag_id: int, x_mm: float, y_mm: float, cell_mm: float) -> Iterator[Rectangle]:
     """Yield the rectangles of a tag that is upright for the detector."""
-    for row, start, length in runs_of(tag_cells(tag_id)):
+    for row, start, length in find_black_runs(render_tag_cells(tag_id)):
         yield Rectangle(
             x_mm + (QUIET_CELLS + start) * cell_mm,
             y_mm + (QUIET_CELLS + CELLS - 1 - row) * cell_mm,
@@ -135,7 +135,7 @@ def _tag(tag_id: int, x_mm: float, y_mm: float, cell_mm: float) -> Iterator[Rect
         )
 
 
-def runs_of(cells: ImageU8) -> Iterator[tuple[int, int, int]]:
+def find_black_runs(cells: ImageU8) -> Iterator[tuple[int, int, int]]:
     """Yield the row, start column and length of each black run in an (H, W) pattern."""
     for row, values in enumerate(cells):
         column = 0
@@ -152,7 +152,7 @@ def _cut_marks(cards: int, layout: SheetLayout) -> Iterator[Rectangle]:
     width, height = layout.card_mm
     corners = {
         (column + right, row + below)
-        for row, column in (divmod(place, columns) for place in range(cards))
+        for row, column in (divmod(index, columns) for index in range(cards))
         for right, below in product((0, 1), (0, 1))
     }
     left_mm, bottom_mm = layout.corner_mm(0)
@@ -162,7 +162,7 @@ def _cut_marks(cards: int, layout: SheetLayout) -> Iterator[Rectangle]:
         yield Rectangle(x_mm - LINE_MM / 2, y_mm - ARM_MM, LINE_MM, 2 * ARM_MM)
 
 
-def ruler() -> Iterator[Rectangle]:
+def ruler_rectangles() -> Iterator[Rectangle]:
     """Yield a ruler whose tick marks are centered on whole millimeters."""
     yield Rectangle(MARGIN_MM, MARGIN_MM + 5, RULER_MM, LINE_MM)
     for mm in range(RULER_MM + 1):
@@ -173,10 +173,10 @@ def ruler() -> Iterator[Rectangle]:
 def ruler_texts() -> Iterator[Text]:
     """Yield the numbers below the ruler."""
     for mm in range(0, RULER_MM + 1, 10):
-        yield _centred(MARGIN_MM + mm, MARGIN_MM + 2, 2.5, str(mm))
+        yield _center_digits(MARGIN_MM + mm, MARGIN_MM + 2, 2.5, str(mm))
 
 
-def _title(ids: range, layout: SheetLayout) -> Text:
+def _tag_title(ids: range, layout: SheetLayout) -> Text:
     text = (
         f"tag36h11 {ids[0]} to {ids[-1]}, black square {layout.tag_size_mm:g} mm. Print at"
         " 100%: this ruler must be 100 mm long."
@@ -184,6 +184,6 @@ def _title(ids: range, layout: SheetLayout) -> Text:
     return Text(MARGIN_MM, MARGIN_MM - 1.5, 3.0, text)
 
 
-def _centred(x_mm: float, y_mm: float, height_mm: float, digits: str) -> Text:
+def _center_digits(x_mm: float, y_mm: float, height_mm: float, digits: str) -> Text:
     """Center a number. All Helvetica digits are 0.556 times the font size wide."""
     return Text(x_mm - 0.278 * height_mm * len(digits), y_mm, height_mm, digits)

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from fieldcam.growth.by_sizes.forecast import SizeForecast
-from fieldcam.growth.by_sizes.outlook import SizeOutlook
+from fieldcam.growth.by_sizes.outlook import UntaggedReport
 from fieldcam.report.growth_page import recommendation_box
-from fieldcam.report.page import Html, element, figure, listing, page, section, table
-from fieldcam.report.plotting import CAMERA, INK, QUIET, drawn
+from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
+from fieldcam.report.plotting import CAMERA, INK, QUIET, render_svg
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 SIZE_IN = (5.4, 2.8)
 BIN_MM = 1.0
-METHOD = (
+UNTAGGED_METHOD = (
     "Based on Michigan State University's Fruitlet Size Distribution model: each walk"
     " measures different clusters, and fruitlets that lag behind the large ones will"
     " drop.",
@@ -29,24 +29,26 @@ METHOD = (
 )
 
 
-def untagged_page(growth: SizeOutlook, notes: Sequence[str] = (), simulated: bool = False) -> str:
+def render_untagged_page(
+    report: UntaggedReport, notes: Sequence[str] = (), simulated: bool = False
+) -> str:
     """Render the report of an untagged block. `notes` lists any assumptions."""
-    found, title = growth.found, f"Fruit set of {growth.block}"
-    occasion = f"Sizes on {found.before.day} and {found.after.day}, without tags."
-    shares = "The size distribution of the fruitlets on each walk."
+    forecast, title = report.forecast, f"Fruit set of {report.block}"
+    subtitle = f"Sizes on {forecast.before.day} and {forecast.after.day}, without tags."
+    distribution = "The size distribution of the fruitlets on each walk."
     parts = [
         element("h1", title),
-        element("p", occasion, "quiet"),
-        recommendation_box(growth),
-        listing([each.text for each in growth.warnings], "warnings"),
-        section("Sizes on the two walks", figure(_histogram(found), shares)),
-        section("Walks", _walks(found)),
-        section("Method", listing([*METHOD, *notes])),
+        element("p", subtitle, "quiet"),
+        recommendation_box(report),
+        bullet_list([each.text for each in report.warnings], "warnings"),
+        section("Sizes on the two walks", figure(_plot_size_histogram(forecast), distribution)),
+        section("Walks", _walks_table(forecast)),
+        section("Method", bullet_list([*UNTAGGED_METHOD, *notes])),
     ]
-    return page(title, parts, simulated)
+    return render_page(title, parts, simulated)
 
 
-def _walks(found: SizeForecast) -> Html:
+def _walks_table(forecast: SizeForecast) -> Html:
     rows = [
         [
             str(walk.day),
@@ -54,22 +56,24 @@ def _walks(found: SizeForecast) -> Html:
             str(walk.diameters_mm.size),
             f"{walk.diameters_mm.mean():.1f} mm",
         ]
-        for walk in (found.before, found.after)
+        for walk in (forecast.before, forecast.after)
     ]
     return table(["Walk", "Clusters", "Fruitlets", "Mean size"], rows, "<>>>")
 
 
-def _histogram(found: SizeForecast) -> Html:
+def _plot_size_histogram(forecast: SizeForecast) -> Html:
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
-        walks = [(walk.day, walk.diameters_mm) for walk in (found.before, found.after)]
+        walks = [(walk.day, walk.diameters_mm) for walk in (forecast.before, forecast.after)]
         every = np.concatenate([sizes for _, sizes in walks])
         edges = np.arange(np.floor(every.min()), np.ceil(every.max()) + BIN_MM, BIN_MM)
-        for (day, sizes), colour, dash in zip(walks, (QUIET, CAMERA), ("--", "-"), strict=True):
-            shares = 100.0 * np.histogram(sizes, edges)[0] / sizes.size
-            axes.stairs(shares, edges, color=colour, linestyle=dash, linewidth=2, label=str(day))
+        for (day, sizes), color, dash in zip(walks, (QUIET, CAMERA), ("--", "-"), strict=True):
+            distribution = 100.0 * np.histogram(sizes, edges)[0] / sizes.size
+            axes.stairs(
+                distribution, edges, color=color, linestyle=dash, linewidth=2, label=str(day)
+            )
         axes.set_xlabel("diameter (mm)", color=INK)
         axes.set_ylabel("% of fruitlets")
         axes.legend()
 
-    return drawn(SIZE_IN, draw, "Fruitlet sizes on both walks")
+    return render_svg(SIZE_IN, draw, "Fruitlet sizes on both walks")

@@ -7,9 +7,9 @@ from urllib.parse import urlsplit
 
 from aiohttp import web
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
-_ELSEWHERE = ("192.0.2.1", 9)
+_PROBE_ADDRESS = ("192.0.2.1", 9)
 """An address reserved for documentation. No packet is sent to it."""
 
 
@@ -19,47 +19,47 @@ def listen(host: str, port: int) -> socket.socket:
     try:
         return socket.create_server((host, port), family=family)
     except OSError as error:
-        raise BadInput(
+        raise InputError(
             f"Cannot listen on {host}, port {port}: {error.strerror}.",
             "Choose another --port, or set --host to an address of this machine.",
         ) from error
 
 
-def is_for_this_machine_only(listener: socket.socket) -> bool:
+def is_loopback(listener: socket.socket) -> bool:
     """Return whether only this machine can connect."""
     return ip_address(listener.getsockname()[0]).is_loopback
 
 
-def page_address(listener: socket.socket) -> str:
+def get_page_url(listener: socket.socket) -> str:
     """Return the URL to open in a browser."""
     host, port = listener.getsockname()[:2]
     if ip_address(host).is_unspecified:
-        host = _own_address()
+        host = _find_local_address()
     return f"http://[{host}]:{port}/" if ":" in host else f"http://{host}:{port}/"
 
 
-def is_own_name(host: str) -> bool:
+def is_local_host(host: str) -> bool:
     """Return whether a Host header names this machine, which prevents DNS rebinding."""
     with suppress(ValueError):
         name = urlsplit(f"//{host}").hostname or ""
-        here = socket.gethostname().lower()
-        if name in ("localhost", here, f"{here}.local"):
+        hostname = socket.gethostname().lower()
+        if name in ("localhost", hostname, f"{hostname}.local"):
             return True
         ip_address(name)
         return True
     return False
 
 
-def is_own_origin(request: web.Request) -> bool:
+def is_same_origin(request: web.Request) -> bool:
     """Return whether a request's Origin header, which pages cannot forge, is this server."""
     with suppress(ValueError):
         return urlsplit(request.headers.get("Origin", "")).netloc == request.host
     return False
 
 
-def _own_address() -> str:
+def _find_local_address() -> str:
     """Return this machine's address on the network."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, suppress(OSError):
-        probe.connect(_ELSEWHERE)
+        probe.connect(_PROBE_ADDRESS)
         return str(probe.getsockname()[0])
     return socket.gethostname()

@@ -5,11 +5,11 @@ from contextlib import suppress
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
 
-MAX_BYTES = 1 << 20
-_TALKERS = ("aiohttp", "asyncio", "textual")
+MAX_LOG_BYTES = 1 << 20
+_LIBRARY_LOGGERS = ("aiohttp", "asyncio", "textual")
 
 
-def keep_terminal_quiet(data: Path) -> None:
+def redirect_logs(data: Path) -> None:
     """Send library logs to the data folder's serve.log, or discard them if it is unwritable.
 
     This keeps requests from strangers off the operator's terminal.
@@ -19,9 +19,9 @@ def keep_terminal_quiet(data: Path) -> None:
         if data.is_dir():
             (data / "logs").mkdir(exist_ok=True)
             file = data / "logs" / "serve.log"
-            handler = RotatingFileHandler(file, maxBytes=MAX_BYTES, backupCount=1)
+            handler = RotatingFileHandler(file, maxBytes=MAX_LOG_BYTES, backupCount=1)
             handler.setFormatter(logging.Formatter("%(asctime)s %(name)s %(message)s"))
-    for name in _TALKERS:
+    for name in _LIBRARY_LOGGERS:
         logger = logging.getLogger(name)
         logger.addHandler(handler)
         logger.propagate = False

@@ -17,27 +17,30 @@ class Battery:
     """The kernel's status in lowercase, such as `discharging`."""
 
 
-def batteries(folder: Path = SUPPLIES) -> tuple[Battery, ...]:
+def read_batteries(folder: Path = SUPPLIES) -> tuple[Battery, ...]:
     """Return the machine's batteries, excluding those of peripherals."""
-    found = (_battery(supply) for supply in sorted(folder.glob("*")))
+    found = (_read_battery(supply) for supply in sorted(folder.glob("*")))
     return tuple(battery for battery in found if battery is not None)
 
 
-def is_low(found: Sequence[Battery]) -> bool:
+def is_battery_low(found: Sequence[Battery]) -> bool:
     """Return whether all batteries are low and discharging."""
     return bool(found) and all(
         battery.percent < LOW_PERCENT and battery.status == "discharging" for battery in found
     )
 
 
-def _battery(supply: Path) -> Battery | None:
-    if _word(supply / "type") != "battery" or _word(supply / "scope") == "device":
+def _read_battery(supply: Path) -> Battery | None:
+    if (
+        _read_attribute(supply / "type") != "battery"
+        or _read_attribute(supply / "scope") == "device"
+    ):
         return None
-    percent = _word(supply / "capacity")
-    return Battery(int(percent), _word(supply / "status")) if percent.isdigit() else None
+    percent = _read_attribute(supply / "capacity")
+    return Battery(int(percent), _read_attribute(supply / "status")) if percent.isdigit() else None
 
 
-def _word(path: Path) -> str:
+def _read_attribute(path: Path) -> str:
     """Read a sysfs attribute in lowercase, or return an empty string if it is missing."""
     try:
         return path.read_text(encoding="ascii").strip().lower()

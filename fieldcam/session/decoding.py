@@ -12,18 +12,18 @@ from pathlib import Path
 
 from fieldcam.disk.image_headers import RAW_SUFFIXES
 from fieldcam.disk.raw_images import decode_raw, encode_raw
-from fieldcam.errors import ImageUnreadable
+from fieldcam.errors import ImageReadError
 from fieldcam.safe_path import PYTHON
-from fieldcam.store.elsewhere import check_here
+from fieldcam.store.elsewhere import check_not_offloaded
 from fieldcam.values import ImageU8
 
-DEADLINE_S = 20.0
+TIMEOUT_S = 20.0
 """Decoding takes half a second on an idle machine."""
 NICENESS = 5
 """The screen and the next verdict have priority."""
 
 
-def stored_image(path: Path) -> ImageU8:
+def load_stored_image(path: Path) -> ImageU8:
     """Load an image as (H, W) for a PGM file and as (H, W, 3) RGB otherwise.
 
     Raises:
@@ -31,29 +31,29 @@ def stored_image(path: Path) -> ImageU8:
         ImageReadError: If it is corrupted.
         ImageOffloadedError: If it exists only on a remote.
     """
-    check_here(path)
+    check_not_offloaded(path)
     if path.suffix in RAW_SUFFIXES:
         return decode_raw(path.read_bytes(), path.name)
     path.stat()
-    return _decoded(path)
+    return _decode_in_subprocess(path)
 
 
 @lru_cache(maxsize=2)
-def _decoded(path: Path) -> ImageU8:
+def _decode_in_subprocess(path: Path) -> ImageU8:
     """Decode a file in a subprocess. Caching is safe because files are content-addressed."""
     command = [*PYTHON, "-m", "fieldcam.session.decoding", str(path)]
     try:
         done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, timeout=DEADLINE_S, check=False
+            command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_S, check=False
         )
     except subprocess.TimeoutExpired as error:
-        raise ImageUnreadable(f"Decoding {path.name} timed out.") from error
+        raise ImageReadError(f"Decoding {path.name} timed out.") from error
     if done.returncode:
-        raise ImageUnreadable(f"Cannot decode {path.name}.")
+        raise ImageReadError(f"Cannot decode {path.name}.")
     return decode_raw(done.stdout, path.name)
 
 
-def _decode(path: Path) -> None:
+def _decode_to_stdout(path: Path) -> None:
     # Imported here because it loads OpenCV.
     from fieldcam.exchange.images import read_image
 
@@ -62,4 +62,4 @@ def _decode(path: Path) -> None:
 
 
 if __name__ == "__main__":
-    _decode(Path(sys.argv[1]))
+    _decode_to_stdout(Path(sys.argv[1]))

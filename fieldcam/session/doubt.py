@@ -2,31 +2,31 @@
 
 from collections.abc import Callable
 
-from fieldcam.errors import BadInput
-from fieldcam.values.events import AnotherDay, Instead
+from fieldcam.errors import InputError
+from fieldcam.values.events import Alternative, DateChange
 
 
-class NotNow(BadInput):
+class CommandRefusedError(InputError):
     """The command is not possible in the current state."""
 
-    def __init__(self, message: str, instead: Instead | None = None) -> None:
+    def __init__(self, message: str, alternative: Alternative | None = None) -> None:
         super().__init__(message)
-        self.instead = instead
+        self.alternative = alternative
 
 
-class NewDay(BadInput):
+class DateChangedError(InputError):
     """The date has changed since the visit was opened, so a new visit may be needed."""
 
-    def __init__(self, day: AnotherDay) -> None:
+    def __init__(self, day: DateChange) -> None:
         super().__init__("The date has changed since the visit was opened.")
         self.day = day
 
 
-class Doubtful(BadInput):
+class ConfirmationRequiredError(InputError):
     """The command is probably a mistake, but the operator may confirm it."""
 
 
-class ConfirmationRequired(BadInput):
+class SetupConfirmationError(InputError):
     """A setup change was not written because it may be a mistake; `apply` writes it anyway."""
 
     def __init__(self, warning: str, apply: Callable[[], str]) -> None:

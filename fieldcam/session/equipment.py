@@ -5,15 +5,19 @@ from dataclasses import dataclass
 
 from sqlite_utils import Database
 
-from fieldcam.calibration.stored_drift import TagSizes, tag_sizes
-from fieldcam.session.going_home import HomeFacts, home_facts
-from fieldcam.store.objects import objects_beside
-from fieldcam.store.queries.usage import bytes_per_capture, last_camera, newest_readings
-from fieldcam.store.readings import stored_reading
-from fieldcam.store.space import Space
+from fieldcam.calibration.stored_drift import TagSizes, collect_tag_sizes
+from fieldcam.session.going_home import SyncSummary, summarize_sync
+from fieldcam.store.objects import get_objects
+from fieldcam.store.queries.usage import (
+    estimate_bytes_per_capture,
+    find_last_camera,
+    list_recent_results,
+)
+from fieldcam.store.readings import fetch_result
+from fieldcam.store.space import DiskSpace
 from fieldcam.values import EntryId, LastCamera
 
-MAX_PICTURES = 10
+MAX_CHECKED_RESULTS = 10
 """The number of recent results that the calibration check uses."""
 
 
@@ -33,20 +37,20 @@ class Equipment:
 
     camera: LastCamera | None
     disk: Disk
-    readings: tuple[EntryId, ...]
+    results: tuple[EntryId, ...]
     """The results to use for the calibration check."""
-    home: HomeFacts
+    sync: SyncSummary
 
 
-def equipment(database: Database) -> Equipment:
+def load_equipment(database: Database) -> Equipment:
     """Load the equipment status of a database's data folder."""
-    each, space = bytes_per_capture(database), Space(objects_beside(database).folder)
+    each, space = estimate_bytes_per_capture(database), DiskSpace(get_objects(database).folder)
     left = None if each is None else space.captures_left(each)
     disk = Disk(space.free_bytes, space.reserve_bytes, left)
-    readings = newest_readings(database, MAX_PICTURES)
-    return Equipment(last_camera(database), disk, readings, home_facts(database))
+    results = list_recent_results(database, MAX_CHECKED_RESULTS)
+    return Equipment(find_last_camera(database), disk, results, summarize_sync(database))
 
 
-def sizes_of_tags(database: Database, readings: Iterable[EntryId]) -> TagSizes:
+def measure_tag_sizes(database: Database, results: Iterable[EntryId]) -> TagSizes:
     """Measure tag sizes for the calibration check. Takes about 30 ms per result."""
-    return tag_sizes(stored_reading(database, key) for key in readings)
+    return collect_tag_sizes(fetch_result(database, key) for key in results)

@@ -14,30 +14,30 @@ from time import monotonic
 
 from sqlite_utils import Database
 
-from fieldcam.disk.defects import recorded
+from fieldcam.disk.defects import log_internal_error
 from fieldcam.errors import FieldcamError
-from fieldcam.session.doubt import NotNow
+from fieldcam.session.doubt import CommandRefusedError
 from fieldcam.store.connection import connect_read_only
-from fieldcam.store.folder import DataFolder, database_in
-from fieldcam.store.objects import objects_beside
-from fieldcam.sync.memory import known_targets
-from fieldcam.sync.sending import send
-from fieldcam.sync.standing import home_standing
-from fieldcam.sync.targets import open_target
+from fieldcam.store.folder import DataFolder, find_database
+from fieldcam.store.objects import get_objects
+from fieldcam.sync.memory import list_remotes
+from fieldcam.sync.sending import push_folder
+from fieldcam.sync.standing import compute_sync_status
+from fieldcam.sync.targets import open_remote
 from fieldcam.values.events import SyncEnded, SyncOutcome, SyncResult
-from fieldcam.values.state import Homeward
-from fieldcam.words import number_of
+from fieldcam.values.state import SyncProgress
+from fieldcam.words import format_count
 
-NICENESS = 19
-TOLD_EVERY_S = 1.0
-PATIENCE_S = 3.0
+SYNC_NICENESS = 19
+PROGRESS_INTERVAL_S = 1.0
+CLOSE_TIMEOUT_S = 3.0
 
 
 @dataclass(frozen=True, slots=True)
-class HomeFacts:
+class SyncSummary:
     """A summary of a data folder's sync status."""
 
-    pictures: int
+    captures: int
     waiting: int
     """The number of captures that exist on no other disk."""
     confirmed: int
@@ -49,12 +49,12 @@ class HomeFacts:
     """The reasons why an office rejected logs."""
 
 
-def home_facts(database: Database) -> HomeFacts:
+def summarize_sync(database: Database) -> SyncSummary:
     """Summarize the sync status from the saved states of the remotes."""
-    found = home_standing(database, objects_beside(database).folder)
+    found = compute_sync_status(database, get_objects(database).folder)
     last = found.targets[0] if found.targets else None
-    return HomeFacts(
-        pictures=found.pictures,
+    return SyncSummary(
+        captures=found.pictures,
         waiting=found.waiting,
         confirmed=found.confirmed,
         target="" if last is None else last.target,
@@ -63,7 +63,7 @@ def home_facts(database: Database) -> HomeFacts:
     )
 
 
-class GoingHome:
+class BackgroundSync:
     """A runner for one sync at a time, used from the walk's thread."""
 
     def __init__(
@@ -76,7 +76,7 @@ class GoingHome:
         self._folder, self._changed, self._ended = folder, changed, ended
         self._closed = threading.Event()
         self._thread: threading.Thread | None = None
-        self.state = Homeward()
+        self.state = SyncProgress()
 
     def start(self, target: str = "") -> str:
         """Start syncing to `target` or all known remotes, and return a status message.
@@ -85,11 +85,11 @@ class GoingHome:
             CommandRefusedError: If a sync is running or no remote is known.
         """
         if self.state.running:
-            raise NotNow("A sync is already running.")
-        targets = (target,) if target else known_targets(self._folder.path)
+            raise CommandRefusedError("A sync is already running.")
+        targets = (target,) if target else list_remotes(self._folder.path)
         if not targets:
-            raise NotNow("No remote is set up yet. Run `fieldcam sync TARGET` once.")
-        self.state = Homeward(running=True, target=targets[0])
+            raise CommandRefusedError("No remote is set up yet. Run `fieldcam sync TARGET` once.")
+        self.state = SyncProgress(running=True, target=targets[0])
         self._thread = threading.Thread(target=self._run, args=[targets], name="home", daemon=True)
         self._thread.start()
         return "Sync started."
@@ -99,16 +99,16 @@ class GoingHome:
         self._closed.set()
         if self._thread is not None:
             # An unresponsive network would otherwise delay quitting by a minute.
-            self._thread.join(PATIENCE_S)
+            self._thread.join(CLOSE_TIMEOUT_S)
             if self._thread.is_alive():
                 self._ended(SyncEnded((SyncResult(self.state.target, SyncOutcome.CANCELED),)))
 
     def _run(self, targets: Sequence[str]) -> None:
         with suppress(OSError):
-            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), NICENESS)
+            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), SYNC_NICENESS)
         results = tuple(self._try_to_send(target) for target in targets)
         errors = (f"{each.target}: {each.error}" for each in results if each.error)
-        self.state = replace(self.state, running=False, trouble=" ".join(errors))
+        self.state = replace(self.state, running=False, error=" ".join(errors))
         self._ended(SyncEnded(results))
 
     def _try_to_send(self, target: str) -> SyncResult:
@@ -118,24 +118,26 @@ class GoingHome:
         except (FieldcamError, OSError) as error:
             return SyncResult(target, SyncOutcome.FAILED, error=str(error))
         except Exception as error:  # otherwise the sync would be shown as running forever
-            return SyncResult(target, SyncOutcome.FAILED, error=f"This is {recorded(error)}")
+            return SyncResult(
+                target, SyncOutcome.FAILED, error=f"This is {log_internal_error(error)}"
+            )
 
     def _send(self, target: str) -> SyncResult:
         if self._closed.is_set():
             return SyncResult(target, SyncOutcome.CANCELED)
-        told_s, expected, sent = monotonic(), 0, 0
-        with closing(connect_read_only(database_in(self._folder.path))) as database:
-            for step in send(self._folder, database, open_target(target), target):
+        reported_s, expected, sent = monotonic(), 0, 0
+        with closing(connect_read_only(find_database(self._folder.path))) as database:
+            for step in push_folder(self._folder, database, open_remote(target), target):
                 if self._closed.is_set():
                     return SyncResult(target, SyncOutcome.CANCELED)
                 # The last step counts only the photos that arrived intact.
-                expected, sent = max(expected, step.of), step.pictures
-                self.state = replace(self.state, target=target, done=step.pictures, of=step.of)
-                if monotonic() - told_s > TOLD_EVERY_S:
-                    told_s = monotonic()
+                expected, sent = max(expected, step.total), step.done
+                self.state = replace(self.state, target=target, done=step.done, total=step.total)
+                if monotonic() - reported_s > PROGRESS_INTERVAL_S:
+                    reported_s = monotonic()
                     self._changed()
         if sent < expected:
-            missing = f"{number_of(expected - sent, 'photo')} did not arrive intact."
+            missing = f"{format_count(expected - sent, 'photo')} did not arrive intact."
             advice = "Run `fieldcam verify`, then sync again."
             return SyncResult(target, SyncOutcome.FAILED, error=f"{missing} {advice}")
         return SyncResult(target, SyncOutcome.SENT if sent else SyncOutcome.NO_NEW_PHOTOS, sent)

@@ -8,16 +8,16 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 
-from fieldcam.errors import AnalysisFailed, AnalysisOff, BadInput
+from fieldcam.errors import AnalysisError, InputError, WorkerStoppedError
 from fieldcam.exchange.capture_folder import NO_CHECKSUMS, CaptureFile
 from fieldcam.exchange.checksums import Checksums
 from fieldcam.exchange.pair_files import PairFiles, read_pair_files
-from fieldcam.session.intake import Fate, Intake, StoredPair
-from fieldcam.session.reading import Keeping, Pardoned, Reader
-from fieldcam.session.set_up.named_block import set_up_cards
+from fieldcam.session.intake import PairWriter, StorageOutcome, StoredPair
+from fieldcam.session.reading import CaptureAnalyzer, ResultRecorder, RetryableErrors
+from fieldcam.session.set_up.named_block import set_tag_size
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.captures import refuse_other_kind
-from fieldcam.store.queries.history import capture_record
+from fieldcam.store.captures import check_data_kind
+from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store
@@ -28,18 +28,18 @@ OPERATOR = "import"
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class ImportOutcome:
     """The outcome of importing one pair."""
 
     file: CaptureFile
-    fate: Fate
+    storage: StorageOutcome
     verdict: Verdict | None = None
     """None if the pair was not analyzed in this run."""
     problem: str = ""
     """The reason why it was skipped or has no result."""
-    unread: bool = False
+    analysis_failed: bool = False
     """Whether it is stored but its analysis failed this time."""
-    mended: int = 0
+    repaired: int = 0
     """The number of its images whose corrupted copy in the data folder was replaced."""
 
     @property
@@ -49,7 +49,7 @@ class Outcome:
 
 
 @dataclass(frozen=True, slots=True)
-class ImportTerms:
+class ImportOptions:
     """The options for importing a folder of pairs."""
 
     checksums: Checksums = NO_CHECKSUMS
@@ -63,38 +63,38 @@ class ImportTerms:
 def import_pairs(
     store: Store,
     block: Block,
-    reader: Reader,
+    reader: CaptureAnalyzer,
     files: Iterable[CaptureFile],
-    terms: ImportTerms | None = None,
-) -> Iterator[Outcome]:
+    options: ImportOptions | None = None,
+) -> Iterator[ImportOutcome]:
     """Import pairs and yield an outcome for each.
 
     Pass earlier days first, because later expectations depend on them. Storage errors and a
     permanently stopped worker end the import.
     """
-    refuse_other_kind(store.folder, simulated=False)
+    check_data_kind(store.folder, simulated=False)
     store.sign_in(OPERATOR)
-    terms = terms or ImportTerms()
-    if terms.tag_size_mm is not None:
-        set_up_cards(store, block, terms.tag_size_mm)
-    intake = Intake(store, block)
-    analysed = partial(_analysed, intake, reader, terms.accepting)
-    late: list[tuple[CaptureFile, StoredPair]] = []
+    options = options or ImportOptions()
+    if options.tag_size_mm is not None:
+        set_tag_size(store, block, options.tag_size_mm)
+    intake = PairWriter(store, block)
+    analyze = partial(_analyze_pair, intake, reader, options.accepting)
+    retries: list[tuple[CaptureFile, StoredPair]] = []
     for file in files:
         try:
-            pair = _read_files(file, terms.checksums)
-        except BadInput as error:
-            yield Outcome(file, Fate.SKIPPED, problem=str(error))
+            pair = _read_files(file, options.checksums)
+        except InputError as error:
+            yield ImportOutcome(file, StorageOutcome.SKIPPED, problem=str(error))
             continue
-        taken = intake.take(file, pair)
+        stored = intake.add(file, pair)
         try:
-            yield analysed(file, taken, pardoned=(AnalysisFailed,))
-        except AnalysisOff:
+            yield analyze(file, stored, retryable=(AnalysisError,))
+        except WorkerStoppedError:
             raise
-        except AnalysisFailed:
-            late.append((file, taken))
+        except AnalysisError:
+            retries.append((file, stored))
     # Retry the failures, since the machine may have been busy.
-    yield from (analysed(file, taken) for file, taken in late)
+    yield from (analyze(file, stored) for file, stored in retries)
 
 
 def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:
@@ -104,36 +104,38 @@ def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:
     return pair
 
 
-def _analysed(
-    intake: Intake,
-    reader: Reader,
+def _analyze_pair(
+    intake: PairWriter,
+    reader: CaptureAnalyzer,
     accepting: Collection[Status],
     file: CaptureFile,
-    taken: StoredPair,
-    pardoned: Pardoned = (),
-) -> Outcome:
+    stored: StoredPair,
+    retryable: RetryableErrors = (),
+) -> ImportOutcome:
     """Analyze a stored pair, raising the error types that the caller wants to retry."""
-    if taken.unread is None:
-        _accept_known(intake.store, taken.read, accepting)
-        return Outcome(file, taken.fate, problem=taken.problem, mended=taken.mended)
-    view = WalkView(intake.store, intake.visit(file.day))
-    keeping = Keeping(
+    if stored.pending is None:
+        _accept_known(intake.store, stored.analyzed, accepting)
+        return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
+    view = WalkView(intake.store, intake.ensure_visit(file.day))
+    recorder = ResultRecorder(
         intake.store,
         view,
-        accepts=lambda _, reading: reading.form.verdict.status in accepting,
-        once=True,
+        accepts=lambda _, result: result.parsed.verdict.status in accepting,
+        deduplicate=True,
     )
-    event = keeping.read(reader, taken.unread, view.expectation(file.tag_id), pardoned)
+    event = recorder.analyze(reader, stored.pending, view.get_expectation(file.tag_id), retryable)
     if isinstance(event, VerdictReady):
-        return Outcome(file, taken.fate, event.verdict, mended=taken.mended)
+        return ImportOutcome(file, stored.storage, event.verdict, repaired=stored.repaired)
     problem = f"It was stored but not analyzed: {event.error.message}"
-    unread = isinstance(event.error, AnalysisFailed)
-    return Outcome(file, taken.fate, problem=problem, unread=unread, mended=taken.mended)
+    failed = isinstance(event.error, AnalysisError)
+    return ImportOutcome(
+        file, stored.storage, problem=problem, analysis_failed=failed, repaired=stored.repaired
+    )
 
 
 def _accept_known(store: Store, capture: EntryId | None, accepting: Collection[Status]) -> None:
     """Accept an already analyzed, undecided capture if its verdict qualifies."""
-    record = None if capture is None else capture_record(store.database, capture)
+    record = None if capture is None else find_capture_record(store.database, capture)
     if record is None or record.result is None or record.action is not None:
         return
     if record.result.status in accepting:

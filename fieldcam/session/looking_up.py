@@ -12,17 +12,17 @@ from typing import TypeVar
 from sqlite_utils import Database
 
 from fieldcam.store.connection import connect_read_only
-from fieldcam.store.folder import database_in
+from fieldcam.store.folder import find_database
 
-_Found = TypeVar("_Found")
-Question = Callable[[Database], _Found]
+_QueryResult = TypeVar("_QueryResult")
+Query = Callable[[Database], _QueryResult]
 
 
-def look_up(folder: Path, question: Question[_Found]) -> _Found:
+def run_query(folder: Path, query: Query[_QueryResult]) -> _QueryResult:
     """Run a query on a new read-only connection, so that screens never hold a database.
 
     Raises:
         StorageError: If the database cannot be read.
     """
-    with closing(connect_read_only(database_in(folder))) as database:
-        return question(database)
+    with closing(connect_read_only(find_database(folder))) as database:
+        return query(database)

@@ -7,29 +7,29 @@ from functools import partial
 from time import perf_counter
 from typing import Protocol
 
-from fieldcam.codec.readings import EncodedReading
-from fieldcam.errors import AnalysisFailed, AnalysisOff, AnalysisTimeout, FieldcamError
-from fieldcam.session.aim.aiming import Looker
+from fieldcam.codec.readings import EncodedResult
+from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
+from fieldcam.session.aim.aiming import PreviewDetector
 from fieldcam.session.calibrating import CameraCalibration
-from fieldcam.session.deciding.learning import learned
+from fieldcam.session.deciding.learning import learn_cluster
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.queries.imports import failed_alike
-from fieldcam.store.queries.reading_words import may_be_read_elsewhere
-from fieldcam.store.readings import reading_row
+from fieldcam.store.queries.imports import has_same_failure
+from fieldcam.store.queries.reading_words import may_receive_result
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.judgements import Decision, Undo
-from fieldcam.store.rows.row import FIRST_TURN, Draft, EntryReason, new_id
+from fieldcam.store.rows.row import MIN_LOGICAL_TIME, Draft, EntryReason, new_id
 from fieldcam.store.rows.walk import AnalysisFailure
 from fieldcam.store.store import Store
 from fieldcam.values import Action, EntryId, Expectation, SavedCapture
-from fieldcam.values.events import AnalysisTrouble, Listener, VerdictReady
+from fieldcam.values.events import AnalysisFailed, Listener, VerdictReady
 from fieldcam.values.status import AnalysisStatus
 
-TRIES = 2
+MAX_ATTEMPTS = 2
 """The number of failures after which a capture is not retried automatically."""
-Pardoned = tuple[type[AnalysisFailed], ...]
+RetryableErrors = tuple[type[AnalysisError], ...]
 
 
-class Reader(Protocol):
+class CaptureAnalyzer(Protocol):
     """A service that analyzes saved captures."""
 
     def submit(
@@ -39,129 +39,132 @@ class Reader(Protocol):
         *,
         urgent: bool = False,
         again: bool = False,
-    ) -> Future[EncodedReading]: ...
+    ) -> Future[EncodedResult]: ...
 
 
-class Analysis(Reader, Looker, Protocol):
+class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
     """The worker interface that a walk needs, implemented by `Supervisor`."""
 
     @property
     def status(self) -> AnalysisStatus: ...
 
     @property
-    def answers(self) -> bool: ...
+    def is_responsive(self) -> bool: ...
 
     def restart(self) -> None: ...
 
     def close(self) -> None: ...
 
 
-def _never(saved: SavedCapture, reading: EncodedReading) -> bool:
+def _never_accept(saved: SavedCapture, result: EncodedResult) -> bool:
     """Leave the decision to the operator."""
     return False
 
 
 @dataclass(frozen=True, slots=True)
-class Keeping:
+class ResultRecorder:
     """A writer of analysis outcomes, used by walks, imports and backlog runs."""
 
     store: Store
     view: WalkView | None
     """The view of the capture's block, or None if the capture has no visit."""
-    accepts: Callable[[SavedCapture, EncodedReading], bool] = _never
+    accepts: Callable[[SavedCapture, EncodedResult], bool] = _never_accept
     """A predicate for accepting a capture automatically."""
-    once: bool = False
+    deduplicate: bool = False
     """Whether to skip recording a failure that is already recorded."""
 
-    def read(
+    def analyze(
         self,
-        reader: Reader,
+        analyzer: CaptureAnalyzer,
         saved: SavedCapture,
         expectation: Expectation,
-        pardoned: Pardoned = (),
-    ) -> VerdictReady | AnalysisTrouble:
+        retryable: RetryableErrors = (),
+    ) -> VerdictReady | AnalysisFailed:
         """Analyze a capture, wait for the outcome and pass it to `record`."""
         started = perf_counter()
-        done = reader.submit(saved, expectation)
-        return self.outcome(saved, expectation, started, done, pardoned)
+        done = analyzer.submit(saved, expectation)
+        return self.record(saved, expectation, started, done, retryable)
 
-    def outcome(
+    def record(
         self,
         saved: SavedCapture,
         expectation: Expectation,
         started: float,
-        done: Future[EncodedReading],
-        pardoned: Pardoned = (),
-    ) -> VerdictReady | AnalysisTrouble:
+        done: Future[EncodedResult],
+        retryable: RetryableErrors = (),
+    ) -> VerdictReady | AnalysisFailed:
         """Store a result or failure, and return the matching event.
 
         WorkerStoppedError and the `retryable` errors are raised without storing anything, so the
         capture stays pending.
         """
         try:
-            reading = done.result()
+            result = done.result()
         except FieldcamError as error:
-            if isinstance(error, (AnalysisOff, *pardoned)):
+            if isinstance(error, (WorkerStoppedError, *retryable)):
                 raise
-            self._fail(saved, error)
-            return AnalysisTrouble(saved, expectation.tag_id, error)
+            self._record_failure(saved, error)
+            return AnalysisFailed(saved, expectation.tag_id, error)
         duration_ms = (perf_counter() - started) * 1000
-        new = () if self.view is None else learned(self.view, saved.key, reading)
-        decided = (Decision(saved.key, Action.ACCEPT),) if self.accepts(saved, reading) else ()
+        new = () if self.view is None else learn_cluster(self.view, saved.key, result)
+        decided = (Decision(saved.key, Action.ACCEPT),) if self.accepts(saved, result) else ()
         # Use one transaction, so that a crash cannot separate a result from its new tag or its
         # acceptance.
-        self.store.append(self._made(saved.key, reading, duration_ms), *new, *decided)
+        self.store.append(self._build_draft(saved.key, result, duration_ms), *new, *decided)
         tag_id = new[0].tag_id if new else expectation.tag_id
-        return VerdictReady(saved, tag_id, reading.form.verdict, duration_ms)
+        return VerdictReady(saved, tag_id, result.parsed.verdict, duration_ms)
 
-    def _made(self, capture: EntryId, reading: EncodedReading, duration_ms: float) -> Draft:
+    def _build_draft(self, capture: EntryId, result: EncodedResult, duration_ms: float) -> Draft:
         """Build a result's row, which yields to an original result that may still be synced.
 
         The operator's annotations refer to the original result.
         """
-        late = may_be_read_elsewhere(self.store.database, capture, self.store.identity.device)
-        row = reading_row(capture, reading, duration_ms)
-        return Draft(row, new_id(), logical_time=FIRST_TURN if late else None)
+        late = may_receive_result(self.store.database, capture, self.store.identity.device)
+        row = build_result_row(capture, result, duration_ms)
+        return Draft(row, new_id(), logical_time=MIN_LOGICAL_TIME if late else None)
 
-    def _fail(self, saved: SavedCapture, error: FieldcamError) -> None:
+    def _record_failure(self, saved: SavedCapture, error: FieldcamError) -> None:
         cause = type(error).__name__
-        if not (self.once and failed_alike(self.store.database, saved.key, cause, error.message)):
+        if not (
+            self.deduplicate
+            and has_same_failure(self.store.database, saved.key, cause, error.message)
+        ):
             self.store.append(AnalysisFailure(saved.key, cause, error.message))
 
 
-def keep_beside(store: Store, capture: EntryId, reading: EncodedReading) -> EntryId:
+def store_inactive_result(store: Store, capture: EntryId, result: EncodedResult) -> EntryId:
     """Store an inactive result, which affects neither growth nor screens until activated.
 
     Raises:
         StorageFullError: If the remaining space is needed for captures.
     """
     store.space.check()
-    row = reading_row(capture, reading, reading.form.timing_ms.get("total", 0.0))
+    row = build_result_row(capture, result, result.parsed.timing_ms.get("total", 0.0))
     draft = Draft(row, new_id())
     store.append(draft, Undo(draft.id), why=EntryReason.COMPARISON)
     return draft.id
 
 
 @dataclass(frozen=True, slots=True)
-class Readings:
+class AnalysisQueue:
     """The analysis requests of a walk. `post` returns their outcomes to the walk's thread."""
 
     view: WalkView
-    analysis: Analysis
+    analysis: AnalysisWorker
     post: Callable[[Callable[[], None]], None]
-    tell: Listener
+    notify: Listener
     calibration: CameraCalibration | None = None
     """The calibration that captures need, or None if the worker knows the camera."""
-    under_way: set[EntryId] = field(default_factory=set)
+    in_progress: set[EntryId] = field(default_factory=set)
     """The captures currently submitted to the worker."""
-    _late: set[EntryId] = field(default_factory=set)
+    _timed_out: set[EntryId] = field(default_factory=set)
     """The captures that have timed out once."""
 
     def submit(
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool = False
     ) -> None:
         """Submit a capture once it has a calibration. `urgent` means the operator is waiting."""
-        complete = saved if self.calibration is None else self.calibration.completed(saved)
+        complete = saved if self.calibration is None else self.calibration.attach_to(saved)
         if complete is not None:
             self._submit(complete, expectation, urgent, again)
 
@@ -170,48 +173,48 @@ class Readings:
     ) -> None:
         started = perf_counter()
         future = self.analysis.submit(saved, expectation, urgent=urgent, again=again)
-        self.under_way.add(saved.key)
+        self.in_progress.add(saved.key)
         future.add_done_callback(
-            lambda done: self.post(partial(self._keep, saved, expectation, started, done))
+            lambda done: self.post(partial(self._handle_outcome, saved, expectation, started, done))
         )
 
-    def read_as(self, tag_id: int) -> None:
+    def reanalyze(self, tag_id: int) -> None:
         """Analyze a cluster's last capture again with that cluster's expectation."""
-        shown = self.view.shown(tag_id, self.view.route())
+        shown = self.view.get_displayed(tag_id, self.view.get_route())
         if shown is None:
             return
-        expected, summary = self.view.expectation(tag_id), shown.record.result
+        expected, summary = self.view.get_expectation(tag_id), shown.record.result
         if summary is not None and summary.tag_read is not None:
             # Accept whichever tag the capture shows.
             expected = replace(expected, tag_id=summary.tag_read)
         saved = SavedCapture(shown.id, shown.left, shown.right, self.view.store.database_path)
         self.submit(saved, expected, urgent=True)
 
-    def take_up(self, again: bool) -> None:
+    def submit_pending(self, again: bool) -> None:
         """Submit the block's captures that an earlier run of the app or worker left pending."""
-        for picture, expectation in self.view.unread_of_block():
-            if picture.saved.key in self.under_way:
+        for pending, expectation in self.view.list_pending():
+            if pending.saved.key in self.in_progress:
                 continue
-            if again or picture.failures < TRIES:
-                self.submit(picture.saved, expectation, urgent=False, again=again)
+            if again or pending.failures < MAX_ATTEMPTS:
+                self.submit(pending.saved, expectation, urgent=False, again=again)
 
-    def _keep(
+    def _handle_outcome(
         self,
         saved: SavedCapture,
         expectation: Expectation,
         started: float,
-        done: Future[EncodedReading],
+        done: Future[EncodedResult],
     ) -> None:
-        self.under_way.discard(saved.key)
+        self.in_progress.discard(saved.key)
         # The first timeout may be due to a busy machine.
-        pardoned = () if saved.key in self._late else (AnalysisTimeout,)
-        keeping = Keeping(self.view.store, self.view)
+        retryable = () if saved.key in self._timed_out else (AnalysisTimeoutError,)
+        recorder = ResultRecorder(self.view.store, self.view)
         try:
-            event = keeping.outcome(saved, expectation, started, done, pardoned)
-        except AnalysisOff:
+            event = recorder.record(saved, expectation, started, done, retryable)
+        except WorkerStoppedError:
             return  # The worker's status reports this.
-        except AnalysisTimeout:
-            self._late.add(saved.key)  # Retry once, after all other pending captures.
+        except AnalysisTimeoutError:
+            self._timed_out.add(saved.key)  # Retry once, after all other pending captures.
             self._submit(saved, expectation, urgent=False, again=False)
             return
-        self.tell(event)
+        self.notify(event)

@@ -13,10 +13,10 @@ from time import perf_counter
 
 from fieldcam.camera.port import FlashStereoDevice
 from fieldcam.disk.defects import as_fieldcam_error
-from fieldcam.errors import FieldcamError, FlashMissing, FrameIncomplete
+from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
 from fieldcam.session.aim.aiming import Aiming
 from fieldcam.session.calibrating import CameraCalibration
-from fieldcam.session.viewing import Spot
+from fieldcam.session.viewing import Location
 from fieldcam.store.clock import Moment, now
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
@@ -29,20 +29,20 @@ from fieldcam.values import (
     cluster_name,
 )
 from fieldcam.values.events import (
+    CameraFailed,
     CameraReady,
-    CameraTrouble,
     Saved,
     ShutterEvent,
-    StorageTrouble,
+    StorageFailed,
     WalkCrashed,
 )
 
 PREVIEW_EVERY_S = 0.5
 PREVIEW_DEADLINE_S = 1.0
 REOPEN_EVERY_S = 2.0
-ATTEND_EVERY_S = 2.0
+POLL_EVERY_S = 2.0
 """The polling interval, which bounds the delay in noticing an unplugged cable."""
-CLOSE_S = 5.0
+CLOSE_TIMEOUT_S = 5.0
 """How long closing waits for a capture in progress."""
 
 
@@ -57,12 +57,12 @@ class Shot:
     """The tree at the time of the request. A new tag is assigned to it."""
 
     @property
-    def place(self) -> Spot:
+    def location(self) -> Location:
         """The operator's tag and tree at the time of the request."""
         return self.expectation.tag_id, self.tree
 
     @property
-    def named(self) -> str:
+    def label(self) -> str:
         """The cluster's name as shown to the operator."""
         return cluster_name(self.expectation.tag_id)
 
@@ -75,7 +75,7 @@ class Shutter:
         store: Store,
         visit: EntryId,
         open_camera: Callable[[], FlashStereoDevice],
-        hear: Callable[[Shot | None, ShutterEvent], None],
+        notify: Callable[[Shot | None, ShutterEvent], None],
         pressed: Callable[[], None],
         aiming: Aiming,
         deadline_s: float,
@@ -89,17 +89,17 @@ class Shutter:
         and must not block.
         """
         self._store, self._visit = store, visit
-        self._open_camera, self._hear, self._deadline_s = open_camera, hear, deadline_s
+        self._open_camera, self._notify, self._deadline_s = open_camera, notify, deadline_s
         self._pressed, self._aiming, self._calibration = pressed, aiming, calibration
         self._position = position
         self._camera: FlashStereoDevice | None = None
-        self._looking, self._complaint, self._missed = False, "", ""
+        self._previewing, self._last_error, self._missed = False, "", ""
         self._lock = threading.Lock()
         self._waiting: Shot | None = None
         """The requested capture that has not started yet."""
-        self.moved_to: Spot | None = None
+        self.moved_to: Location | None = None
         """The operator's new location during a capture, set under the store's lock."""
-        self._orders: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._tasks: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="camera", daemon=True)
         self._thread.start()
 
@@ -107,9 +107,9 @@ class Shutter:
         """Queue a capture, which starts as soon as the camera is free."""
         with self._lock:
             self._waiting = shot
-        self._orders.put(partial(self._take, shot))
+        self._tasks.put(partial(self._take, shot))
 
-    def drop(self) -> bool:
+    def cancel(self) -> bool:
         """Cancel a capture that has not started, and return whether there was one."""
         with self._lock:
             dropped, self._waiting = self._waiting is not None, None
@@ -117,11 +117,11 @@ class Shutter:
 
     def start_preview(self) -> None:
         """Start taking previews periodically."""
-        self._orders.put(self._start_looking)
+        self._tasks.put(self._start_previews)
 
     def stop_preview(self) -> None:
         """Stop taking previews."""
-        self._orders.put(self._stop_looking)
+        self._tasks.put(self._stop_previews)
 
     @property
     def is_alive(self) -> bool:
@@ -130,43 +130,43 @@ class Shutter:
 
     def close(self) -> None:
         """Finish the requested capture, close the camera and stop the thread."""
-        self._orders.put(None)
-        self._thread.join(CLOSE_S)
+        self._tasks.put(None)
+        self._thread.join(CLOSE_TIMEOUT_S)
 
     def _run(self) -> None:
         try:
             self._serve()
         except Exception as error:
-            self._hear(None, WalkCrashed(as_fieldcam_error(error)))
+            self._notify(None, WalkCrashed(as_fieldcam_error(error)))
 
     def _serve(self) -> None:
         """Treat any error as a lost camera, which is reported and then reopened."""
         try:
             self._open()
         except Exception as error:
-            self._hear(None, CameraTrouble(as_fieldcam_error(error)))
-        while (order := self._next()) is not None:
+            self._notify(None, CameraFailed(as_fieldcam_error(error)))
+        while (task := self._next_task()) is not None:
             try:
-                order()
+                task()
             except Exception as error:
-                self._lose(as_fieldcam_error(error))
-        self._stop_looking()
-        self._let_go()
+                self._handle_loss(as_fieldcam_error(error))
+        self._stop_previews()
+        self._close_camera()
 
-    def _next(self) -> Callable[[], None] | None:
+    def _next_task(self) -> Callable[[], None] | None:
         """Return the next queued task, or the idle task if none arrives in time."""
-        meanwhile, pause_s = self._meanwhile()
+        idle_task, pause_s = self._get_idle_task()
         try:
-            return self._orders.get(timeout=pause_s)
+            return self._tasks.get(timeout=pause_s)
         except Empty:
-            return meanwhile
+            return idle_task
 
-    def _meanwhile(self) -> tuple[Callable[[], None], float]:
+    def _get_idle_task(self) -> tuple[Callable[[], None], float]:
         if self._camera is None:
             return self._reopen, REOPEN_EVERY_S
-        if self._looking:
-            return self._look, PREVIEW_EVERY_S
-        return self._attend, ATTEND_EVERY_S
+        if self._previewing:
+            return self._take_preview, PREVIEW_EVERY_S
+        return self._poll, POLL_EVERY_S
 
     def _open(self) -> FlashStereoDevice:
         camera = self._open_camera()
@@ -177,16 +177,16 @@ class Shutter:
             camera.close()
             raise
         self._camera = camera
-        self._hear(
-            None, CameraReady(self._missed, (*camera.notes, *self._calibration_note(camera)))
+        self._notify(
+            None, CameraReady(self._missed, (*camera.notes, *self._check_calibration(camera)))
         )
         self._missed = ""
         return camera
 
-    def _calibration_note(self, camera: FlashStereoDevice) -> tuple[str, ...]:
+    def _check_calibration(self, camera: FlashStereoDevice) -> tuple[str, ...]:
         if self._calibration is None:
             return ()
-        problem = self._calibration.problem or self._calibration.doubt(camera.serials)
+        problem = self._calibration.problem or self._calibration.check_serials(camera.serials)
         return (problem,) if problem else ()
 
     def _reopen(self) -> None:
@@ -194,37 +194,37 @@ class Shutter:
         with suppress(Exception):
             self._open()
 
-    def _attend(self) -> None:
+    def _poll(self) -> None:
         if self._camera is not None:
-            self._camera.attend()
-            self._complaint = ""
+            self._camera.check_connected()
+            self._last_error = ""
 
-    def _start_looking(self) -> None:
-        self._looking = True
-        self._look()
+    def _start_previews(self) -> None:
+        self._previewing = True
+        self._take_preview()
 
-    def _stop_looking(self) -> None:
-        self._looking = False
+    def _stop_previews(self) -> None:
+        self._previewing = False
         self._aiming.stop()
 
-    def _look(self) -> None:
+    def _take_preview(self) -> None:
         if self._camera is None:
             return
         preview = self._camera.preview(PREVIEW_DEADLINE_S)
         if preview is not None:
-            self._complaint = ""
+            self._last_error = ""
             self._aiming.show(preview)
 
-    def _lose(self, error: FieldcamError) -> None:
+    def _handle_loss(self, error: FieldcamError) -> None:
         """Report the error first, because closing an unresponsive camera takes seconds."""
-        self._complain(error)
-        self._let_go()
+        self._report_error(error)
+        self._close_camera()
 
-    def _complain(self, error: FieldcamError) -> None:
+    def _report_error(self, error: FieldcamError) -> None:
         """Report an error unless it repeats, as with a camera that fails after every opening."""
-        if error.message != self._complaint:
-            self._hear(None, CameraTrouble(error))
-        self._complaint = error.message
+        if error.message != self._last_error:
+            self._notify(None, CameraFailed(error))
+        self._last_error = error.message
 
     def _take(self, shot: Shot) -> None:
         """Take and save a capture, checking for disk space before the flash fires."""
@@ -233,34 +233,34 @@ class Shutter:
         try:
             self._store.space.check()
         except Exception as error:
-            self._hear(shot, StorageTrouble(as_fieldcam_error(error)))
+            self._notify(shot, StorageFailed(as_fieldcam_error(error)))
             return
         try:
             camera = self._camera or self._open()
-            if not self._begins(shot):
+            if not self._claim(shot):
                 return  # It was canceled while the camera was opening.
             shutter, position = now(), self._position()
             raw = camera.capture(self._deadline_s)
-        except (FrameIncomplete, FlashMissing) as error:
-            self._hear(shot, CameraTrouble(error, lost=False))
+        except (IncompleteFrameError, FlashError) as error:
+            self._notify(shot, CameraFailed(error, lost=False))
             return
         except Exception as error:
             failure = as_fieldcam_error(error)
             self._missed = failure.message
-            self._hear(shot, CameraTrouble(failure))
-            self._let_go()
+            self._notify(shot, CameraFailed(failure))
+            self._close_camera()
             return
-        self._complaint = ""
+        self._last_error = ""
         started = perf_counter()
         try:
             saved = self._save(shot, raw, shutter, position)
         except Exception as error:
-            self._hear(shot, StorageTrouble(as_fieldcam_error(error)))
+            self._notify(shot, StorageFailed(as_fieldcam_error(error)))
             return
         duration_ms = (perf_counter() - started) * 1000
-        self._hear(shot, Saved(saved, shot.expectation.tag_id, duration_ms))
+        self._notify(shot, Saved(saved, shot.expectation.tag_id, duration_ms))
 
-    def _begins(self, shot: Shot) -> bool:
+    def _claim(self, shot: Shot) -> bool:
         """Return whether a capture is still wanted. After this it cannot be canceled."""
         with self._lock:
             wanted, self._waiting = self._waiting is shot, None
@@ -280,17 +280,17 @@ class Shutter:
             tree=shot.tree,
             calibration=None if self._calibration is None else self._calibration.name,
             position=position,
-            followed_by=self._where_the_operator_went,
+            followed_by=self._build_move_events,
         )
 
-    def _where_the_operator_went(self) -> tuple[Event, ...]:
+    def _build_move_events(self) -> tuple[Event, ...]:
         """Return a move event, so that a late capture does not move the operator back."""
         if self.moved_to is None:
             return ()
         tag_id, tree = self.moved_to
         return (Event(EventKind.WENT_TO, self._visit, tag_id=tag_id, tree=tree),)
 
-    def _let_go(self) -> None:
+    def _close_camera(self) -> None:
         # Forget the camera first, so that it is reopened even if closing fails.
         camera, self._camera = self._camera, None
         if camera is None:
@@ -298,4 +298,4 @@ class Shutter:
         try:
             camera.close()
         except Exception as error:
-            self._complain(as_fieldcam_error(error))
+            self._report_error(as_fieldcam_error(error))

@@ -4,21 +4,21 @@ It is used for the demo, for tests and for training the networks. It needs the `
 (Embree). All output is determined by seeds.
 """
 
-from fieldcam.simulator.capture import SimulatedCapture, calibration_of, capture
-from fieldcam.simulator.faults import Faults, Spoiling
+from fieldcam.simulator.capture import SimulatedCapture, get_calibration, render_capture
+from fieldcam.simulator.faults import FaultKind, Faults
 from fieldcam.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
 from fieldcam.simulator.truth import TrueFruitlet, Truth
 
 __all__ = [
     "BlockPlan",
     "ClusterPlan",
+    "FaultKind",
     "Faults",
     "FruitletPlan",
     "SimulatedCapture",
-    "Spoiling",
     "TrueFruitlet",
     "Truth",
     "Variety",
-    "calibration_of",
-    "capture",
+    "get_calibration",
+    "render_capture",
 ]

@@ -7,15 +7,15 @@ import cv2
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from fieldcam.simulator.faults import SEVERITIES, Faults, Spoiling
+from fieldcam.simulator.faults import SEVERITIES, FaultKind, Faults
 from fieldcam.simulator.light import SceneLight
 from fieldcam.simulator.mesh import F32
 from fieldcam.simulator.plan import BlockPlan, ClusterPlan
-from fieldcam.simulator.render import EyePose, EyeView, Renderer
-from fieldcam.simulator.scene import Scene, build_scene, with_covered_tag
+from fieldcam.simulator.render import CameraPose, CameraView, Renderer
+from fieldcam.simulator.scene import Scene, build_scene, occlude_tag
 from fieldcam.simulator.sensor import Sensor
-from fieldcam.simulator.sightline import hiding_the_tag
-from fieldcam.simulator.truth import Truth, truth_of
+from fieldcam.simulator.sightline import find_tag_occluders
+from fieldcam.simulator.truth import Truth, compute_truth
 from fieldcam.values import Calibration, ImageU8, PixelFormat, RawPair, Region, StereoPair
 
 FIRST_DAY = datetime(2026, 5, 21, 9, 0, tzinfo=UTC)
@@ -29,7 +29,7 @@ CALIBRATIONS = (
 )
 """The focal lengths, principal points and baselines of the authors' real camera."""
 
-FRAMING = {Spoiling.TOO_NEAR, Spoiling.TOO_FAR, Spoiling.CUT_BY_BORDER, Spoiling.TAG_HIDDEN}
+FRAMING = {FaultKind.TOO_NEAR, FaultKind.TOO_FAR, FaultKind.CUT_BY_BORDER, FaultKind.TAG_HIDDEN}
 """The faults that change the framing. The others affect the exposure."""
 
 
@@ -51,20 +51,20 @@ class SimulatedCapture:
 class RandomExposure:
     """The random parameters of one exposure of one scene."""
 
-    pose: EyePose
+    pose: CameraPose
     light: SceneLight
     sensor: Sensor
     tilt_px: float
     """The right image's downward offset, which models residual rectification error."""
 
 
-def calibration_of(block: BlockPlan) -> Calibration:
+def get_calibration(block: BlockPlan) -> Calibration:
     """Return the calibration of the camera used for a block."""
     return CALIBRATIONS[block.seed % len(CALIBRATIONS)]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Aim:
+class FramedCluster:
     """A cluster posed in front of the camera, ready to render."""
 
     plan: ClusterPlan
@@ -76,67 +76,73 @@ class Aim:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Sight:
+class StereoViews:
     """The radiance and geometry seen by both cameras, before sensor effects."""
 
-    aimed: Aim
-    left: EyeView
-    right: EyeView
+    framed: FramedCluster
+    left: CameraView
+    right: CameraView
     truth: Truth
 
 
-def capture(
+def render_capture(
     block: BlockPlan, cluster_index: int, day: float, view: int = 0, faults: Faults | None = None
 ) -> SimulatedCapture:
     """Render a cluster of a block on a day. Equal arguments give identical pixels."""
     faults = faults or Faults()
-    return develop(look(block, cluster_index, day, view, faults), faults)
+    return develop_capture(render_views(block, cluster_index, day, view, faults), faults)
 
 
-def look(block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults) -> Sight:
+def render_views(
+    block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults
+) -> StereoViews:
     """Frame and render a cluster. Only the faults in `FRAMING` have an effect here."""
-    return both_eyes(aim(block, cluster_index, day, view, faults))
+    return render_both_sides(frame_cluster(block, cluster_index, day, view, faults))
 
 
-def both_eyes(aimed: Aim) -> Sight:
+def render_both_sides(framed: FramedCluster) -> StereoViews:
     """Render a framed cluster from both cameras."""
-    renderer, calibration = aimed.renderer, aimed.renderer.calibration
+    renderer, calibration = framed.renderer, framed.renderer.calibration
     region = Region.whole(*calibration.size_px)
     left, right = (renderer.view(x, region) for x in (0.0, calibration.baseline_mm))
-    return Sight(aimed, left, right, truth_of(renderer, left, right))
+    return StereoViews(framed, left, right, compute_truth(renderer, left, right))
 
 
-def aim(block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults) -> Aim:
+def frame_cluster(
+    block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults
+) -> FramedCluster:
     """Point the camera at a cluster and remove the leaves in front of its tag."""
     plan = block.clusters[cluster_index]
-    calibration = calibration_of(block)
+    calibration = get_calibration(block)
     scene = build_scene(plan, day)
     framing = faults if faults.kind in FRAMING else Faults()
     shot = draw_shot(plan, scene, day, view, calibration, framing)
-    scene = parted(scene, shot, calibration)
-    if faults.kind is Spoiling.TAG_HIDDEN:
-        scene = with_covered_tag(scene, faults.severity / max(SEVERITIES))
+    scene = clear_tag_occluders(scene, shot, calibration)
+    if faults.kind is FaultKind.TAG_HIDDEN:
+        scene = occlude_tag(scene, faults.severity / max(SEVERITIES))
     renderer = Renderer(scene, shot.pose, calibration, shot.light)
-    return Aim(plan, cluster_index, day, view, shot, renderer)
+    return FramedCluster(plan, cluster_index, day, view, shot, renderer)
 
 
-def develop(sight: Sight, faults: Faults) -> SimulatedCapture:
+def develop_capture(views: StereoViews, faults: Faults) -> SimulatedCapture:
     """Turn rendered views into images, applying exposure, lens and stereo faults."""
-    aimed, calibration = sight.aimed, sight.aimed.renderer.calibration
-    images = expose(_spoiled(aimed.shot, faults), sight.left, _later(sight, faults), calibration)
-    if faults.kind is Spoiling.SWAPPED_EYES:
+    framed, calibration = views.framed, views.framed.renderer.calibration
+    images = expose(
+        _apply_fault(framed.shot, faults), views.left, _get_right_view(views, faults), calibration
+    )
+    if faults.kind is FaultKind.SWAPPED_CAMERAS:
         images = images[::-1]
-    raw = raw_pair(images, aimed.day, aimed.cluster_index, aimed.view)
-    return SimulatedCapture(raw, calibration, sight.truth)
+    raw = make_raw_pair(images, framed.day, framed.cluster_index, framed.view)
+    return SimulatedCapture(raw, calibration, views.truth)
 
 
-def parted(scene: Scene, shot: RandomExposure, calibration: Calibration) -> Scene:
+def clear_tag_occluders(scene: Scene, shot: RandomExposure, calibration: Calibration) -> Scene:
     """Remove whatever occludes the tag, as the operator's free hand would."""
-    hiding = hiding_the_tag(scene, shot.pose, (0.0, calibration.baseline_mm))
-    while hiding:
-        kept = tuple(m for i, m in enumerate(scene.meshes) if i not in hiding)
+    occluders = find_tag_occluders(scene, shot.pose, (0.0, calibration.baseline_mm))
+    while occluders:
+        kept = tuple(m for i, m in enumerate(scene.meshes) if i not in occluders)
         scene = replace(scene, meshes=kept)
-        hiding = hiding_the_tag(scene, shot.pose, (0.0, calibration.baseline_mm))
+        occluders = find_tag_occluders(scene, shot.pose, (0.0, calibration.baseline_mm))
     return scene
 
 
@@ -144,27 +150,27 @@ def draw_shot(
     plan: ClusterPlan, scene: Scene, day: float, view: int, calibration: Calibration, faults: Faults
 ) -> RandomExposure:
     """Draw a camera pose, lighting and exposure, with the given fault applied."""
-    rng = _shot_random(plan, day, view)
-    pose = _aim(rng, scene.tag_center_mm, calibration, faults)
+    rng = _make_shot_rng(plan, day, view)
+    pose = _draw_pose(rng, scene.tag_center_mm, calibration, faults)
     light = SceneLight.draw(rng, calibration.baseline_mm)
     sensor = Sensor.draw(rng)
     tilt_px = float(rng.normal(0, 0.15))
-    return _spoiled(RandomExposure(pose, light, sensor, tilt_px), faults)
+    return _apply_fault(RandomExposure(pose, light, sensor, tilt_px), faults)
 
 
-def stand(
+def compute_camera_pose(
     plan: ClusterPlan, tag_center_mm: F32, day: float, view: int, calibration: Calibration
-) -> EyePose:
+) -> CameraPose:
     """Return the pose that `render_capture` uses for a tag whose (3,) center is given."""
-    return _aim(_shot_random(plan, day, view), tag_center_mm, calibration, Faults())
+    return _draw_pose(_make_shot_rng(plan, day, view), tag_center_mm, calibration, Faults())
 
 
 def expose(
-    shot: RandomExposure, left: EyeView, right: EyeView, calibration: Calibration
+    shot: RandomExposure, left: CameraView, right: CameraView, calibration: Calibration
 ) -> tuple[ImageU8, ImageU8]:
     """Return both (h, w, 3) images of an exposure, each the size of its view."""
-    sensors = (shot.sensor, shot.sensor.other_eye())
-    pictures = []
+    sensors = (shot.sensor, shot.sensor.for_second_camera())
+    images = []
     for sensor, view, shift in zip(sensors, (left, right), (0.0, shot.tilt_px), strict=True):
         center = (
             calibration.width_px / 2 - view.region.x0,
@@ -173,8 +179,8 @@ def expose(
         radiance, depth = view.radiance, view.depth_mm
         if abs(shift) > 0.02:
             radiance = _shifted_rows(radiance, shift)
-        pictures.append(sensor.expose(radiance, depth, center))
-    return pictures[0], pictures[1]
+        images.append(sensor.expose(radiance, depth, center))
+    return images[0], images[1]
 
 
 def _shifted_rows(radiance: F32, shift_px: float) -> F32:
@@ -188,25 +194,25 @@ def _shifted_rows(radiance: F32, shift_px: float) -> F32:
     )
 
 
-def _shot_random(plan: ClusterPlan, day: float, view: int) -> np.random.Generator:
+def _make_shot_rng(plan: ClusterPlan, day: float, view: int) -> np.random.Generator:
     return np.random.default_rng([plan.seed, 4, round(day * 24), view])
 
 
-def _aim(
+def _draw_pose(
     rng: np.random.Generator, tag_center_mm: F32, calibration: Calibration, faults: Faults
-) -> EyePose:
+) -> CameraPose:
     """Point the camera so that the cluster and its tag are near the image center."""
     range_mm = float(np.clip(rng.normal(438, 45), 345, 545))
     aside = rng.normal(0, 18, 2)
-    if faults.kind is Spoiling.TOO_NEAR:
+    if faults.kind is FaultKind.TOO_NEAR:
         range_mm = 300 - 22 * faults.severity
-    if faults.kind is Spoiling.TOO_FAR:
+    if faults.kind is FaultKind.TOO_FAR:
         range_mm = 640 + 70 * faults.severity
-    if faults.kind is Spoiling.CUT_BY_BORDER:
+    if faults.kind is FaultKind.CUT_BY_BORDER:
         half_mm = calibration.width_px / 2 / calibration.focal_px * range_mm
         aside = np.array([half_mm - 25 + 7 * faults.severity, 0]) * rng.choice([-1, 1])
-    turn = Rotation.from_euler("yxz", rng.normal(0, [0.16, 0.13, 0.09])).as_matrix()
-    middle = (0.5 * np.asarray(tag_center_mm)).astype(np.float32)
+    orientation = Rotation.from_euler("yxz", rng.normal(0, [0.16, 0.13, 0.09])).as_matrix()
+    target = (0.5 * np.asarray(tag_center_mm)).astype(np.float32)
     off_center = np.array(
         [
             (calibration.width_px / 2 - calibration.cx_px) / calibration.focal_px * range_mm
@@ -216,43 +222,47 @@ def _aim(
             range_mm,
         ]
     )
-    rotation = turn.astype(np.float32)
-    return EyePose(rotation, (off_center - rotation @ middle).astype(np.float32))
+    rotation = orientation.astype(np.float32)
+    return CameraPose(rotation, (off_center - rotation @ target).astype(np.float32))
 
 
-def _spoiled(shot: RandomExposure, faults: Faults) -> RandomExposure:
+def _apply_fault(shot: RandomExposure, faults: Faults) -> RandomExposure:
     """Apply a lighting, lens or rectification fault to an exposure."""
-    sensor, bad = shot.sensor, faults.severity
+    sensor, severity = shot.sensor, faults.severity
     match faults.kind:
-        case Spoiling.DARK:
-            return replace(shot, sensor=replace(sensor, exposure=sensor.exposure * 0.1 / 2**bad))
-        case Spoiling.OVEREXPOSED:
-            return replace(shot, sensor=replace(sensor, exposure=3.0 + 2.0 * bad))
-        case Spoiling.BLURRED:
-            return replace(shot, sensor=replace(sensor, shake_px=4.0 + 4.0 * bad))
-        case Spoiling.DEFOCUSED:
-            return replace(shot, sensor=replace(sensor, lens_blur_px=2.0 + 1.0 * bad))
-        case Spoiling.DRIFTED:
-            return replace(shot, tilt_px=1.2 + 1.1 * bad)
+        case FaultKind.DARK:
+            return replace(
+                shot, sensor=replace(sensor, exposure=sensor.exposure * 0.1 / 2**severity)
+            )
+        case FaultKind.OVEREXPOSED:
+            return replace(shot, sensor=replace(sensor, exposure=3.0 + 2.0 * severity))
+        case FaultKind.BLURRED:
+            return replace(shot, sensor=replace(sensor, shake_px=4.0 + 4.0 * severity))
+        case FaultKind.DEFOCUSED:
+            return replace(shot, sensor=replace(sensor, lens_blur_px=2.0 + 1.0 * severity))
+        case FaultKind.DRIFTED:
+            return replace(shot, tilt_px=1.2 + 1.1 * severity)
         case _:
             return shot
 
 
-def _later(sight: Sight, faults: Faults) -> EyeView:
+def _get_right_view(views: StereoViews, faults: Faults) -> CameraView:
     """Return the right view, taken from a shifted pose if the pair is out of sync."""
-    if faults.kind is not Spoiling.MISPAIRED:
-        return sight.right
-    aimed, before = sight.aimed, sight.aimed.renderer
-    rng = np.random.default_rng([aimed.plan.seed, 5, aimed.view])
+    if faults.kind is not FaultKind.MISPAIRED:
+        return views.right
+    framed, before = views.framed, views.framed.renderer
+    rng = np.random.default_rng([framed.plan.seed, 5, framed.view])
     slip = rng.normal(0, 1, 3) * np.array([4.0, 4.0, 3.0]) * faults.severity
     moved = replace(
         before.pose, translation_mm=(before.pose.translation_mm + slip).astype(np.float32)
     )
     renderer = Renderer(before.scene, moved, before.calibration, before.light)
-    return renderer.view(before.calibration.baseline_mm, sight.right.region)
+    return renderer.view(before.calibration.baseline_mm, views.right.region)
 
 
-def raw_pair(images: tuple[ImageU8, ...], day: float, cluster_index: int, view: int) -> RawPair:
+def make_raw_pair(
+    images: tuple[ImageU8, ...], day: float, cluster_index: int, view: int
+) -> RawPair:
     """Wrap both (h, w, 3) images as the simulated camera delivers them."""
     # Space the views so that one cluster's timestamps do not overlap those of the next ones.
     taken = FIRST_DAY + timedelta(days=day, minutes=10 * view, seconds=20 * cluster_index)

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 
-class Spoiling(StrEnum):
+class FaultKind(StrEnum):
     """A way to degrade a capture."""
 
     NONE = "none"
@@ -15,7 +15,7 @@ class Spoiling(StrEnum):
     TOO_NEAR = "too_near"
     TOO_FAR = "too_far"
     CUT_BY_BORDER = "cut_by_border"
-    SWAPPED_EYES = "swapped_eyes"
+    SWAPPED_CAMERAS = "swapped_eyes"
     MISPAIRED = "mispaired"
     DRIFTED = "drifted"
     TAG_HIDDEN = "tag_hidden"
@@ -28,5 +28,5 @@ SEVERITIES = (1, 2, 3, 4, 5)
 class Faults:
     """A fault and its severity, from 1 (barely noticeable) to 5 (obvious)."""
 
-    kind: Spoiling = Spoiling.NONE
+    kind: FaultKind = FaultKind.NONE
     severity: int = 5

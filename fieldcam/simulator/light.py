@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
-from fieldcam.simulator.mesh import F32, MeshPart, unit
+from fieldcam.simulator.mesh import F32, MeshPart, normalize
 from fieldcam.simulator.raycast import RayCaster
 from fieldcam.values import BoolMask, ImageU8
 
@@ -19,7 +19,7 @@ REFERENCE_MM = 440.0
 class Sun:
     """A distant light without falloff."""
 
-    place_mm: F32
+    position_mm: F32
     """The (3,) position in the left camera's frame, several meters away."""
     strength: float
 
@@ -65,37 +65,37 @@ class SceneLight:
             lamp_color=np.exp(rng.normal(0, 0.05, 3)).astype(np.float32),
             sky=(daylight * np.exp(tint + np.array([-0.1, 0, 0.15]))).astype(np.float32),
             ground=(0.4 * daylight * np.exp(tint + np.array([0, 0.15, -0.2]))).astype(np.float32),
-            backdrop=_backdrop(rng, daylight),
+            backdrop=_paint_backdrop(rng, daylight),
         )
 
     def shade(
-        self, caster: RayCaster, points_mm: F32, normals: F32, toward_eye: F32, albedo: F32,
+        self, caster: RayCaster, points_mm: F32, normals: F32, toward_camera: F32, albedo: F32,
         part: ImageU8, gloss: F32,
     ) -> F32:  # fmt: skip
         """Return the (N, 3) linear RGB radiance from (N, 3) points toward the camera."""
-        facing = np.einsum("ij,ij->i", normals, toward_eye)
+        facing = np.einsum("ij,ij->i", normals, toward_camera)
         outward = np.where(facing[:, None] < 0, -normals, normals)
         up = (0.5 - 0.5 * outward[:, 1])[:, None]
         diffuse = self.sky * up + self.ground * (1 - up)
         shine = np.zeros(len(points_mm), np.float32)
         thin = np.where(part == MeshPart.LEAF, np.float32(0.35), np.float32(0))
-        lights = [*self.lamps_mm, *([self.sun.place_mm] if self.sun else [])]
+        lights = [*self.lamps_mm, *([self.sun.position_mm] if self.sun else [])]
         for lamp in lights:
-            path = unit(lamp - points_mm)
+            path = normalize(lamp - points_mm)
             cosine = np.einsum("ij,ij->i", outward, path)
             lit = np.where(cosine > 0, cosine, -thin * cosine)
-            lit *= self._arriving(caster, lamp, points_mm, lit > 0)
+            lit *= self._irradiance(caster, lamp, points_mm, lit > 0)
             diffuse += lit[:, None] * self.lamp_color
             glossy = np.flatnonzero((gloss > 0) & (cosine > 0) & (lit > 0))
-            half = unit(path[glossy] + toward_eye[glossy])
+            half = normalize(path[glossy] + toward_camera[glossy])
             spark = np.einsum("ij,ij->i", half, outward[glossy]).clip(0, 1) ** 40
             shine[glossy] += spark * gloss[glossy] * lit[glossy]
         return np.asarray(albedo * diffuse + 0.6 * shine[:, None] * self.lamp_color, np.float32)
 
-    def _arriving(self, caster: RayCaster, lamp_mm: F32, points_mm: F32, facing: BoolMask) -> F32:
+    def _irradiance(self, caster: RayCaster, lamp_mm: F32, points_mm: F32, facing: BoolMask) -> F32:
         """Return one light's strength at (N, 3) points, or 0 if shadowed or facing away."""
         chosen = np.flatnonzero(facing)
-        if self.sun is not None and lamp_mm is self.sun.place_mm:
+        if self.sun is not None and lamp_mm is self.sun.position_mm:
             bright = np.full(len(chosen), self.sun.strength, np.float32)
         else:
             path = lamp_mm - points_mm[chosen]
@@ -105,7 +105,7 @@ class SceneLight:
         arriving[chosen] = np.where(caster.blocked(points_mm[chosen], lamp_mm), 0, bright)
         return arriving
 
-    def far(self, tangent: F32) -> F32:
+    def sample_backdrop(self, tangent: F32) -> F32:
         """Return the (N, 3) backdrop in directions given as (N, 2) tangents x/z and y/z."""
         height, width = self.backdrop.shape[:2]
         x = ((tangent[:, 0] / 0.9 + 0.5) * (width - 1)).astype(np.float32)
@@ -121,7 +121,7 @@ class SceneLight:
         )
 
 
-def _backdrop(rng: np.random.Generator, daylight: float) -> F32:
+def _paint_backdrop(rng: np.random.Generator, daylight: float) -> F32:
     """Paint blurred distant trees, sky and grass, as bright as the daylight."""
     side = 400
     layers = np.zeros((side, side, 1), np.float32)
@@ -143,11 +143,11 @@ def _dab(
     rng: np.random.Generator, scene: F32, color: F32, count: int, sizes_px: tuple[float, float]
 ) -> None:
     """Paint distant leaves and specks of light on a backdrop."""
-    places = rng.uniform(0, scene.shape[0], (count, 2)).astype(np.int32)
+    positions = rng.uniform(0, scene.shape[0], (count, 2)).astype(np.int32)
     halves = rng.uniform(*sizes_px, (count, 2)).round().astype(np.int32)
     colors = color * np.exp(rng.normal(0, 0.6, (count, 1)) + rng.normal(0, 0.15, (count, 3)))
-    turns = rng.uniform(0, 180, count)
-    for place, half, turn, paint in zip(
-        places.tolist(), halves.tolist(), turns.tolist(), colors.tolist(), strict=True
+    angles = rng.uniform(0, 180, count)
+    for position, half, angle, paint in zip(
+        positions.tolist(), halves.tolist(), angles.tolist(), colors.tolist(), strict=True
     ):
-        cv2.ellipse(scene, place, half, turn, 0, 360, paint, -1, cv2.LINE_AA)
+        cv2.ellipse(scene, position, half, angle, 0, 360, paint, -1, cv2.LINE_AA)

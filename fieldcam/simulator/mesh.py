@@ -50,7 +50,7 @@ class Mesh:
     fruitlet: int = -1
     """The index into the scene's fruitlets, or -1 for other objects."""
 
-    def moved(self, rotation: F32, translation_mm: F32) -> Mesh:
+    def transform(self, rotation: F32, translation_mm: F32) -> Mesh:
         """Return the mesh after x -> rotation @ x + translation, with shapes (3, 3) and (3,)."""
         return replace(
             self,
@@ -60,7 +60,7 @@ class Mesh:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Soup:
+class TriangleSoup:
     """All meshes of a scene concatenated. Per-triangle arrays have length T."""
 
     vertices_mm: F32
@@ -71,15 +71,17 @@ class Soup:
     part: ImageU8
     gloss: F32
     fruitlet: npt.NDArray[np.int16]
-    thing: I32
+    object_id: I32
     """The index of each triangle's source mesh, which changes at outlines."""
 
 
-def join(meshes: Sequence[Mesh]) -> Soup:
+def join_meshes(meshes: Sequence[Mesh]) -> TriangleSoup:
     """Join meshes into the arrays that the ray caster takes."""
     starts = np.cumsum([0, *(len(m.vertices_mm) for m in meshes)])
-    thing = np.repeat(np.arange(len(meshes), dtype=np.int32), [len(m.triangles) for m in meshes])
-    return Soup(
+    object_id = np.repeat(
+        np.arange(len(meshes), dtype=np.int32), [len(m.triangles) for m in meshes]
+    )
+    return TriangleSoup(
         vertices_mm=np.concatenate([m.vertices_mm for m in meshes]).astype(np.float32),
         normals=np.concatenate([m.normals for m in meshes]).astype(np.float32),
         local=np.concatenate([m.local for m in meshes]).astype(np.float32),
@@ -87,14 +89,14 @@ def join(meshes: Sequence[Mesh]) -> Soup:
         triangles=np.concatenate(
             [m.triangles + s for m, s in zip(meshes, starts, strict=False)]
         ).astype(np.int32),
-        part=np.array([m.part for m in meshes], np.uint8)[thing],
-        gloss=np.array([m.gloss for m in meshes], np.float32)[thing],
-        fruitlet=np.array([m.fruitlet for m in meshes], np.int16)[thing],
-        thing=thing,
+        part=np.array([m.part for m in meshes], np.uint8)[object_id],
+        gloss=np.array([m.gloss for m in meshes], np.float32)[object_id],
+        fruitlet=np.array([m.fruitlet for m in meshes], np.int16)[object_id],
+        object_id=object_id,
     )
 
 
-def unit(vectors: F32) -> F32:
+def normalize(vectors: F32) -> F32:
     """Scale (N, 3) vectors to unit length."""
     length = np.sqrt(np.einsum("ij,ij->i", vectors, vectors))
     return np.asarray(vectors / np.maximum(length, 1e-6)[:, None], np.float32)
@@ -113,4 +115,4 @@ def grid_normals(points: F32) -> F32:
     """Return the (V, 3) unit normals of a (rows, columns, 3) grid of points."""
     du = np.gradient(points, axis=1)
     dv = np.gradient(points, axis=0)
-    return unit(np.cross(du, dv).reshape(-1, 3))
+    return normalize(np.cross(du, dv).reshape(-1, 3))

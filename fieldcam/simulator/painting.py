@@ -17,8 +17,8 @@ from fieldcam.simulator.mesh import F32, I32
 from fieldcam.simulator.texture import tag_image
 from fieldcam.values import TAG_SIZE_MM, Calibration, Floats, ImageU8
 
-NOTHING = -1
-BEHIND_MM = 650.0
+NO_BALL = -1
+BACKGROUND_MM = 650.0
 """The depth of the background."""
 _LEAVES = 60
 _LEAF_MM = (14.0, 45.0)
@@ -36,10 +36,10 @@ class Ball:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class PaintedEye:
+class PaintedView:
     """One camera's painted image, with (h, w) depth and sphere indices."""
 
-    picture: ImageU8
+    image: ImageU8
     """(h, w, 3)"""
     depth_mm: F32
     ball: I32
@@ -48,34 +48,34 @@ class PaintedEye:
 
 def paint(
     balls: Sequence[Ball], corners_mm: Floats, tag_id: int, camera: Calibration, seed: int
-) -> PaintedEye:
+) -> PaintedView:
     """Paint spheres and a tag, given in the camera frame, over leaves drawn from `seed`.
 
     The tag's four corners run clockwise from the upper left.
     """
     shape = camera.height_px, camera.width_px
-    canvas = _leaves(camera, seed).copy()
-    depth = np.full(shape, BEHIND_MM, np.float32)
-    seen = np.full(shape, NOTHING, np.int32)
+    canvas = _paint_leaves(camera, seed).copy()
+    depth = np.full(shape, BACKGROUND_MM, np.float32)
+    seen = np.full(shape, NO_BALL, np.int32)
     _paint_card(canvas, depth, camera, corners_mm, tag_id)
     for index, ball in enumerate(balls):
         _paint_ball(canvas, depth, seen, camera, index, ball)
-    return PaintedEye(np.clip(canvas, 0, 255).astype(np.uint8), depth, seen)
+    return PaintedView(np.clip(canvas, 0, 255).astype(np.uint8), depth, seen)
 
 
 @lru_cache(maxsize=1)
-def _leaves(camera: Calibration, seed: int) -> F32:
+def _paint_leaves(camera: Calibration, seed: int) -> F32:
     """Paint the (h, w, 3) background, which is distant enough for both cameras to share."""
     rng = np.random.default_rng(seed)
     canvas = np.empty((camera.height_px, camera.width_px, 3), np.float32)
     canvas[:] = _DARK
-    px_per_mm = camera.px_per_mm(BEHIND_MM)
+    px_per_mm = camera.px_per_mm(BACKGROUND_MM)
     for _ in range(_LEAVES):
-        middle = rng.uniform((0, 0), camera.size_px)
+        center = rng.uniform((0, 0), camera.size_px)
         length = rng.uniform(*_LEAF_MM) * px_per_mm
-        colour = _LEAF * rng.uniform(0.35, 1.0)
-        box = (middle.tolist(), (length * 2, length), float(rng.uniform(0, 180)))
-        cv2.ellipse(canvas, box, colour.tolist(), -1, cv2.LINE_AA)
+        color = _LEAF * rng.uniform(0.35, 1.0)
+        box = (center.tolist(), (length * 2, length), float(rng.uniform(0, 180)))
+        cv2.ellipse(canvas, box, color.tolist(), -1, cv2.LINE_AA)
     return canvas
 
 
@@ -85,7 +85,7 @@ def _paint_card(
     printed = tag_image(tag_id)
     side = printed.shape[0]
     of_print = np.array([[0, 0], [side, 0], [side, side], [0, side]], np.float32) - 0.5
-    onto = cv2.getPerspectiveTransform(of_print, camera.places_px(corners_mm).astype(np.float32))
+    onto = cv2.getPerspectiveTransform(of_print, camera.project(corners_mm).astype(np.float32))
     size = camera.size_px
     ink = cv2.warpPerspective(printed, onto, size, flags=cv2.INTER_AREA)
     card = cv2.warpPerspective(np.ones_like(printed), onto, size)
@@ -97,7 +97,7 @@ def _paint_card(
 def _paint_ball(
     canvas: F32, depth: F32, seen: I32, camera: Calibration, index: int, ball: Ball
 ) -> None:
-    x, y = camera.places_px(ball.center_mm)
+    x, y = camera.project(ball.center_mm)
     range_mm, radius_mm = float(ball.center_mm[2]), ball.diameter_mm / 2
     radius = radius_mm * camera.px_per_mm(range_mm)
     rows = slice(max(0, int(y - radius)), max(0, int(y + radius) + 2))

@@ -37,7 +37,7 @@ class FruitletPlan:
         grown = early * self.early_rate_mm_per_day + late * self.late_rate_mm_per_day
         return self.first_diameter_mm + grown
 
-    def hangs(self, day: float) -> bool:
+    def is_present(self, day: float) -> bool:
         """Return whether the fruitlet is still on the tree on a day."""
         return day < self.falls_on_day
 
@@ -68,7 +68,9 @@ class BlockPlan:
         return cls(
             seed,
             tuple(
-                ClusterPlan(FIRST_TAG_ID + i, int(s), _fruitlets(np.random.default_rng(s), variety))
+                ClusterPlan(
+                    FIRST_TAG_ID + i, int(s), _draw_fruitlets(np.random.default_rng(s), variety)
+                )
                 for i, s in enumerate(seeds)
             ),
         )
@@ -79,7 +81,7 @@ class Variety:
     """The parameters shared by a block's fruitlets in one season."""
 
     mean_diameter_mm: float
-    persist_share: float
+    persist_fraction: float
     elongation: float
 
     @classmethod
@@ -88,19 +90,19 @@ class Variety:
         return cls(rng.uniform(6.5, 11.5), rng.uniform(0.28, 0.55), rng.uniform(1.03, 1.15))
 
 
-def _fruitlets(rng: np.random.Generator, variety: Variety) -> tuple[FruitletPlan, ...]:
+def _draw_fruitlets(rng: np.random.Generator, variety: Variety) -> tuple[FruitletPlan, ...]:
     count = int(rng.choice([3, 4, 5, 6, 7], p=[0.12, 0.22, 0.32, 0.22, 0.12]))
     mean_mm = variety.mean_diameter_mm * rng.lognormal(0.0, 0.12)
     return tuple(
-        _fruitlet(rng, variety, i, mean_mm * (1.15 if i == 0 else 1.0)) for i in range(count)
+        _draw_fruitlet(rng, variety, i, mean_mm * (1.15 if i == 0 else 1.0)) for i in range(count)
     )
 
 
-def _fruitlet(
+def _draw_fruitlet(
     rng: np.random.Generator, variety: Variety, index: int, mean_mm: float
 ) -> FruitletPlan:
     """Draw one fruitlet. Index 0 is the king fruit, which is larger and persists more often."""
-    persists = bool(rng.random() < variety.persist_share + (0.2 if index == 0 else -0.04))
+    persists = bool(rng.random() < variety.persist_fraction + (0.2 if index == 0 else -0.04))
     size_factor = rng.lognormal(0.04 if persists else -0.06, 0.13)
     early = rng.normal(0.68 if persists else 0.42, 0.2)
     late = rng.normal(0.8, 0.17) if persists else abs(rng.normal(0.08, 0.08))

@@ -9,7 +9,7 @@ import numpy.typing as npt
 from embreex.mesh_construction import TriangleMesh
 from embreex.rtcore_scene import EmbreeScene
 
-from fieldcam.simulator.mesh import F32, I32, Soup, unit
+from fieldcam.simulator.mesh import F32, I32, TriangleSoup, normalize
 from fieldcam.values import BoolMask
 
 MISS = -1
@@ -26,7 +26,7 @@ class Hits:
     distance: F32
     """(N,) distances in units of each ray's direction vector."""
 
-    def of(self, chosen: npt.NDArray[np.int64]) -> Hits:
+    def select(self, chosen: npt.NDArray[np.int64]) -> Hits:
         """Return the hits at the given (n,) indices."""
         return Hits(self.triangle[chosen], self.weights[chosen], self.distance[chosen])
 
@@ -39,7 +39,7 @@ class Hits:
 class RayCaster:
     """A ray caster for one scene."""
 
-    def __init__(self, soup: Soup) -> None:
+    def __init__(self, soup: TriangleSoup) -> None:
         self.soup = soup
         self._scene = EmbreeScene()
         TriangleMesh(self._scene, soup.vertices_mm, soup.triangles)
@@ -57,7 +57,7 @@ class RayCaster:
     def blocked(self, points_mm: F32, target_mm: F32) -> BoolMask:
         """Return whether each of (N, 3) points is occluded from a (3,) target."""
         path = (target_mm - points_mm).astype(np.float32)
-        starts = points_mm + unit(path) * np.float32(0.15)
+        starts = points_mm + normalize(path) * np.float32(0.15)
         hit = self._scene.run(
             np.ascontiguousarray(starts, np.float32),
             np.ascontiguousarray(path, np.float32),

@@ -16,12 +16,12 @@ from fieldcam.simulator import shapes, spur
 from fieldcam.simulator.mesh import F32, Mesh, MeshPart
 from fieldcam.simulator.plan import ClusterPlan
 from fieldcam.simulator.spur import TrueSize
-from fieldcam.simulator.style import Style, varied
+from fieldcam.simulator.style import Style, jitter_color
 from fieldcam.values import TAG_SIZE_MM
 
 CARD_MM = TAG_SIZE_MM * 1.36
-NEIGHBOUR_ID = -1
-TURN_RAD = 0.31
+NEIGHBOR_ID = -1
+SPUR_ROTATION_RAD = 0.31
 """The spur's rotation between visits. This and the following constants are standard deviations."""
 SHIFT_MM = 6.0
 STEM_RAD = 0.11
@@ -43,7 +43,7 @@ class SceneFruitlet:
     @property
     def in_target(self) -> bool:
         """Whether it belongs to the tagged cluster."""
-        return self.id != NEIGHBOUR_ID
+        return self.id != NEIGHBOR_ID
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -58,13 +58,13 @@ class Scene:
     tag_rotation: F32
     style: Style
 
-    def changed(self, change: Callable[[Mesh], Mesh], *parts: MeshPart) -> Scene:
+    def map_meshes(self, change: Callable[[Mesh], Mesh], *parts: MeshPart) -> Scene:
         """Return the scene with a change applied to all meshes of the given kinds."""
         return replace(self, meshes=tuple(change(m) if m.part in parts else m for m in self.meshes))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class HungCluster:
+class ClusterLayout:
     """The positions of a tagged cluster's fruitlets and tag on one day."""
 
     fruitlets: tuple[SceneFruitlet, ...]
@@ -72,130 +72,134 @@ class HungCluster:
     tag_rotation: F32
 
 
-def hung_cluster(plan: ClusterPlan, day: float) -> HungCluster:
+def lay_out_cluster(plan: ClusterPlan, day: float) -> ClusterLayout:
     """Return the positions that `build_scene` would give, 100 times faster without meshes."""
-    fixed, moving = _random(plan, day)
+    fixed, moving = _make_rngs(plan, day)
     style = Style.draw(fixed)
-    fruitlets = _hang(fixed, moving, plan, day, style).fruitlets
-    _, center, rotation = _tag(_tag_home(plan), fixed, moving, style, fruitlets)
-    return HungCluster(tuple(fruitlets), center, rotation)
+    fruitlets = _place_target(fixed, moving, plan, day, style).fruitlets
+    _, center, rotation = _make_tag(_tag_rest_position(plan), fixed, moving, style, fruitlets)
+    return ClusterLayout(tuple(fruitlets), center, rotation)
 
 
 def build_scene(plan: ClusterPlan, day: float) -> Scene:
     """Build the scene of a tagged cluster on one day."""
-    fixed, moving = _random(plan, day)
+    fixed, moving = _make_rngs(plan, day)
     style = Style.draw(fixed)
-    target = _hang(fixed, moving, plan, day, style)
+    target = _place_target(fixed, moving, plan, day, style)
     meshes, fruitlets = _target_meshes(target, style), list(target.fruitlets)
-    home = _tag_home(plan)
-    tag_meshes, center, rotation = _tag(home, fixed, moving, style, fruitlets)
+    rest = _tag_rest_position(plan)
+    tag_meshes, center, rotation = _make_tag(rest, fixed, moving, style, fruitlets)
     for _ in range(int(fixed.choice([0, 1, 2, 3, 4], p=[0.1, 0.25, 0.3, 0.2, 0.15]))):
-        added, known = _neighbour(fixed, style, len(fruitlets), home)
+        added, known = _make_neighbor(fixed, style, len(fruitlets), rest)
         meshes += added
         fruitlets += known
-    meshes += _clutter(fixed, style)
+    meshes += _make_clutter(fixed, style)
     return Scene(tuple(meshes + tag_meshes), tuple(fruitlets), plan.tag_id, center, rotation, style)
 
 
-def with_covered_tag(scene: Scene, share: float) -> Scene:
+def occlude_tag(scene: Scene, fraction: float) -> Scene:
     """Add a leaf that occludes the upper `fraction` of the tag."""
     length_mm, width_mm = 3.0 * TAG_SIZE_MM, 1.5 * TAG_SIZE_MM
-    leaf = shapes.leaf(length_mm, width_mm, 0.15, 0.1, 0.0, scene.style.leaf)
-    lower_edge_mm = (share - 0.5) * TAG_SIZE_MM
+    leaf = shapes.make_leaf(length_mm, width_mm, 0.15, 0.1, 0.0, scene.style.leaf)
+    lower_edge_mm = (fraction - 0.5) * TAG_SIZE_MM
     foot_mm = np.array([-length_mm / 2, lower_edge_mm - 0.45 * width_mm, -6.0], np.float32)
     # The operator looks along the tag's z axis, and the leaf bends along its own -z.
     facing = np.diag([1.0, -1.0, -1.0]).astype(np.float32)
-    on_tag = leaf.moved(facing, foot_mm)
-    covering = on_tag.moved(scene.tag_rotation, scene.tag_center_mm)
+    on_tag = leaf.transform(facing, foot_mm)
+    covering = on_tag.transform(scene.tag_rotation, scene.tag_center_mm)
     return replace(scene, meshes=(*scene.meshes, covering))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class _Hung:
+class _PlacedTarget:
     """The target's placed fruitlets and their surface parameters."""
 
     fruitlets: list[SceneFruitlet]
-    placed: list[spur.HungFruitlet]
+    placed: list[spur.PlacedFruitlet]
     """Positions in the spur's frame, before its rotation and shift."""
     skins: list[F32]
     detail_seeds: list[int]
     leaves: list[Mesh]
-    turn: F32
+    rotation: F32
     shift: F32
 
 
-def _random(plan: ClusterPlan, day: float) -> tuple[np.random.Generator, np.random.Generator]:
+def _make_rngs(plan: ClusterPlan, day: float) -> tuple[np.random.Generator, np.random.Generator]:
     """Return one generator for what is fixed across days and one for what moves."""
     moving = np.random.default_rng([plan.seed, 3, round(day * 24)])
     return np.random.default_rng([plan.seed, 2]), moving
 
 
-def _hang(
+def _place_target(
     fixed: np.random.Generator, moving: np.random.Generator, plan: ClusterPlan,
     day: float, style: Style,
-) -> _Hung:  # fmt: skip
-    along = spur.heading(fixed)
+) -> _PlacedTarget:  # fmt: skip
+    along = spur.draw_spur_direction(fixed)
     count = len(plan.fruitlets)
-    directions = spur.stem_directions(fixed, count, along)
+    directions = spur.draw_stem_directions(fixed, count, along)
     stems = fixed.uniform(11, 25, count) + 1.2 * min(day, 8.0)
-    skins = [varied(fixed, style.skin, style.skin_spread) for _ in range(count)]
+    skins = [jitter_color(fixed, style.skin, style.skin_spread) for _ in range(count)]
     detail_seeds = fixed.integers(1, 2**31, count)
     leaves = spur.leaf_meshes(fixed, style, along, int(fixed.integers(3, 9)))
     directions += moving.normal(0, STEM_RAD, directions.shape).astype(np.float32)
     sag = fixed.uniform(0.0, 0.5) + abs(moving.normal(0, SAG_SD))
-    alive = [i for i, f in enumerate(plan.fruitlets) if f.hangs(day)]
+    alive = [i for i, f in enumerate(plan.fruitlets) if f.is_present(day)]
     sizes = [
         TrueSize(plan.fruitlets[i].diameter_mm(day), plan.fruitlets[i].elongation) for i in alive
     ]
-    turn = _small_rotation(moving, TURN_RAD)
+    rotation = _small_rotation(moving, SPUR_ROTATION_RAD)
     shift = moving.normal(0, SHIFT_MM, 3).astype(np.float32)
-    placed = spur.hang(moving, sizes, directions[alive], stems[alive], sag) if alive else []
+    placed = (
+        spur.place_fruitlets(moving, sizes, directions[alive], stems[alive], sag) if alive else []
+    )
     known = [
-        SceneFruitlet(i, hung.size.diameter_mm, turn @ hung.center_mm + shift)
+        SceneFruitlet(i, hung.size.diameter_mm, rotation @ hung.center_mm + shift)
         for i, hung in zip(alive, placed, strict=True)
     ]
-    return _Hung(
+    return _PlacedTarget(
         known,
         placed,
         [skins[i] for i in alive],
         [int(detail_seeds[i]) for i in alive],
         leaves,
-        turn,
+        rotation,
         shift,
     )
 
 
-def _target_meshes(target: _Hung, style: Style) -> list[Mesh]:
+def _target_meshes(target: _PlacedTarget, style: Style) -> list[Mesh]:
     meshes = list(target.leaves)
     surfaces = zip(target.placed, target.skins, target.detail_seeds, strict=True)
     for index, (hung, skin, seed) in enumerate(surfaces):
         meshes += spur.fruitlet_meshes(np.random.default_rng(seed), hung, style, index, skin, 64)
-    return [m.moved(target.turn, target.shift) for m in meshes]
+    return [m.transform(target.rotation, target.shift) for m in meshes]
 
 
-def _neighbour(
+def _make_neighbor(
     rng: np.random.Generator, style: Style, first_index: int, tag_mm: F32
 ) -> tuple[list[Mesh], list[SceneFruitlet]]:
     """Build another cluster of the same tree, 60 to 250 mm away."""
-    along = spur.heading(rng)
+    along = spur.draw_spur_direction(rng)
     sizes = [
         TrueSize(float(rng.uniform(5, 19)), float(rng.uniform(1.02, 1.15)))
         for _ in range(int(rng.integers(1, 7)))
     ]
-    directions = spur.stem_directions(rng, len(sizes), along)
-    placed = spur.hang(rng, sizes, directions, rng.uniform(10, 22, len(sizes)), rng.uniform(0, 0.6))
-    offset = _neighbour_offset(rng, tag_mm)
+    directions = spur.draw_stem_directions(rng, len(sizes), along)
+    placed = spur.place_fruitlets(
+        rng, sizes, directions, rng.uniform(10, 22, len(sizes)), rng.uniform(0, 0.6)
+    )
+    offset = _draw_neighbor_offset(rng, tag_mm)
     meshes = spur.leaf_meshes(rng, style, along, int(rng.integers(2, 8)))
     known = []
     for i, hung in enumerate(placed):
-        skin = varied(rng, style.skin, style.skin_spread * 1.3)
+        skin = jitter_color(rng, style.skin, style.skin_spread * 1.3)
         meshes += spur.fruitlet_meshes(rng, hung, style, first_index + i, skin, 48)
-        known.append(SceneFruitlet(NEIGHBOUR_ID, hung.size.diameter_mm, hung.center_mm + offset))
+        known.append(SceneFruitlet(NEIGHBOR_ID, hung.size.diameter_mm, hung.center_mm + offset))
     still = np.eye(3, dtype=np.float32)
-    return [m.moved(still, offset) for m in meshes], known
+    return [m.transform(still, offset) for m in meshes], known
 
 
-def _neighbour_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
+def _draw_neighbor_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
     """Draw a neighboring spur's position, keeping it clearly farther from the tag."""
     for _ in range(30):
         angle, away = rng.uniform(0, 2 * np.pi), rng.uniform(75, 230)
@@ -206,75 +210,81 @@ def _neighbour_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
     return offset
 
 
-def _tag_home(plan: ClusterPlan) -> F32:
+def _tag_rest_position(plan: ClusterPlan) -> F32:
     """Return the tag's rest position, before wind and before it is moved clear of fruitlets."""
     rng = np.random.default_rng([plan.seed, 6])
     angle, away = rng.uniform(-0.6, np.pi + 0.6), rng.uniform(36, 62)
     return np.array([away * np.cos(angle), away * np.sin(angle), rng.uniform(-32, 6)], np.float32)
 
 
-def _clutter(rng: np.random.Generator, style: Style) -> list[Mesh]:
+def _make_clutter(rng: np.random.Generator, style: Style) -> list[Mesh]:
     """Build the spur's twig, near and far leaves, branches and sometimes the trunk."""
     wood = style.wood
     back = np.array([rng.normal(0, 60), rng.normal(0, 40), rng.uniform(20, 70)], np.float32)
-    meshes = [_limb(np.zeros(3, np.float32), back, 2.2, 4.0, wood)]
+    meshes = [_make_limb(np.zeros(3, np.float32), back, 2.2, 4.0, wood)]
     slope = np.array([1.0, rng.normal(0, 0.5), rng.normal(0, 0.3)], np.float32) * 400
-    meshes.append(_limb(back - slope, back + slope, rng.uniform(4, 9), rng.uniform(4, 9), wood))
+    meshes.append(
+        _make_limb(back - slope, back + slope, rng.uniform(4, 9), rng.uniform(4, 9), wood)
+    )
     for _ in range(int(rng.integers(20, 130))):
         foot = np.array([rng.normal(0, 140), rng.normal(0, 110), rng.uniform(15, 240)], np.float32)
-        meshes.append(spur.blade(rng, style, foot, _direction(rng), rng.uniform(0.8, 1.4)))
+        meshes.append(
+            spur.make_blade(rng, style, foot, _random_direction(rng), rng.uniform(0.8, 1.4))
+        )
     for _ in range(int(rng.choice([0, 40, 160]))):
         foot = np.array([*rng.normal(0, 260, 2), rng.uniform(240, 800)], np.float32)
-        meshes.append(spur.blade(rng, style, foot, _direction(rng), rng.uniform(0.8, 2.0)))
+        meshes.append(
+            spur.make_blade(rng, style, foot, _random_direction(rng), rng.uniform(0.8, 2.0))
+        )
     for _ in range(int(rng.integers(0, 4))):
         foot = np.array([rng.normal(0, 60), rng.normal(0, 60), rng.uniform(-70, -25)], np.float32)
         if np.hypot(foot[0], foot[1]) > 45:
-            meshes.append(spur.blade(rng, style, foot, _direction(rng), 0.8))
+            meshes.append(spur.make_blade(rng, style, foot, _random_direction(rng), 0.8))
     for _ in range(int(rng.integers(0, 4))):
-        middle = np.array([rng.normal(0, 120), rng.normal(0, 90), rng.uniform(60, 300)], np.float32)
-        reach = _direction(rng) * 250
-        meshes.append(_limb(middle - reach, middle + reach, 2.0, rng.uniform(2, 6), wood))
+        center = np.array([rng.normal(0, 120), rng.normal(0, 90), rng.uniform(60, 300)], np.float32)
+        reach = _random_direction(rng) * 250
+        meshes.append(_make_limb(center - reach, center + reach, 2.0, rng.uniform(2, 6), wood))
     if rng.random() < 0.35:
-        middle = np.array([rng.normal(0, 150), 0, rng.uniform(180, 400)], np.float32)
+        center = np.array([rng.normal(0, 150), 0, rng.uniform(180, 400)], np.float32)
         reach = np.array([rng.normal(0, 60), 600, rng.normal(0, 40)], np.float32)
-        meshes.append(_limb(middle - reach, middle + reach, 30, 45, wood, 48))
+        meshes.append(_make_limb(center - reach, center + reach, 30, 45, wood, 48))
     return meshes
 
 
-def _limb(
+def _make_limb(
     start: F32, end: F32, start_radius: float, end_radius: float, color: F32, sides: int = 14
 ) -> Mesh:
-    path = shapes.arc(start, end, 6.0, 16)
+    path = shapes.make_arc(start, end, 6.0, 16)
     radius = np.linspace(start_radius, end_radius, len(path))
-    return shapes.tube(path, radius, color, MeshPart.BARK, sides)
+    return shapes.make_tube(path, radius, color, MeshPart.BARK, sides)
 
 
-def _tag(
-    home_mm: F32,
+def _make_tag(
+    rest_mm: F32,
     fixed: np.random.Generator,
     moving: np.random.Generator,
     style: Style,
-    beside: list[SceneFruitlet],
+    fruitlets: list[SceneFruitlet],
 ) -> tuple[list[Mesh], F32, F32]:
     """Build the tag on a card that hangs from a string next to the cluster."""
-    center = (home_mm + moving.normal(0, 1, 3) * TAG_SHIFT_MM * [1, 0.5, 0.6]).astype(np.float32)
-    center = _clear_of(center, beside)
+    center = (rest_mm + moving.normal(0, 1, 3) * TAG_SHIFT_MM * [1, 0.5, 0.6]).astype(np.float32)
+    center = _move_clear(center, fruitlets)
     swing = moving.normal(0, 1, 3) * TAG_SWING_RAD
     tilt = np.clip(fixed.normal(0, 0.22, 3) + swing * [0.6, 1.0, 0.7], -0.7, 0.7)
     rotation = (
         Rotation.from_euler("yxz", [tilt[1], tilt[0], tilt[2]]).as_matrix().astype(np.float32)
     )
-    card = shapes.tag_card(CARD_MM, style.paper).moved(rotation, center)
+    card = shapes.make_tag_card(CARD_MM, style.paper).transform(rotation, center)
     top = center + rotation @ np.array([0, -CARD_MM / 2 + 1, 0], np.float32)
     knot = top + np.array([fixed.normal(0, 6), -fixed.uniform(30, 60), 25], np.float32)
-    string = shapes.tube(
-        shapes.arc(top.astype(np.float32), knot.astype(np.float32), 0.0), np.full(12, 0.5),
+    string = shapes.make_tube(
+        shapes.make_arc(top.astype(np.float32), knot.astype(np.float32), 0.0), np.full(12, 0.5),
         style.paper, MeshPart.STRING, 5,
     )  # fmt: skip
     return [card, string], center, rotation
 
 
-def _clear_of(center_mm: F32, fruitlets: list[SceneFruitlet]) -> F32:
+def _move_clear(center_mm: F32, fruitlets: list[SceneFruitlet]) -> F32:
     """Move the card away from the spur until no fruitlet is in front of it."""
     outward = center_mm[:2] / np.linalg.norm(center_mm[:2])
     moved = center_mm.copy()
@@ -289,7 +299,7 @@ def _clear_of(center_mm: F32, fruitlets: list[SceneFruitlet]) -> F32:
     return moved
 
 
-def _direction(rng: np.random.Generator) -> F32:
+def _random_direction(rng: np.random.Generator) -> F32:
     vector = rng.normal(size=3)
     return (vector / np.linalg.norm(vector)).astype(np.float32)
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 import cv2
 import numpy as np
 
-from fieldcam.images.pixels import mosaic
+from fieldcam.images.pixels import to_bayer
 from fieldcam.simulator.mesh import F32
 from fieldcam.values import ImageU8, PixelFormat
 
@@ -54,7 +54,7 @@ class Sensor:
             seed=int(rng.integers(1, 2**31)),
         )
 
-    def other_eye(self) -> Sensor:
+    def for_second_camera(self) -> Sensor:
         """Return the second camera's sensor, with similar exposure and different noise."""
         rng = np.random.default_rng([self.seed, 1])
         return replace(
@@ -78,9 +78,9 @@ class Sensor:
         light *= np.asarray(self.white_balance, np.float32)
         noise = rng.standard_normal(light.shape, dtype=np.float32)
         light += noise * np.sqrt(self.shot_noise * 0.05 * np.clip(light, 0, 1) + self.read_noise**2)
-        picture = np.clip(light, 0, 1) ** (1 / self.gamma) * 255
-        quantised = np.round(picture).astype(np.uint8)
-        return _demosaiced(quantised) if self.bayer else quantised
+        image = np.clip(light, 0, 1) ** (1 / self.gamma) * 255
+        quantized = np.round(image).astype(np.uint8)
+        return _apply_bayer(quantized) if self.bayer else quantized
 
     def _through_lens(self, radiance: F32, depth_mm: F32) -> F32:
         sharp = cv2.GaussianBlur(radiance, (0, 0), self.lens_blur_px)
@@ -88,10 +88,10 @@ class Sensor:
         away = np.abs(self.focus_mm / finite - 1) * 10 * self.defocus_px
         soft = cv2.GaussianBlur(radiance, (0, 0), self.lens_blur_px + 1.8)
         blurred = cv2.GaussianBlur(np.clip(away / 1.8, 0, 1).astype(np.float32), (0, 0), 2.0)
-        share = np.asarray(blurred, np.float32)[..., None]
-        mixed = sharp * (1 - share) + soft * share
+        weight = np.asarray(blurred, np.float32)[..., None]
+        mixed = sharp * (1 - weight) + soft * weight
         if self.shake_px > 0.3:
-            mixed = cv2.filter2D(mixed, -1, _streak(self.shake_px, self.shake_rad))
+            mixed = cv2.filter2D(mixed, -1, _motion_kernel(self.shake_px, self.shake_rad))
         return np.ascontiguousarray(mixed, dtype=np.float32)
 
     def _falloff(self, shape: tuple[int, int], center_px: tuple[float, float]) -> F32:
@@ -100,7 +100,7 @@ class Sensor:
         return np.asarray(1 - self.vignetting * np.clip(squared, 0, 1.5), np.float32)
 
 
-def _streak(length_px: float, angle_rad: float) -> F32:
+def _motion_kernel(length_px: float, angle_rad: float) -> F32:
     """Return a line kernel for motion blur."""
     half = int(np.ceil(length_px)) + 1
     rows, columns = np.mgrid[-half : half + 1, -half : half + 1]
@@ -117,7 +117,7 @@ def _smudges(rng: np.random.Generator, shape: tuple[int, int], strength: float) 
     return np.asarray(1 - strength * np.clip(spots - 0.6, 0, 1), np.float32)
 
 
-def _demosaiced(picture: ImageU8) -> ImageU8:
+def _apply_bayer(image: ImageU8) -> ImageU8:
     """Pass an image through a Bayer filter and demosaic it."""
-    raw = mosaic(picture, PixelFormat.BAYER_RG8)
+    raw = to_bayer(image, PixelFormat.BAYER_RG8)
     return np.asarray(cv2.cvtColor(raw, cv2.COLOR_BayerRGGB2RGB), np.uint8)

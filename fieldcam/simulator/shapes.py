@@ -14,7 +14,7 @@ from fieldcam.values import Floats
 Rgb = F32 | tuple[float, float, float]
 
 
-def fruitlet(
+def make_fruitlet(
     diameter_mm: float, elongation: float, skin: F32, gloss: float, index: int, segments: int = 64
 ) -> Mesh:
     """Build a slightly elongated fruitlet with shallow hollows at both ends.
@@ -61,7 +61,7 @@ def _blend(colors: F32, position: Floats) -> F32:
     )
 
 
-def sepals(
+def make_sepals(
     diameter_mm: float,
     elongation: float,
     length_mm: float,
@@ -90,11 +90,11 @@ def sepals(
             + up[:, None, None] * np.array([0, 0, 1.0])
             + (half_width[:, None] * side)[:, :, None] * tangent
         )
-        lobes.append(_sheet(points.astype(np.float32), color, MeshPart.SEPAL))
+        lobes.append(_make_surface(points.astype(np.float32), color, MeshPart.SEPAL))
     return lobes
 
 
-def leaf(
+def make_leaf(
     length_mm: float, width_mm: float, bend_rad: float, fold_rad: float, teeth: float, color: Rgb
 ) -> Mesh:
     """Build a leaf blade, bent along its length and folded along its midrib."""
@@ -118,10 +118,10 @@ def leaf(
     ).astype(np.float32)
     v, u = np.meshgrid(across, along)
     local = np.stack([u * length_mm, v * outline[:, None] * width_mm / 2, 0 * u], -1)
-    return _sheet(points, color, MeshPart.LEAF, 0.25, local)
+    return _make_surface(points, color, MeshPart.LEAF, 0.25, local)
 
 
-def tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int = 10) -> Mesh:
+def make_tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int = 10) -> Mesh:
     """Build a round stem along an (N, 3) path with (N,) radii."""
     heading = np.gradient(path_mm, axis=0)
     heading /= np.maximum(np.linalg.norm(heading, axis=1, keepdims=True), 1e-6)
@@ -129,8 +129,8 @@ def tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int
     first = np.cross(heading, helper)
     first /= np.maximum(np.linalg.norm(first, axis=1, keepdims=True), 1e-6)
     second = np.cross(heading, first)
-    turn = np.linspace(0, 2 * np.pi, sides + 1)
-    normals = first[:, None] * np.cos(turn)[:, None] + second[:, None] * np.sin(turn)[:, None]
+    angle = np.linspace(0, 2 * np.pi, sides + 1)
+    normals = first[:, None] * np.cos(angle)[:, None] + second[:, None] * np.sin(angle)[:, None]
     points = path_mm[:, None] + normals * radius_mm[:, None, None]
     vertices = points.reshape(-1, 3).astype(np.float32)
     return Mesh(
@@ -144,7 +144,7 @@ def tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int
     )
 
 
-def arc(start_mm: F32, end_mm: F32, sag_mm: float, points: int = 12) -> F32:
+def make_arc(start_mm: F32, end_mm: F32, sag_mm: float, points: int = 12) -> F32:
     """Return an (N, 3) path from start to end that sags toward +y (gravity)."""
     t = np.linspace(0, 1, points, dtype=np.float32)[:, None]
     path = start_mm + (end_mm - start_mm) * t
@@ -152,16 +152,16 @@ def arc(start_mm: F32, end_mm: F32, sag_mm: float, points: int = 12) -> F32:
     return np.asarray(path, dtype=np.float32)
 
 
-def tag_card(card_mm: float, paper: Rgb) -> Mesh:
+def make_tag_card(card_mm: float, paper: Rgb) -> Mesh:
     """Build a square card whose `local` coordinates are (x, y, 0) in mm from its center."""
     side = np.linspace(-card_mm / 2, card_mm / 2, 5, dtype=np.float32)
     x, y = np.meshgrid(side, side)
     bow = 0.0004 * (x**2 - y**2)
     points = np.stack([x, y, bow], -1).astype(np.float32)
-    return _sheet(points, paper, MeshPart.TAG, 0.05, np.stack([x, y, 0 * x], -1))
+    return _make_surface(points, paper, MeshPart.TAG, 0.05, np.stack([x, y, 0 * x], -1))
 
 
-def _sheet(
+def _make_surface(
     points: F32, color: Rgb, part: MeshPart, gloss: float = 0.0, local: Floats | None = None
 ) -> Mesh:
     vertices = points.reshape(-1, 3)

@@ -12,16 +12,16 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.codec.readings import dump_reading
-from fieldcam.growth.noise import stated_sds_mm
-from fieldcam.simulator.capture import calibration_of, raw_pair, stand
+from fieldcam.codec.readings import dump_result
+from fieldcam.growth.noise import sample_reported_sds_mm
+from fieldcam.simulator.capture import compute_camera_pose, get_calibration, make_raw_pair
 from fieldcam.simulator.mesh import F32
-from fieldcam.simulator.painting import Ball, PaintedEye, card_corners_mm, paint
+from fieldcam.simulator.painting import Ball, PaintedView, card_corners_mm, paint
 from fieldcam.simulator.plan import BlockPlan, FruitletPlan
-from fieldcam.simulator.scene import hung_cluster
+from fieldcam.simulator.scene import lay_out_cluster
 from fieldcam.values import (
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     DisparityWindow,
     Ellipse,
     Expectation,
@@ -36,9 +36,9 @@ from fieldcam.values import (
 )
 from fieldcam.vision.judging.verdicts import combine_findings, judge_count
 
-SMALLER = 4
+DOWNSAMPLE = 4
 """The downsampling factor of a sketch relative to the camera."""
-FOUND_FROM, SIZED_FROM = 0.12, 0.45
+MIN_DETECTED_FRACTION, MIN_SIZED_FRACTION = 0.12, 0.45
 """The visible fractions needed for a fruitlet to be detected and to be sized."""
 _CLOUD_POINTS = 60
 
@@ -62,76 +62,76 @@ class SketchedVisit:
     tag_id: int
 
 
-def sketches(
+def sketch_visits(
     block: BlockPlan, cluster_index: int, visits: Sequence[SketchedVisit]
 ) -> Iterator[ClusterSketch]:
     """Yield a cluster's sketches in date order, deterministically."""
     before: int | None = None
     for visit in visits:
-        sketch, before = _sketch(block, cluster_index, visit, before)
+        sketch, before = _sketch_visit(block, cluster_index, visit, before)
         yield sketch
 
 
-def small_camera(camera: Calibration) -> Calibration:
+def downsample_calibration(camera: Calibration) -> Calibration:
     """Return a calibration downsampled to the sketch resolution."""
     return Calibration(
-        camera.width_px // SMALLER,
-        camera.height_px // SMALLER,
-        camera.focal_px / SMALLER,
-        (camera.cx_px + 0.5) / SMALLER - 0.5,
-        (camera.cy_px + 0.5) / SMALLER - 0.5,
+        camera.width_px // DOWNSAMPLE,
+        camera.height_px // DOWNSAMPLE,
+        camera.focal_px / DOWNSAMPLE,
+        (camera.cx_px + 0.5) / DOWNSAMPLE - 0.5,
+        (camera.cy_px + 0.5) / DOWNSAMPLE - 0.5,
         camera.baseline_mm,
     )
 
 
-def _sketch(
+def _sketch_visit(
     block: BlockPlan, cluster_index: int, visit: SketchedVisit, before: int | None
 ) -> tuple[ClusterSketch, int]:
     """Return a sketch and its number of detected fruitlets."""
-    plan, camera = block.clusters[cluster_index], calibration_of(block)
-    hung = hung_cluster(plan, visit.day)
-    pose = stand(plan, hung.tag_center_mm, visit.day, 0, camera)
-    small = small_camera(camera)
+    plan, camera = block.clusters[cluster_index], get_calibration(block)
+    hung = lay_out_cluster(plan, visit.day)
+    pose = compute_camera_pose(plan, hung.tag_center_mm, visit.day, 0, camera)
+    small = downsample_calibration(camera)
     balls = [Ball(pose.apply(each.center_mm), each.diameter_mm) for each in hung.fruitlets]
-    tag_mm, tag_turn = pose.apply(hung.tag_center_mm), pose.rotation @ hung.tag_rotation
-    corners = card_corners_mm(tag_mm, tag_turn)
+    tag_mm, tag_rotation = pose.apply(hung.tag_center_mm), pose.rotation @ hung.tag_rotation
+    corners = card_corners_mm(tag_mm, tag_rotation)
     aside = np.array([camera.baseline_mm, 0, 0], np.float32)
     left = paint(balls, corners, visit.tag_id, small, plan.seed)
     others = [Ball(ball.center_mm - aside, ball.diameter_mm) for ball in balls]
     right = paint(others, corners - aside, visit.tag_id, small, plan.seed)
     rng = np.random.default_rng([plan.seed, 8, visit.day])
-    read = _read(balls, left, small, rng)
-    fruitlets = tuple(read.values())
-    reading = ClusterReading(
-        tag=_tag(visit.tag_id, tag_mm, tag_turn, small),
+    detected = _detect_balls(balls, left, small, rng)
+    fruitlets = tuple(detected.values())
+    result = AnalysisResult(
+        tag=_make_tag_pose(visit.tag_id, tag_mm, tag_rotation, small),
         tags_seen=(visit.tag_id,),
         fruitlets=fruitlets,
         verdict=combine_findings(judge_count(len(fruitlets), before)),
-        window=_window(left, small),
+        window=_make_window(left, small),
         calibration=small,
         settings=Settings(),
         expectation=Expectation(visit.tag_id, before),
     )
-    raw = raw_pair((left.picture, right.picture), visit.day, cluster_index, 0)
-    fruit = tuple(plan.fruitlets[hung.fruitlets[index].id] for index in read)
-    return ClusterSketch(raw, dump_reading(reading), fruit), len(fruitlets)
+    raw = make_raw_pair((left.image, right.image), visit.day, cluster_index, 0)
+    fruit = tuple(plan.fruitlets[hung.fruitlets[index].id] for index in detected)
+    return ClusterSketch(raw, dump_result(result), fruit), len(fruitlets)
 
 
-def _read(
-    balls: Sequence[Ball], seen: PaintedEye, camera: Calibration, rng: np.random.Generator
+def _detect_balls(
+    balls: Sequence[Ball], seen: PaintedView, camera: Calibration, rng: np.random.Generator
 ) -> dict[int, Fruitlet]:
     """Detect the sufficiently visible spheres, shuffled so that IDs do not reveal identity."""
-    sds = stated_sds_mm(rng, len(balls))
+    sds = sample_reported_sds_mm(rng, len(balls))
     errors = rng.normal(0.0, sds)
     found: dict[int, Fruitlet] = {}
     for index in rng.permutation(len(balls)):
         pixels = seen.ball == index
         ball = balls[index]
-        share = min(1.0, float(pixels.sum() / _whole_px(ball, camera)))
-        if share >= FOUND_FROM:
+        fraction = min(1.0, float(pixels.sum() / _whole_px(ball, camera)))
+        if fraction >= MIN_DETECTED_FRACTION:
             size = ball.diameter_mm + float(errors[index]), float(sds[index])
             mask = Mask(0, 0, pixels).tight
-            found[int(index)] = _fruitlet(len(found), ball, mask, share, size, camera)
+            found[int(index)] = _make_fruitlet(len(found), ball, mask, fraction, size, camera)
     return found
 
 
@@ -139,12 +139,12 @@ def _whole_px(ball: Ball, camera: Calibration) -> float:
     return float(np.pi / 4 * (ball.diameter_mm * camera.px_per_mm(float(ball.center_mm[2]))) ** 2)
 
 
-def _fruitlet(
-    number: int, ball: Ball, mask: Mask, share: float, size: tuple[float, float],
+def _make_fruitlet(
+    number: int, ball: Ball, mask: Mask, fraction: float, size: tuple[float, float],
     camera: Calibration,
 ) -> Fruitlet:  # fmt: skip
-    sized = share >= SIZED_FROM
-    x, y = camera.places_px(ball.center_mm).tolist()
+    sized = fraction >= MIN_SIZED_FRACTION
+    x, y = camera.project(ball.center_mm).tolist()
     radius = ball.diameter_mm / 2
     surface_mm = float(ball.center_mm[2]) - 0.7 * radius
     side = ball.diameter_mm * camera.px_per_mm(float(ball.center_mm[2]))
@@ -159,17 +159,17 @@ def _fruitlet(
         score=0.95,
         disparity_px=camera.disparity_px(surface_mm),
         range_mm=surface_mm,
-        visible_fraction=share,
+        visible_fraction=fraction,
         flags=() if sized else (Flag.HIDDEN,),
         mask=mask,
         outline=Ellipse((x, y), side, side, 0.0),
         cluster=0,
         centroid_mm=(float(ball.center_mm[0]), float(ball.center_mm[1]), surface_mm),
-        cloud_mm=_surface(ball.center_mm, radius),
+        cloud_mm=_sample_surface(ball.center_mm, radius),
     )
 
 
-def _surface(center_mm: F32, radius_mm: float) -> Points:
+def _sample_surface(center_mm: F32, radius_mm: float) -> Points:
     """Return evenly spread points on the hemisphere that faces the camera."""
     step = np.arange(_CLOUD_POINTS)
     z = -(step + 0.5) / _CLOUD_POINTS
@@ -178,9 +178,9 @@ def _surface(center_mm: F32, radius_mm: float) -> Points:
     return (center_mm + radius_mm * unit).astype(np.float32)
 
 
-def _tag(tag_id: int, center_mm: F32, rotation: F32, camera: Calibration) -> TagPose:
-    corners = camera.places_px(card_corners_mm(center_mm, rotation * 0.8))
-    x, y = camera.places_px(center_mm).tolist()
+def _make_tag_pose(tag_id: int, center_mm: F32, rotation: F32, camera: Calibration) -> TagPose:
+    corners = camera.project(card_corners_mm(center_mm, rotation * 0.8))
+    x, y = camera.project(center_mm).tolist()
     return TagPose(
         tag_id,
         (x, y),
@@ -191,6 +191,6 @@ def _tag(tag_id: int, center_mm: F32, rotation: F32, camera: Calibration) -> Tag
     )
 
 
-def _window(seen: PaintedEye, camera: Calibration) -> DisparityWindow:
+def _make_window(seen: PaintedView, camera: Calibration) -> DisparityWindow:
     whole = Region.whole(*camera.size_px)
     return DisparityWindow(whole, camera.disparity_px(seen.depth_mm).astype(np.float32))

@@ -42,14 +42,14 @@ class Style:
     @classmethod
     def draw(cls, rng: np.random.Generator) -> Style:
         """Draw a random style."""
-        green = _mixed(rng, _GREENS)
-        blush = _mixed(rng, _REDS)
+        green = _mix_palette(rng, _GREENS)
+        blush = _mix_palette(rng, _REDS)
         redness = float(
             rng.choice([0.0, rng.uniform(0, 0.35), rng.uniform(0.3, 1.0)], p=[0.45, 0.35, 0.2])
         )
         calyx_end = green * (1 - 0.6 * redness) + blush * 0.6 * redness
         equator = green * (1 - redness) + blush * redness
-        leaf = _mixed(rng, _LEAVES)
+        leaf = _mix_palette(rng, _LEAVES)
         return cls(
             skin=np.stack([green * rng.uniform(0.8, 1.2), equator, calyx_end]).astype(np.float32),
             skin_spread=rng.uniform(0.02, 0.12),
@@ -59,21 +59,23 @@ class Style:
             leaf_width=rng.uniform(0.4, 0.68),
             leaf_teeth=rng.uniform(0.0, 0.16),
             stem=(green * 0.6 + leaf * 0.6 + blush * rng.uniform(0, 0.3)).astype(np.float32),
-            wood=_mixed(rng, _WOOD),
-            sepal=(leaf * rng.uniform(0.6, 1.2) + _mixed(rng, _WOOD) * 0.7).astype(np.float32),
+            wood=_mix_palette(rng, _WOOD),
+            sepal=(leaf * rng.uniform(0.6, 1.2) + _mix_palette(rng, _WOOD) * 0.7).astype(
+                np.float32
+            ),
             sepal_spread=rng.uniform(0.1, 1.0),
             paper=np.full(3, rng.uniform(0.55, 0.85), np.float32),
             dirt=rng.uniform(0, 1),
         )
 
 
-def _mixed(rng: np.random.Generator, palette: Floats) -> F32:
+def _mix_palette(rng: np.random.Generator, palette: Floats) -> F32:
     """Return a random (3,) convex mix of a palette, with varied brightness."""
     weights = rng.dirichlet(np.full(len(palette), 0.6))
     return (weights @ palette * rng.uniform(0.75, 1.3)).astype(np.float32)
 
 
-def varied(rng: np.random.Generator, color: F32, spread: float) -> F32:
+def jitter_color(rng: np.random.Generator, color: F32, spread: float) -> F32:
     """Return a (3,) color with slightly varied brightness and hue."""
     shift = rng.normal(0, spread, 3) * 0.5 + rng.normal(0, spread)
     return np.clip(color * np.exp(shift), 0.01, 0.95).astype(np.float32)

@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 
 from fieldcam.simulator.mesh import F32, MeshPart
-from fieldcam.simulator.render import EyeView, Renderer
+from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.values import BoolMask, FloatMap, Mask
 
 SAME_PX = 0.5
@@ -62,19 +62,19 @@ class Truth:
         return tuple(f for f in self.fruitlets if f.in_target)
 
 
-def truth_of(renderer: Renderer, left: EyeView, right: EyeView) -> Truth:
+def compute_truth(renderer: Renderer, left: CameraView, right: CameraView) -> Truth:
     """Compute the ground truth from left and right views that cover the same rows."""
     x, y, z = renderer.pose.apply(renderer.scene.tag_center_mm).tolist()
     return Truth(
         tag_id=renderer.scene.tag_id,
         tag_center_mm=(x, y, z),
         fruitlets=true_fruitlets(renderer, left),
-        left_disparity_px=disparity(renderer, left),
-        left_matched=matched(renderer, left, right),
+        left_disparity_px=compute_disparity(renderer, left),
+        left_matched=compute_covisibility(renderer, left, right),
     )
 
 
-def disparity(renderer: Renderer, view: EyeView) -> FloatMap:
+def compute_disparity(renderer: Renderer, view: CameraView) -> FloatMap:
     """Return a view's (h, w) disparity, with NaN where nothing is hit."""
     c = renderer.calibration
     with np.errstate(divide="ignore"):
@@ -82,7 +82,7 @@ def disparity(renderer: Renderer, view: EyeView) -> FloatMap:
     return np.where(np.isfinite(view.depth_mm), found, np.nan).astype(np.float32)
 
 
-def matched(renderer: Renderer, left: EyeView, right: EyeView) -> BoolMask:
+def compute_covisibility(renderer: Renderer, left: CameraView, right: CameraView) -> BoolMask:
     """Return an (h, w) mask of the left pixels that are visible in the right image.
 
     The right view's depth decides most pixels. Rays are cast only at its edges.
@@ -91,14 +91,16 @@ def matched(renderer: Renderer, left: EyeView, right: EyeView) -> BoolMask:
     with np.errstate(invalid="ignore"):
         column = (points[..., 0] - c.baseline_mm) / points[..., 2] * c.focal_px + c.cx_px
         inside = (column >= 0) & (column <= c.width_px - 1)
-    seen, sure = _compared(disparity(renderer, left), disparity(renderer, right), column, right)
-    doubtful = inside & ~sure
-    seen[doubtful] = renderer.seen_from(points[doubtful], c.baseline_mm)
+    seen, conclusive = _compare_disparities(
+        compute_disparity(renderer, left), compute_disparity(renderer, right), column, right
+    )
+    undecided = inside & ~conclusive
+    seen[undecided] = renderer.is_visible_from(points[undecided], c.baseline_mm)
     return np.asarray(seen & inside)
 
 
-def _compared(
-    own: FloatMap, others: FloatMap, column: F32, other: EyeView
+def _compare_disparities(
+    own: FloatMap, others: FloatMap, column: F32, other: CameraView
 ) -> tuple[BoolMask, BoolMask]:
     """Return masks of what the other view sees, and of where its disparity is conclusive."""
     height, width = others.shape
@@ -112,7 +114,7 @@ def _compared(
     return same, np.asarray(known & (same | nearer))
 
 
-def true_fruitlets(renderer: Renderer, view: EyeView) -> tuple[TrueFruitlet, ...]:
+def true_fruitlets(renderer: Renderer, view: CameraView) -> tuple[TrueFruitlet, ...]:
     """Return all fruitlets whose silhouette overlaps the left view."""
     soup = renderer.soup
     known = []
@@ -122,13 +124,13 @@ def true_fruitlets(renderer: Renderer, view: EyeView) -> tuple[TrueFruitlet, ...
         if len(vertices) == 0 or vertices[:, 2].min() < 50:
             continue
         outline = _outline_px(renderer, vertices)
-        whole = _filled(outline, view)
+        whole = _fill_polygon(outline, view)
         if whole is None:
             continue
         window = view.fruitlet[whole.region.slices_in(view.region)] == index
         visible = Mask(whole.x0, whole.y0, window)
         center = renderer.pose.apply(fruitlet.center_mm)
-        x, y = renderer.calibration.places_px(center)
+        x, y = renderer.calibration.project(center)
         known.append(
             TrueFruitlet(
                 id=fruitlet.id,
@@ -147,11 +149,11 @@ def true_fruitlets(renderer: Renderer, view: EyeView) -> tuple[TrueFruitlet, ...
 
 def _outline_px(renderer: Renderer, vertices_mm: F32) -> F32:
     """Return the (N, 2) silhouette polygon of a convex object in the left image."""
-    projected = renderer.calibration.places_px(vertices_mm).astype(np.float32)
+    projected = renderer.calibration.project(vertices_mm).astype(np.float32)
     return np.asarray(cv2.convexHull(projected).reshape(-1, 2), np.float32)
 
 
-def _filled(outline: F32, view: EyeView) -> Mask | None:
+def _fill_polygon(outline: F32, view: CameraView) -> Mask | None:
     """Return the view's pixels whose centers are inside a convex polygon."""
     low = np.maximum(np.floor(outline.min(axis=0)).astype(int), [view.region.x0, view.region.y0])
     high = np.minimum(

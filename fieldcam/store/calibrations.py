@@ -16,20 +16,20 @@ FOLDER_NAME = "calibrations"
 NUMBERED = re.compile(r"(\d{4,})-\d{4}-\d{2}-\d{2}", re.ASCII)
 
 
-def next_calibration(data: Path, day: date) -> Path:
+def get_next_calibration_path(data: Path, day: date) -> Path:
     """Return the path of a new calibration folder for this day, without creating it."""
-    number = max((number for number, _ in _numbered(data)), default=0) + 1
+    number = max((number for number, _ in _iter_numbered_folders(data)), default=0) + 1
     return data / FOLDER_NAME / f"{number:04d}-{day.isoformat()}"
 
 
-def calibration_in_use(data: Path) -> Path | None:
+def find_current_calibration(data: Path) -> Path | None:
     """Return the newest stereo calibration file, or None if there is none."""
-    files = ((number, path / CALIBRATION_NAMES[0]) for number, path in _numbered(data))
+    files = ((number, path / CALIBRATION_NAMES[0]) for number, path in _iter_numbered_folders(data))
     newest = max((each for each in files if each[1].is_file()), default=None)
     return None if newest is None else newest[1]
 
 
-def _numbered(data: Path) -> Iterator[tuple[int, Path]]:
+def _iter_numbered_folders(data: Path) -> Iterator[tuple[int, Path]]:
     folder = data / FOLDER_NAME
     try:
         members = list(folder.iterdir()) if folder.is_dir() else []

@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from fieldcam.disk.raw_images import decode_raw, encode_raw, raw_suffix
-from fieldcam.errors import ImageUnreadable, StorageError
-from fieldcam.store.elsewhere import check_here
+from fieldcam.errors import ImageReadError, StorageError
+from fieldcam.store.elsewhere import check_not_offloaded
 from fieldcam.store.folder import DataFolder
 from fieldcam.store.objects import Objects
-from fieldcam.store.queries.lookups import capture_facts
+from fieldcam.store.queries.lookups import read_capture_row
 from fieldcam.store.rows.row import from_columns
 from fieldcam.values import DataKind, ImageU8, RawPair, SavedCapture
 
@@ -30,12 +30,12 @@ Decode = Callable[[bytes, str], ImageU8]
 class CaptureContent:
     """The undecoded files of a saved capture."""
 
-    facts: Mapping[str, Any]
+    row: Mapping[str, Any]
     """The capture's database row."""
     left: bytes
     right: bytes
 
-    def raw(self, decode: Decode = decode_raw) -> RawPair:
+    def decode_pair(self, decode: Decode = decode_raw) -> RawPair:
         """Verify and decode both images.
 
         Imported images may be PNG or JPEG, which `decode` must then support.
@@ -44,40 +44,42 @@ class CaptureContent:
             ImageReadError: If a file is corrupted.
         """
         both = (("left", self.left), ("right", self.right))
-        images = {eye: _image(eye, self.facts[f"{eye}_file"], each, decode) for eye, each in both}
-        return from_columns(RawPair, {**self.facts, **images})
+        images = {
+            side: _decode_image(side, self.row[f"{side}_file"], each, decode) for side, each in both
+        }
+        return from_columns(RawPair, {**self.row, **images})
 
 
-def read_back(saved: SavedCapture) -> CaptureContent:
+def read_capture(saved: SavedCapture) -> CaptureContent:
     """Read the files of a saved capture.
 
     Raises:
         StorageError: If a file is missing.
         ImageOffloadedError: If the images exist only on a remote.
     """
-    facts = capture_facts(saved.record, saved.key)
-    check_here(saved.left, saved.right)
+    row = read_capture_row(saved.record, saved.key)
+    check_not_offloaded(saved.left, saved.right)
     try:
-        return CaptureContent(facts, saved.left.read_bytes(), saved.right.read_bytes())
+        return CaptureContent(row, saved.left.read_bytes(), saved.right.read_bytes())
     except OSError as error:
         raise StorageError(f"Cannot read capture {saved.key}: {error}.") from error
 
 
 def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
     """Read and decode a saved capture. See `CaptureContent.decode_pair` for `decode`."""
-    return read_back(saved).raw(decode)
+    return read_capture(saved).decode_pair(decode)
 
 
-def _image(eye: str, name: str, content: bytes, decode: Decode) -> ImageU8:
+def _decode_image(side: str, name: str, content: bytes, decode: Decode) -> ImageU8:
     if sha256(content).hexdigest() != name.partition(".")[0]:
-        raise ImageUnreadable(
-            f"The {eye} image of this photo is corrupted: its checksum does not match.",
+        raise ImageReadError(
+            f"The {side} image of this photo is corrupted: its checksum does not match.",
             "Import the original again, or restore it from a copy of the data folder.",
         )
     return decode(content, name)
 
 
-def refuse_other_kind(folder: DataFolder, simulated: bool) -> None:
+def check_data_kind(folder: DataFolder, simulated: bool) -> None:
     """Raise StorageError if a capture would mix simulated and real data."""
     if simulated != (folder.kind is DataKind.SIMULATED):
         raise StorageError(
@@ -86,12 +88,12 @@ def refuse_other_kind(folder: DataFolder, simulated: bool) -> None:
         )
 
 
-def keep_image(objects: Objects, image: ImageU8) -> Path:
+def save_image(objects: Objects, image: ImageU8) -> Path:
     """Durably save a raw (H, W) or (H, W, 3) image and return its path."""
-    return objects.keep(encode_raw(image), raw_suffix(image))
+    return objects.save(encode_raw(image), raw_suffix(image))
 
 
-def camera_facts(raw: RawPair) -> dict[str, Any]:
+def get_camera_metadata(raw: RawPair) -> dict[str, Any]:
     """Return the camera's metadata for a pair as capture columns."""
     return {
         "pixel_format": raw.pixel_format.value,

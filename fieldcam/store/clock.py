@@ -32,7 +32,7 @@ def now() -> Moment:
     offset = local.utcoffset()
     minutes = 0 if offset is None else round(offset.total_seconds() / 60)
     boot_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
-    return Moment(local.astimezone(UTC), minutes, _boot_id(), boot_ns)
+    return Moment(local.astimezone(UTC), minutes, _read_boot_id(), boot_ns)
 
 
 def seconds_between(earlier: Moment, later: Moment) -> float | None:
@@ -43,26 +43,26 @@ def seconds_between(earlier: Moment, later: Moment) -> float | None:
     return seconds if seconds >= 0 else None
 
 
-def utc_text(when: datetime) -> str:
+def format_utc(when: datetime) -> str:
     """Format a time as fixed-width UTC text that sorts chronologically."""
     return when.astimezone(UTC).isoformat(timespec="microseconds")
 
 
 @cache
-def machine_id() -> str:
+def get_machine_id() -> str:
     """Return a hash of the machine ID, which itself must stay confidential."""
     for path in _MACHINE_IDS:
         try:
-            own = path.read_text(encoding="ascii").strip()
+            identifier = path.read_text(encoding="ascii").strip()
         except (OSError, UnicodeDecodeError):
             continue
-        if own:
-            return sha256(f"fieldcam {own}".encode()).hexdigest()
+        if identifier:
+            return sha256(f"fieldcam {identifier}".encode()).hexdigest()
     return sha256(f"fieldcam {gethostname()}".encode()).hexdigest()
 
 
 @cache
-def _boot_id() -> str:
+def _read_boot_id() -> str:
     try:
         return _BOOT_ID.read_text(encoding="ascii").strip()
     except OSError:

@@ -17,11 +17,11 @@ from weakref import WeakKeyDictionary
 
 from sqlite_utils import Database
 
-from fieldcam.errors import StorageBusy, StorageDamaged, StorageError, StorageFull
+from fieldcam.errors import CorruptDatabaseError, StorageBusyError, StorageError, StorageFullError
 from fieldcam.store.rows.row import from_columns
-from fieldcam.words import normalize_name, spelled_out
+from fieldcam.words import escape_surrogates, normalize_name
 
-_Made = TypeVar("_Made")
+_RowT = TypeVar("_RowT")
 
 APPLICATION_ID = 0x66636D31
 """`fcm1` in ASCII: marks a file as fieldcam's."""
@@ -32,22 +32,22 @@ WAL_RETRY_S = 0.01
 _FULL = 2
 """The `synchronous` level at which a commit waits for the disk."""
 _FILES: WeakKeyDictionary[Database, Path] = WeakKeyDictionary()
-_NO_ROOM_BYTES = 1 << 20
-_DAMAGED = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
-_DAMAGED_TEXTS = ("malformed JSON", "Could not decode to UTF-8")
+_DISK_FULL_BYTES = 1 << 20
+_CORRUPT = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
+_CORRUPT_MESSAGES = ("malformed JSON", "Could not decode to UTF-8")
 """Signs of corruption that have no SQLite error code."""
 _UNWRITABLE = (sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_PERM)
 _BUSY = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
-_PASSING = (*_BUSY, sqlite3.SQLITE_PROTOCOL)
+_TRANSIENT = (*_BUSY, sqlite3.SQLITE_PROTOCOL)
 """SQLITE_PROTOCOL also occurs briefly after another process was killed."""
 
 
-def log_of(path: Path) -> Path:
+def get_wal_path(path: Path) -> Path:
     """Return the path of a database's write-ahead log (WAL)."""
     return path.with_name(f"{path.name}-wal")
 
 
-def log_index_of(path: Path) -> Path:
+def get_wal_index_path(path: Path) -> Path:
     """Return the path of a database's shared-memory WAL index."""
     return path.with_name(f"{path.name}-shm")
 
@@ -57,7 +57,7 @@ def connect(path: Path) -> Database:
 
     Only one thread at a time may use the connection, but any thread may close it.
     """
-    with storage_errors(path):
+    with translate_sqlite_errors(path):
         connection = sqlite3.connect(
             path, timeout=BUSY_TIMEOUT_S, isolation_level=None, check_same_thread=False
         )
@@ -65,7 +65,7 @@ def connect(path: Path) -> Database:
         connection.create_function("normalize_name", 1, normalize_name, deterministic=True)
         database = Database(connection)
         try:
-            refuse_foreign(database, path)
+            check_application_id(database, path)
             _make_durable(database, path)
         except BaseException:
             database.close()
@@ -79,12 +79,12 @@ def check_disk(folder: Path) -> None:
     try:
         database = connect(path)
         try:
-            with storage_errors(path):
+            with translate_sqlite_errors(path):
                 database.execute("CREATE TABLE probe (written)")
         finally:
             database.close()
     finally:
-        for part in (path, log_of(path), log_index_of(path)):
+        for part in (path, get_wal_path(path), get_wal_index_path(path)):
             with suppress(OSError):
                 part.unlink(missing_ok=True)
 
@@ -93,62 +93,62 @@ def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Dat
     """Open a read-only connection, which also works on a read-only disk."""
     if not path.is_file():
         raise StorageError(f"There is no database at {path}.", "Check the path of the data folder.")
-    with storage_errors(path):
+    with translate_sqlite_errors(path):
         try:
-            return _open_to_read(path, "mode=ro", busy_timeout_s)
+            return _open_read_only(path, "mode=ro", busy_timeout_s)
         except sqlite3.OperationalError:
             # SQLite cannot share a WAL without write access to the folder. If there is no WAL,
             # there is no writer, and the file can be treated as immutable.
-            if _log_counts(path):
+            if _has_usable_wal(path):
                 raise
-            return _open_to_read(path, "immutable=1", busy_timeout_s)
+            return _open_read_only(path, "immutable=1", busy_timeout_s)
 
 
-def connect_untouched(path: Path) -> Database:
+def connect_pristine(path: Path) -> Database:
     """Open a read-only connection that creates no WAL or index files.
 
     Without a WAL there is no writer. As an exception, a WAL that lacks its index, as in a copied
     folder, gets a new one.
     """
-    log, index = _log_counts(path), log_index_of(path).exists()
-    how = f"mode=ro&readonly_shm={int(index)}" if log else "immutable=1"
-    with storage_errors(path):
-        return _open_to_read(path, how, BUSY_TIMEOUT_S)
+    log, index = _has_usable_wal(path), get_wal_index_path(path).exists()
+    options = f"mode=ro&readonly_shm={int(index)}" if log else "immutable=1"
+    with translate_sqlite_errors(path):
+        return _open_read_only(path, options, BUSY_TIMEOUT_S)
 
 
-def _log_counts(path: Path) -> bool:
+def _has_usable_wal(path: Path) -> bool:
     """Return whether a WAL exists, ignoring a header-only one that only a writer can open."""
     try:
-        return log_of(path).stat().st_size != _LOG_HEADER_BYTES
+        return get_wal_path(path).stat().st_size != _LOG_HEADER_BYTES
     except FileNotFoundError:
         return False
 
 
-def rows(database: Database, sql: str, *parameters: object) -> list[dict[str, Any]]:
+def fetch_rows(database: Database, sql: str, *parameters: object) -> list[dict[str, Any]]:
     """Fetch all rows of a query at once, so that no read keeps the WAL open."""
-    with storage_errors(database_path(database)):
-        return list(database.query(sql, [storable(each) for each in parameters]))
+    with translate_sqlite_errors(get_database_path(database)):
+        return list(database.query(sql, [to_storable(each) for each in parameters]))
 
 
-def rows_as(
-    database: Database, kind: type[_Made], sql: str, *parameters: object
-) -> tuple[_Made, ...]:
+def fetch_as(
+    database: Database, kind: type[_RowT], sql: str, *parameters: object
+) -> tuple[_RowT, ...]:
     """Fetch all rows of a query as dataclasses whose fields are named after columns."""
-    return tuple(from_columns(kind, row) for row in rows(database, sql, *parameters))
+    return tuple(from_columns(kind, row) for row in fetch_rows(database, sql, *parameters))
 
 
-def storable(value: object) -> object:
+def to_storable(value: object) -> object:
     """Escape text that is not valid UTF-8, which SQLite rejects."""
-    return spelled_out(value) if isinstance(value, str) else value
+    return escape_surrogates(value) if isinstance(value, str) else value
 
 
 @contextmanager
-def writing(database: Database) -> Iterator[None]:
+def write_transaction(database: Database) -> Iterator[None]:
     """Run a transaction that holds the write lock from the start, or join the open one."""
     if database.conn.in_transaction:
         yield
         return
-    with storage_errors(database_path(database)):
+    with translate_sqlite_errors(get_database_path(database)):
         database.execute("BEGIN IMMEDIATE")
         try:
             yield
@@ -159,18 +159,18 @@ def writing(database: Database) -> Iterator[None]:
 
 
 @contextmanager
-def storage_errors(path: Path) -> Iterator[None]:
+def translate_sqlite_errors(path: Path) -> Iterator[None]:
     """Translate SQLite's file errors into StorageError."""
     try:
         yield
     except sqlite3.DatabaseError as error:
-        found = _explained(path, error)
+        found = _to_storage_error(path, error)
         if found is None:
             raise
         raise found from error
 
 
-def database_path(database: Database) -> Path:
+def get_database_path(database: Database) -> Path:
     """Return a connection's file path. It is cached because every query needs it for errors."""
     if (known := _FILES.get(database)) is not None:
         return known
@@ -180,7 +180,7 @@ def database_path(database: Database) -> Path:
     return _FILES.setdefault(database, Path(os.fsdecode(name)))
 
 
-def refuse_foreign(database: Database, path: Path) -> None:
+def check_application_id(database: Database, path: Path) -> None:
     """Raise StorageError if the database belongs to another application."""
     (owner,) = database.execute("PRAGMA application_id").fetchone()
     (tables,) = database.execute("SELECT count(*) FROM sqlite_schema").fetchone()
@@ -197,34 +197,34 @@ def _roll_back(database: Database) -> None:
 
 
 def _make_durable(database: Database, path: Path) -> None:
-    if _waited_for(database.conn, "PRAGMA journal_mode=WAL", BUSY_TIMEOUT_S) != "wal":
-        raise _no_log(path)
+    if _fetch_with_retry(database.conn, "PRAGMA journal_mode=WAL", BUSY_TIMEOUT_S) != "wal":
+        raise _make_wal_error(path)
     for pragma, wanted in (("synchronous", _FULL), ("foreign_keys", 1)):
         database.execute(f"PRAGMA {pragma}={wanted}")
         if database.execute(f"PRAGMA {pragma}").fetchone()[0] != wanted:
             raise StorageError(f"SQLite did not accept the {pragma} setting for {path}.")
 
 
-def _waited_for(connection: sqlite3.Connection, sql: str, busy_timeout_s: float) -> object:
+def _fetch_with_retry(connection: sqlite3.Connection, sql: str, busy_timeout_s: float) -> object:
     """Fetch one value, retrying on lock errors that SQLite's busy timeout does not cover."""
     deadline_s = monotonic() + busy_timeout_s
     while True:
         try:
             return connection.execute(sql).fetchone()[0]
         except sqlite3.OperationalError as error:
-            if error.sqlite_errorcode & 0xFF not in _PASSING or monotonic() > deadline_s:
+            if error.sqlite_errorcode & 0xFF not in _TRANSIENT or monotonic() > deadline_s:
                 raise
             sleep(WAL_RETRY_S)
 
 
-def _open_to_read(path: Path, how: str, busy_timeout_s: float) -> Database:
-    uri = f"{path.resolve().as_uri()}?{how}"
+def _open_read_only(path: Path, options: str, busy_timeout_s: float) -> Database:
+    uri = f"{path.resolve().as_uri()}?{options}"
     connection = sqlite3.connect(
         uri, uri=True, timeout=busy_timeout_s, isolation_level=None, check_same_thread=False
     )
     try:
         connection.execute("PRAGMA query_only=ON")
-        _waited_for(connection, "SELECT count(*) FROM sqlite_schema", busy_timeout_s)
+        _fetch_with_retry(connection, "SELECT count(*) FROM sqlite_schema", busy_timeout_s)
     except BaseException:
         connection.close()
         raise
@@ -239,7 +239,7 @@ _NO_SHARED_MEMORY = (
 )
 
 
-def _no_log(path: Path) -> StorageError:
+def _make_wal_error(path: Path) -> StorageError:
     """Return the error for a disk without WAL support, such as some network drives."""
     return StorageError(
         f"The disk that holds {path} does not support SQLite's write-ahead log.",
@@ -247,27 +247,27 @@ def _no_log(path: Path) -> StorageError:
     )
 
 
-def _explained(path: Path, error: sqlite3.DatabaseError) -> StorageError | None:
+def _to_storage_error(path: Path, error: sqlite3.DatabaseError) -> StorageError | None:
     """Map a SQLite error to a StorageError by its primary result code (the low byte)."""
     code = getattr(error, "sqlite_errorcode", 0)
     family = code & 0xFF
-    if family == sqlite3.SQLITE_FULL or (family == sqlite3.SQLITE_IOERR and _no_room(path)):
-        return StorageFull(
+    if family == sqlite3.SQLITE_FULL or (family == sqlite3.SQLITE_IOERR and _is_disk_full(path)):
+        return StorageFullError(
             f"Cannot write {path}: the disk is full.", "Free some space and try again."
         )
     if code in _NO_SHARED_MEMORY or family == sqlite3.SQLITE_PROTOCOL:
-        return _no_log(path)
-    if family in _DAMAGED:
-        return damaged(path)
+        return _make_wal_error(path)
+    if family in _CORRUPT:
+        return make_corruption_error(path)
     if family in _UNWRITABLE:
         return StorageError(
             f"Cannot write {path}.",
             "Check the data folder's owner and that its disk is not read-only.",
         )
     if family in _BUSY:
-        return StorageBusy(f"Another program has locked {path}.", "Close it and try again.")
-    if any(sign in str(error) for sign in _DAMAGED_TEXTS):
-        return StorageDamaged(
+        return StorageBusyError(f"Another program has locked {path}.", "Close it and try again.")
+    if any(sign in str(error) for sign in _CORRUPT_MESSAGES):
+        return CorruptDatabaseError(
             f"A row in the database {path} is corrupted.", "Run `fieldcam recover` to repair it."
         )
     if family == sqlite3.SQLITE_IOERR:
@@ -275,16 +275,16 @@ def _explained(path: Path, error: sqlite3.DatabaseError) -> StorageError | None:
     return None
 
 
-def damaged(path: Path) -> StorageDamaged:
+def make_corruption_error(path: Path) -> CorruptDatabaseError:
     """Return the error for a database with corrupted pages."""
-    return StorageDamaged(
+    return CorruptDatabaseError(
         f"The database {path} is corrupted.",
         "Run `fieldcam recover`. It keeps the old file and builds a new one from the"
         " readable rows and the photos.",
     )
 
 
-def _no_room(path: Path) -> bool:
+def _is_disk_full(path: Path) -> bool:
     with suppress(OSError):
-        return shutil.disk_usage(path.parent).free < _NO_ROOM_BYTES
+        return shutil.disk_usage(path.parent).free < _DISK_FULL_BYTES
     return False

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import msgspec
 
-from fieldcam.errors import ImageElsewhere
+from fieldcam.errors import ImageOffloadedError
 
-FOLDER_NAME = "elsewhere"
+OFFLOADED_FOLDER = "elsewhere"
 
 
-class LetGo(msgspec.Struct, frozen=True):
+class OffloadRecord(msgspec.Struct, frozen=True):
     """A group of images that were offloaded together."""
 
     places: tuple[str, ...]
@@ -23,28 +23,30 @@ class LetGo(msgspec.Struct, frozen=True):
     images: tuple[str, ...]
 
 
-def images_elsewhere(data: Path) -> Mapping[str, tuple[str, ...]]:
+def read_offloaded_images(data: Path) -> Mapping[str, tuple[str, ...]]:
     """Return the remotes of each offloaded image by name. Some may have been restored."""
-    return _read(tuple(sorted((data / FOLDER_NAME).glob("*.json"))))
+    return _read_offload_records(tuple(sorted((data / OFFLOADED_FOLDER).glob("*.json"))))
 
 
-def check_here(*images: Path) -> None:
+def check_not_offloaded(*images: Path) -> None:
     """Raise ImageOffloadedError if one of these images was offloaded."""
     for image in images:
-        if not image.exists() and (places := images_elsewhere(image.parents[2]).get(image.name)):
-            raise ImageElsewhere(
-                f"This photo is stored at {' and in '.join(places)}.",
+        if not image.exists() and (
+            remotes := read_offloaded_images(image.parents[2]).get(image.name)
+        ):
+            raise ImageOffloadedError(
+                f"This photo is stored at {' and in '.join(remotes)}.",
                 "Its sizes are still available here.",
             )
 
 
 @lru_cache(maxsize=2)
-def _read(files: Iterable[Path]) -> Mapping[str, tuple[str, ...]]:
+def _read_offload_records(files: Iterable[Path]) -> Mapping[str, tuple[str, ...]]:
     found: dict[str, tuple[str, ...]] = {}
     for file in files:
         try:
-            let_go = msgspec.json.decode(file.read_bytes(), type=LetGo)
+            record = msgspec.json.decode(file.read_bytes(), type=OffloadRecord)
         except (OSError, msgspec.DecodeError, UnicodeDecodeError):
             continue  # Its images are then reported as missing.
-        found |= dict.fromkeys(let_go.images, let_go.places)
+        found |= dict.fromkeys(record.images, record.places)
     return found

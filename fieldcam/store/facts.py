@@ -13,19 +13,19 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.clock import Moment, utc_text
-from fieldcam.store.connection import rows
-from fieldcam.store.objects import FACTS_SUFFIX, Objects
+from fieldcam.store.clock import Moment, format_utc
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.objects import SIDECAR_SUFFIX, Objects
 from fieldcam.store.rows.orchard import Block
-from fieldcam.store.rows.row import columns, from_columns
+from fieldcam.store.rows.row import from_columns, to_columns
 from fieldcam.store.rows.walk import Capture, Visit
 from fieldcam.values import EntryId, Position
 
-SCHEMA = 1
+SIDECAR_SCHEMA = 1
 
 
 @dataclass(frozen=True, slots=True)
-class CaptureFacts:
+class Sidecar:
     """The metadata of a capture that is stored outside the database."""
 
     id: EntryId
@@ -38,11 +38,11 @@ class CaptureFacts:
     position: Position | None = None
 
 
-def facts_of(
+def build_sidecar(
     database: Database, key: EntryId, capture: Capture, shutter: Moment | None
-) -> CaptureFacts:
+) -> Sidecar:
     """Build the sidecar for a capture whose row is about to be written."""
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT visit.block, visit.day, block.name, block.orchard, block.variety, block.season,"
         " (SELECT tree.label FROM current_cluster AS cluster JOIN tree ON tree.id = cluster.tree"
@@ -53,67 +53,68 @@ def facts_of(
         capture.visit,
     )
     if not found:
-        return CaptureFacts(key, capture, shutter, None, None, None)
+        return Sidecar(key, capture, shutter, None, None, None)
     row = found[0]
     visit, block = from_columns(Visit, row), from_columns(Block, row)
-    return CaptureFacts(key, capture, shutter, visit, block, row["tree"])
+    return Sidecar(key, capture, shutter, visit, block, row["tree"])
 
 
-def dump_facts(facts: CaptureFacts) -> bytes:
+def dump_sidecar(sidecar: Sidecar) -> bytes:
     """Serialize a sidecar as JSON."""
     document = {
-        "schema": SCHEMA,
-        "id": facts.id,
-        "capture": columns(facts.capture),
-        "shutter": None if facts.shutter is None else _told(facts.shutter),
-        "visit": None if facts.visit is None else columns(facts.visit),
-        "block": None if facts.block is None else columns(facts.block),
-        "tree": facts.tree,
-        "position": None if facts.position is None else asdict(facts.position),
+        "schema": SIDECAR_SCHEMA,
+        "id": sidecar.id,
+        "capture": to_columns(sidecar.capture),
+        "shutter": None if sidecar.shutter is None else _moment_to_dict(sidecar.shutter),
+        "visit": None if sidecar.visit is None else to_columns(sidecar.visit),
+        "block": None if sidecar.block is None else to_columns(sidecar.block),
+        "tree": sidecar.tree,
+        "position": None if sidecar.position is None else asdict(sidecar.position),
     }
     return json.dumps(document, indent=1).encode() + b"\n"
 
 
-def _told(moment: Moment) -> dict[str, Any]:
-    return asdict(moment) | {"utc": utc_text(moment.utc)}
+def _moment_to_dict(moment: Moment) -> dict[str, Any]:
+    return asdict(moment) | {"utc": format_utc(moment.utc)}
 
 
-def load_facts(content: bytes) -> CaptureFacts:
+def load_sidecar(content: bytes) -> Sidecar:
     """Parse a sidecar, raising ValueError if it is invalid or has a newer schema."""
     try:
-        return _load(json.loads(content))
+        return _parse_sidecar(json.loads(content))
     except (KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ValueError("not a capture sidecar") from error
 
 
-def all_facts(objects: Objects) -> Iterator[CaptureFacts]:
+def iter_sidecars(objects: Objects) -> Iterator[Sidecar]:
     """Yield all sidecars in capture order, keeping only the latest for each image pair."""
-    latest: dict[tuple[str, str], CaptureFacts] = {}
-    for facts in sorted(
-        readable_facts(objects), key=lambda each: datetime.fromisoformat(each.capture.taken_at)
+    latest: dict[tuple[str, str], Sidecar] = {}
+    for sidecar in sorted(
+        iter_intact_sidecars(objects),
+        key=lambda each: datetime.fromisoformat(each.capture.taken_at),
     ):
-        pair = facts.capture.left_file, facts.capture.right_file
+        pair = sidecar.capture.left_file, sidecar.capture.right_file
         latest.pop(pair, None)
-        latest[pair] = facts
+        latest[pair] = sidecar
     yield from latest.values()
 
 
-def readable_facts(objects: Objects) -> Iterator[CaptureFacts]:
+def iter_intact_sidecars(objects: Objects) -> Iterator[Sidecar]:
     """Yield the sidecars whose files are intact, in arbitrary order."""
-    for path in objects.names():
-        if path.suffix == FACTS_SUFFIX and objects.is_intact(path.name):
+    for path in objects.iter_paths():
+        if path.suffix == SIDECAR_SUFFIX and objects.is_intact(path.name):
             try:
-                yield load_facts(path.read_bytes())
+                yield load_sidecar(path.read_bytes())
             except ValueError:
                 continue
 
 
-def _load(document: Mapping[str, Any]) -> CaptureFacts:
-    if document["schema"] != SCHEMA:
+def _parse_sidecar(document: Mapping[str, Any]) -> Sidecar:
+    if document["schema"] != SIDECAR_SCHEMA:
         raise ValueError("unsupported sidecar schema")
     shutter, visit, block = document["shutter"], document["visit"], document["block"]
     position = document.get("position")  # Missing in older sidecars.
-    return CaptureFacts(
+    return Sidecar(
         id=str(document["id"]),
         capture=from_columns(Capture, document["capture"]),
         shutter=None if shutter is None else from_columns(Moment, shutter),

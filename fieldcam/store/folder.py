@@ -10,9 +10,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from fieldcam.disk.durable import disk_errors, fsync_folder, make_folder, write_durably
-from fieldcam.errors import BadInput, StorageError
-from fieldcam.user_folders import UserFolder, expanded, user_folder
+from fieldcam.disk.durable import fsync_folder, make_folder, translate_disk_errors, write_durably
+from fieldcam.errors import InputError, StorageError
+from fieldcam.user_folders import UserFolder, expand_user, get_user_folder
 from fieldcam.values import DataKind
 
 DATA_VARIABLE = "FIELDCAM_DATA"
@@ -29,46 +29,46 @@ class DataFolder:
     kind: DataKind
 
 
-def database_in(path: Path) -> Path:
+def find_database(path: Path) -> Path:
     """Return the database path of a data folder. An office's marker may set a custom name."""
     found = _read_marker(path / MARKER_NAME) or {}
     name = found.get("database", DATABASE_NAME)
     if not isinstance(name, str) or Path(name).name != name:
-        raise StorageError(f"{path / MARKER_NAME} has an invalid database name.", _MAKE_ANEW)
+        raise StorageError(f"{path / MARKER_NAME} has an invalid database name.", _RECREATE_HINT)
     return path / name
 
 
-def data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path:
+def resolve_data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path:
     """Resolve and validate the data folder's path without creating it."""
-    path = data_path_if_any(option, kind)
+    path = find_data_path(option, kind)
     if path is None:
         raise StorageError(
             "This user has no home folder for the data.",
             f"Specify a folder with --data or {DATA_VARIABLE}.",
         )
-    return _no_file(path)
+    return _require_folder(path)
 
 
-def data_path_if_any(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path | None:
+def find_data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path | None:
     """Resolve the data folder's path for optional lookups, or return None if unknown."""
     if option is not None:
-        return _folder(option)
+        return _resolve_folder(option)
     if variable := os.environ.get(DATA_VARIABLE):
-        named = _folder(Path(variable))
-        return named if kind is DataKind.FIELD else _no_file(demo_beside(named))
+        named = _resolve_folder(Path(variable))
+        return named if kind is DataKind.FIELD else _require_folder(get_demo_path(named))
     name = "fieldcam" if kind is DataKind.FIELD else "fieldcam-demo"
-    user = user_folder(UserFolder.DATA)
+    user = get_user_folder(UserFolder.DATA)
     return None if user is None else user / name
 
 
-def demo_beside(path: Path) -> Path:
+def get_demo_path(path: Path) -> Path:
     """Return the path of the demo folder that belongs to a data folder."""
     return path.parent / f"{path.name}-demo"
 
 
 def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) -> DataFolder:
     """Open a data folder, creating it if necessary. `database` applies only to a new one."""
-    found = kind_of(path)
+    found = read_data_kind(path)
     if found is None:
         _make_private(path)
         named = {} if database == DATABASE_NAME else {"database": database}
@@ -84,18 +84,18 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
 
 def _make_private(path: Path) -> None:
     """Create a folder for this user only. An existing folder keeps its permissions."""
-    with disk_errors(path / MARKER_NAME):
+    with translate_disk_errors(path / MARKER_NAME):
         make_folder(path.parent)
         path.mkdir(mode=0o700, exist_ok=True)
         fsync_folder(path.parent)
 
 
-def known_data_folder(path: Path) -> DataFolder:
+def open_existing_folder(path: Path) -> DataFolder:
     """Open an existing data folder of any kind."""
     check_marker(path)
-    found = kind_of(path)
+    found = read_data_kind(path)
     if found is None:
-        demo = demo_beside(path)
+        demo = get_demo_path(path)
         other = (
             f"The demo data is in {demo}. Select it"
             if any(demo.glob(MARKER_NAME))
@@ -107,7 +107,7 @@ def known_data_folder(path: Path) -> DataFolder:
 
 def check_marker(path: Path) -> None:
     """Raise StorageError if a folder has images but no marker file."""
-    if not (path / "objects").is_dir() or kind_of(path) is not None:
+    if not (path / "objects").is_dir() or read_data_kind(path) is not None:
         return
     database = " and a database" if any(path.glob("*.db")) else ""
     raise StorageError(
@@ -118,34 +118,36 @@ def check_marker(path: Path) -> None:
     )
 
 
-def kind_of(path: Path) -> DataKind | None:
+def read_data_kind(path: Path) -> DataKind | None:
     """Return the kind in a data folder's marker, or None if there is no marker."""
     content = _read_marker(path / MARKER_NAME)
     return None if content is None else DataKind(str(content["kind"]))
 
 
-def _folder(named: Path) -> Path:
+def _resolve_folder(named: Path) -> Path:
     try:
-        path = expanded(named).resolve()
+        path = expand_user(named).resolve()
         # A database path refers to its folder.
         if path.is_file() and (path.parent / MARKER_NAME).is_file():
-            return path.parent if database_in(path.parent) == path else _no_file(path)
-        return _no_file(path)
+            return path.parent if find_database(path.parent) == path else _require_folder(path)
+        return _require_folder(path)
     except RuntimeError as error:  # Python raises this for symlink loops.
-        raise BadInput(f"{named} is a symbolic link loop.") from error
+        raise InputError(f"{named} is a symbolic link loop.") from error
     except OSError as error:
-        raise BadInput(f"Cannot use {named}: {error.strerror}.") from error
+        raise InputError(f"Cannot use {named}: {error.strerror}.") from error
 
 
-def _no_file(path: Path) -> Path:
+def _require_folder(path: Path) -> Path:
     with suppress(PermissionError):  # Later reads and writes report this.
-        there = next(each for each in (path, *path.parents) if each.exists())
-        if not there.is_dir():
-            raise StorageError(f"{there} is a file, not a folder.", "Specify a folder with --data.")
+        existing = next(each for each in (path, *path.parents) if each.exists())
+        if not existing.is_dir():
+            raise StorageError(
+                f"{existing} is a file, not a folder.", "Specify a folder with --data."
+            )
     return path
 
 
-_MAKE_ANEW = "Delete it, then run `fieldcam recover` to recreate it."
+_RECREATE_HINT = "Delete it, then run `fieldcam recover` to recreate it."
 
 
 def _read_marker(marker: Path) -> dict[str, object] | None:
@@ -156,7 +158,7 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
     except OSError as error:
         raise StorageError(f"Cannot read {marker}: {error.strerror}.") from error
     except ValueError as error:
-        raise StorageError(f"Cannot read {marker}: {error}.", _MAKE_ANEW) from error
+        raise StorageError(f"Cannot read {marker}: {error}.", _RECREATE_HINT) from error
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
-        raise StorageError(f"{marker} does not specify a valid kind of data.", _MAKE_ANEW)
+        raise StorageError(f"{marker} does not specify a valid kind of data.", _RECREATE_HINT)
     return content

@@ -9,9 +9,14 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.clock import Moment, now, utc_text
-from fieldcam.store.connection import database_path, storable, storage_errors, writing
-from fieldcam.store.rows.row import Draft, Row, columns, new_id
+from fieldcam.store.clock import Moment, format_utc, now
+from fieldcam.store.connection import (
+    get_database_path,
+    to_storable,
+    translate_sqlite_errors,
+    write_transaction,
+)
+from fieldcam.store.rows.row import Draft, Row, new_id, to_columns
 from fieldcam.values import EntryId
 
 Clock = Callable[[], Moment]
@@ -27,8 +32,8 @@ def append(
 ) -> tuple[EntryId, ...]:
     """Durably write rows in one transaction and return their IDs."""
     drafts = [row if isinstance(row, Draft) else Draft(row, new_id()) for row in rows]
-    with writing(database):
-        seq, turn = _next_numbers(database, device)
+    with write_transaction(database):
+        seq, logical_time = _next_numbers(database, device)
         written_at = clock()
         for offset, draft in enumerate(drafts):
             entry = {
@@ -36,49 +41,51 @@ def append(
                 "kind": draft.row.table,
                 "device": device,
                 "seq": seq + offset,
-                "logical_time": turn + offset if draft.logical_time is None else draft.logical_time,
+                "logical_time": logical_time + offset
+                if draft.logical_time is None
+                else draft.logical_time,
                 "operator": who,
                 "reason": why,
-                **_when(draft.at or written_at),
+                **_to_time_columns(draft.at or written_at),
             }
             insert(database, "entry", entry)
-            insert(database, draft.row.table, {"id": draft.id, **columns(draft.row)})
+            insert(database, draft.row.table, {"id": draft.id, **to_columns(draft.row)})
     return tuple(draft.id for draft in drafts)
 
 
-def changes(database: Database) -> tuple[int, ...]:
+def get_change_token(database: Database) -> tuple[int, ...]:
     """Return a token that changes whenever any connection changes the rows.
 
     It includes the last logical time, because a rollback changes only that.
     """
-    with storage_errors(database_path(database)):
+    with translate_sqlite_errors(get_database_path(database)):
         (others,) = database.execute("PRAGMA data_version").fetchone()
-    return others, database.conn.total_changes, last_turn(database)
+    return others, database.conn.total_changes, get_logical_time(database)
 
 
-def last_turn(database: Database) -> int:
+def get_logical_time(database: Database) -> int:
     """Return the highest logical time. Rows written later have a higher one."""
-    with storage_errors(database_path(database)):
-        (turn,) = database.execute("SELECT max(logical_time) FROM entry").fetchone()
-    return turn or 0
+    with translate_sqlite_errors(get_database_path(database)):
+        (logical_time,) = database.execute("SELECT max(logical_time) FROM entry").fetchone()
+    return logical_time or 0
 
 
 def insert(database: Database, table: str, values: dict[str, Any]) -> None:
     """Insert one row, given as a mapping from columns to values."""
-    places = ", ".join(f":{name}" for name in values)
-    sql = f"INSERT INTO {table} ({', '.join(values)}) VALUES ({places})"
-    database.execute(sql, {name: storable(value) for name, value in values.items()})
+    placeholders = ", ".join(f":{name}" for name in values)
+    sql = f"INSERT INTO {table} ({', '.join(values)}) VALUES ({placeholders})"
+    database.execute(sql, {name: to_storable(value) for name, value in values.items()})
 
 
 def _next_numbers(database: Database, device: EntryId) -> tuple[int, int]:
     sql = "SELECT max(seq) FROM entry WHERE device = ?"
     (seq,) = database.execute(sql, [device]).fetchone()
-    return (seq or 0) + 1, last_turn(database) + 1
+    return (seq or 0) + 1, get_logical_time(database) + 1
 
 
-def _when(at: Moment) -> dict[str, Any]:
+def _to_time_columns(at: Moment) -> dict[str, Any]:
     return {
-        "at_utc": utc_text(at.utc),
+        "at_utc": format_utc(at.utc),
         "utc_offset_min": at.utc_offset_min,
         "boot": at.boot,
         "boot_ns": at.boot_ns,

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from fieldcam.disk.durable import storage_error
+from fieldcam.disk.durable import to_storage_error
 from fieldcam.errors import StorageError
 
 LOCK_NAME = "in-use.lock"
@@ -31,20 +31,20 @@ class FolderLock:
                     " `fieldcam follow`, `growth`, `evaluate` and `export` work without"
                     " write access.",
                 ) from error
-            raise storage_error(path, error) from error
+            raise to_storage_error(path, error) from error
         # An exclusive lock is held for seconds at most.
         fcntl.flock(self._descriptor, fcntl.LOCK_SH)
 
     @contextmanager
-    def alone(self) -> Iterator[bool]:
+    def try_exclusive(self) -> Iterator[bool]:
         """Try to hold the lock exclusively, and yield whether that succeeded."""
         try:
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            alone = True
+            acquired = True
         except BlockingIOError:
-            alone = False
+            acquired = False
         try:
-            yield alone
+            yield acquired
         finally:
             fcntl.flock(self._descriptor, fcntl.LOCK_SH)
 

@@ -12,11 +12,16 @@ from pathlib import Path
 
 from sqlite_utils import Database
 
-from fieldcam.disk.durable import disk_errors, fsync_folder
-from fieldcam.errors import DatabaseTooNew, StorageError
+from fieldcam.disk.durable import fsync_folder, translate_disk_errors
+from fieldcam.errors import DatabaseVersionError, StorageError
 from fieldcam.store import upgrade
-from fieldcam.store.connection import APPLICATION_ID, refuse_foreign, storage_errors, writing
-from fieldcam.store.views import renew_views, stale_views
+from fieldcam.store.connection import (
+    APPLICATION_ID,
+    check_application_id,
+    translate_sqlite_errors,
+    write_transaction,
+)
+from fieldcam.store.views import find_stale_views, renew_views
 
 SCHEMA_VERSION = 10
 
@@ -33,10 +38,10 @@ def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
         StorageError: If the file is not a database that this version can use, or the disk is full.
     """
     check_version(database, path)
-    if version_of(database) < SCHEMA_VERSION:
-        with writing(database):
+    if get_schema_version(database) < SCHEMA_VERSION:
+        with write_transaction(database):
             # Another process may have migrated the file while this one waited for the lock.
-            version = version_of(database)
+            version = get_schema_version(database)
             if version == upgrade.OLD_SCHEMA_VERSION and keep_copy:
                 _copy_database(path, path.with_name(path.name + upgrade.COPY_SUFFIX))
             if version < SCHEMA_VERSION:
@@ -46,11 +51,11 @@ def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
 
 def check_version(database: Database, path: Path) -> None:
     """Raise `StorageError` if a database is another program's, too new, or older than 0.1.0."""
-    with storage_errors(path):
-        refuse_foreign(database, path)
-        version = version_of(database)
+    with translate_sqlite_errors(path):
+        check_application_id(database, path)
+        version = get_schema_version(database)
     if version > SCHEMA_VERSION:
-        raise DatabaseTooNew(
+        raise DatabaseVersionError(
             f"{path} was written by a newer fieldcam (schema version {version};"
             f" this one supports up to {SCHEMA_VERSION}).",
             "Update fieldcam on this machine.",
@@ -62,14 +67,14 @@ def check_version(database: Database, path: Path) -> None:
         )
 
 
-def version_of(database: Database) -> int:
+def get_schema_version(database: Database) -> int:
     """Return the schema version of a database, which is 0 for an empty one."""
     return int(database.execute("PRAGMA user_version").fetchone()[0])
 
 
-def is_present(database: Database) -> bool:
+def is_schema_current(database: Database) -> bool:
     """Return True if a database has this version's tables and views."""
-    return version_of(database) >= SCHEMA_VERSION and not stale_views(database)
+    return get_schema_version(database) >= SCHEMA_VERSION and not find_stale_views(database)
 
 
 def _build_schema(database: Database, *, is_new: bool) -> None:
@@ -102,7 +107,7 @@ def _split_statements(script: str) -> Iterator[str]:
 def _copy_database(source: Path, target: Path) -> None:
     """Copy a database atomically, including rows that are only in its write-ahead log."""
     partial = target.with_name(f".{target.name}.part")
-    with disk_errors(target), storage_errors(target):
+    with translate_disk_errors(target), translate_sqlite_errors(target):
         try:
             partial.unlink(missing_ok=True)
             with closing(sqlite3.connect(source)) as old, closing(sqlite3.connect(partial)) as new:

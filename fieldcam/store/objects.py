@@ -13,12 +13,12 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.disk.durable import disk_errors, fsync_folder, write_durably
-from fieldcam.store.connection import database_path
+from fieldcam.disk.durable import fsync_folder, translate_disk_errors, write_durably
+from fieldcam.store.connection import get_database_path
 from fieldcam.values import SavedCapture
 
 CALIBRATION_SUFFIX = ".yml"
-FACTS_SUFFIX = ".json"
+SIDECAR_SUFFIX = ".json"
 """The suffix of capture sidecars. Files with neither suffix are images."""
 
 
@@ -29,18 +29,18 @@ class Objects:
     folder: Path
     """The data folder."""
 
-    def keep(self, content: bytes, suffix: str) -> Path:
+    def save(self, content: bytes, suffix: str) -> Path:
         """Durably save content and return its path, rewriting an existing corrupted file."""
-        path = self.path(self.name(content, suffix))
+        path = self.path(self.compute_name(content, suffix))
         if self.is_intact(path.name):
             # The earlier writer may have crashed before syncing the folder.
-            with disk_errors(path):
+            with translate_disk_errors(path):
                 fsync_folder(path.parent)
         else:
             write_durably(path, content)
         return path
 
-    def name(self, content: bytes, suffix: str) -> str:
+    def compute_name(self, content: bytes, suffix: str) -> str:
         """Return the file name for this content."""
         return sha256(content).hexdigest() + suffix
 
@@ -48,7 +48,7 @@ class Objects:
         """Return the path for a file name."""
         return self.folder / "objects" / name[:2] / name
 
-    def names(self) -> Iterator[Path]:
+    def iter_paths(self) -> Iterator[Path]:
         """Iterate over all objects, skipping temporary and unrelated files."""
         found = self.folder.glob("objects/*/*")
         return (path for path in found if path.parent.name == path.name[:2] and path.is_file())
@@ -61,12 +61,12 @@ class Objects:
         except OSError:
             return False
 
-    def is_damaged(self, name: str) -> bool:
+    def is_corrupt(self, name: str) -> bool:
         """Return whether the file exists but does not match its hash."""
         return self.path(name).exists() and not self.is_intact(name)
 
 
-def saved_files(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
+def locate_capture(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
     """Return the file paths of a capture, given its row."""
     objects, calibration = Objects(database.parent), capture["calibration"]
     return SavedCapture(
@@ -78,6 +78,6 @@ def saved_files(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
     )
 
 
-def objects_beside(database: Database) -> Objects:
+def get_objects(database: Database) -> Objects:
     """Return the object store that belongs to a database."""
-    return Objects(database_path(database).parent)
+    return Objects(get_database_path(database).parent)

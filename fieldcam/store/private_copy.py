@@ -12,49 +12,49 @@ from tempfile import TemporaryDirectory
 
 from sqlite_utils import Database
 
-from fieldcam.disk.durable import disk_errors
-from fieldcam.store.connection import connect, connect_untouched, log_index_of, log_of
-from fieldcam.store.migrations import is_present, migrate
-from fieldcam.store.queries.devices import this_device
-from fieldcam.store.seals import DamagedReading, leave_out
+from fieldcam.disk.durable import translate_disk_errors
+from fieldcam.store.connection import connect, connect_pristine, get_wal_index_path, get_wal_path
+from fieldcam.store.migrations import is_schema_current, migrate
+from fieldcam.store.queries.devices import get_local_device
+from fieldcam.store.seals import CorruptResult, revoke_corrupt_results
 
-_FOUND_BESIDE = ("objects", "elsewhere", "calibrations")
+_SIBLING_FOLDERS = ("objects", "elsewhere", "calibrations")
 """The folders that are expected next to the database."""
 
 
 def lacks_index(file: Path) -> bool:
     """Return whether a WAL exists without its index, as in a copy made after a crash."""
-    return file.is_file() and log_of(file).exists() and not log_index_of(file).exists()
+    return file.is_file() and get_wal_path(file).exists() and not get_wal_index_path(file).exists()
 
 
 @contextmanager
-def untouched(file: Path) -> Iterator[Database]:
+def open_pristine(file: Path) -> Iterator[Database]:
     """Open a database with the current schema without changing or creating any of its files.
 
     A temporary copy is used if necessary.
     """
     if not lacks_index(file):
-        with closing(connect_untouched(file)) as database:
-            if is_present(database):
+        with closing(connect_pristine(file)) as database:
+            if is_schema_current(database):
                 yield database
                 return
-    with closing(PrivateCopy(file)) as copy:
+    with closing(TempCopy(file)) as copy:
         yield copy.database
 
 
-class PrivateCopy:
+class TempCopy:
     """A migrated copy of a database in the system's temporary folder."""
 
     def __init__(self, file: Path) -> None:
         self._folder = TemporaryDirectory(prefix="fieldcam-")
         copy = Path(self._folder.name) / file.name
         try:
-            with disk_errors(copy):
+            with translate_disk_errors(copy):
                 shutil.copyfile(file, copy)
-                log = log_of(file)
+                log = get_wal_path(file)
                 if log.exists():
-                    shutil.copyfile(log, log_of(copy))
-                for name in _FOUND_BESIDE:
+                    shutil.copyfile(log, get_wal_path(copy))
+                for name in _SIBLING_FOLDERS:
                     copy.with_name(name).symlink_to(file.parent.resolve() / name)
             self.database: Database = connect(copy)
             migrate(self.database, copy, keep_copy=False)
@@ -62,9 +62,9 @@ class PrivateCopy:
             self._folder.cleanup()
             raise
 
-    def leave_out(self, damaged: Sequence[DamagedReading]) -> None:
+    def revoke(self, corrupt: Sequence[CorruptResult]) -> None:
         """Revoke corrupted results in the copy."""
-        leave_out(self.database, this_device(self.database), damaged)
+        revoke_corrupt_results(self.database, get_local_device(self.database), corrupt)
 
     def close(self) -> None:
         """Close and delete the copy."""

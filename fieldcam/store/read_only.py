@@ -12,15 +12,15 @@ from pathlib import Path
 
 from sqlite_utils import Database
 
-from fieldcam.errors import DatabaseTooNew, StorageDamaged, StorageError
-from fieldcam.store.connection import connect_read_only, log_of, rows
-from fieldcam.store.folder import DataFolder, database_in, known_data_folder
-from fieldcam.store.migrations import check_version, is_present, version_of
+from fieldcam.errors import CorruptDatabaseError, DatabaseVersionError, StorageError
+from fieldcam.store.connection import connect_read_only, fetch_rows, get_wal_path
+from fieldcam.store.folder import DataFolder, find_database, open_existing_folder
+from fieldcam.store.migrations import check_version, get_schema_version, is_schema_current
 from fieldcam.store.objects import Objects
-from fieldcam.store.private_copy import PrivateCopy
+from fieldcam.store.private_copy import TempCopy
 from fieldcam.store.recovery.lost_rows import check_rows
-from fieldcam.store.seals import DamagedReading, damaged_readings
-from fieldcam.store.space import Space
+from fieldcam.store.seals import CorruptResult, find_corrupt_results
+from fieldcam.store.space import DiskSpace
 
 BUSY_TIMEOUT_S = 1.0
 """Short, so that a screen can report the wait instead of freezing."""
@@ -32,26 +32,26 @@ class ReadOnlyStore:
 
     folder: DataFolder
     objects: Objects
-    space: Space
+    space: DiskSpace
     database: Database
-    damaged: tuple[DamagedReading, ...] = ()
+    corrupt: tuple[CorruptResult, ...] = ()
     """The corrupted results, which queries treat as absent."""
-    _copy: PrivateCopy | None = None
+    _copy: TempCopy | None = None
 
-    def changes(self) -> int:
+    def get_data_version(self) -> int:
         """Return a number that changes whenever another connection commits."""
-        return int(rows(self.database, "PRAGMA data_version")[0]["data_version"])
+        return int(fetch_rows(self.database, "PRAGMA data_version")[0]["data_version"])
 
-    def file_id(self) -> int:
+    def get_file_id(self) -> int:
         """Return a number that changes when the store must be reopened.
 
         That is when the file is replaced or, if a temporary copy is in use, modified. Raises
         OSError if the file is missing.
         """
-        file = database_in(self.folder.path)
+        file = find_database(self.folder.path)
         if self._copy is None:
             return file.stat().st_ino
-        log = log_of(file)
+        log = get_wal_path(file)
         files = (file, log) if log.exists() else (file,)
         return hash(tuple((each.stat().st_ino, each.stat().st_mtime_ns) for each in files))
 
@@ -64,43 +64,43 @@ class ReadOnlyStore:
 
 def open_read_only(path: Path) -> ReadOnlyStore:
     """Open a data folder read-only, raising StorageError if this version cannot read it."""
-    folder, file = known_data_folder(path), database_in(path)
+    folder, file = open_existing_folder(path), find_database(path)
     check_rows(path)
-    copy = None if _is_readable(file) else PrivateCopy(file)
+    copy = None if _is_readable(file) else TempCopy(file)
     database = connect_read_only(file, BUSY_TIMEOUT_S) if copy is None else copy.database
     try:
-        _check_form(database, file)
-        damaged = damaged_readings(database)
-        if damaged and copy is None:
+        _check_schema(database, file)
+        corrupt = find_corrupt_results(database)
+        if corrupt and copy is None:
             database.close()
-            copy = PrivateCopy(file)
+            copy = TempCopy(file)
             database = copy.database
-        if damaged and copy is not None:
-            copy.leave_out(damaged)
+        if corrupt and copy is not None:
+            copy.revoke(corrupt)
     except BaseException:
         database.close()
         if copy is not None:
             copy.close()
         raise
-    return ReadOnlyStore(folder, Objects(path), Space(path), database, damaged, copy)
+    return ReadOnlyStore(folder, Objects(path), DiskSpace(path), database, corrupt, copy)
 
 
 @contextmanager
-def reading_rows(file: Path) -> Iterator[Database]:
+def open_database_read_only(file: Path) -> Iterator[Database]:
     """Open a database briefly, like `open_read_only` but without verifying results."""
     check_rows(file.parent)
     with ExitStack() as stack:
         if _is_readable(file):
             database = stack.enter_context(closing(connect_read_only(file)))
         else:
-            database = stack.enter_context(closing(PrivateCopy(file))).database
-        _check_form(database, file)
+            database = stack.enter_context(closing(TempCopy(file))).database
+        _check_schema(database, file)
         yield database
 
 
-def _check_form(database: Database, file: Path) -> None:
+def _check_schema(database: Database, file: Path) -> None:
     check_version(database, file)
-    if not is_present(database):
+    if not is_schema_current(database):
         raise StorageError(f"{file} is empty.", "Run `fieldcam recover` to rebuild it.")
 
 
@@ -111,8 +111,8 @@ def _is_readable(file: Path) -> bool:
     try:
         with closing(connect_read_only(file, BUSY_TIMEOUT_S)) as database:
             check_version(database, file)
-            return is_present(database) or version_of(database) == 0
-    except (StorageDamaged, DatabaseTooNew):
+            return is_schema_current(database) or get_schema_version(database) == 0
+    except (CorruptDatabaseError, DatabaseVersionError):
         return True
     except StorageError:
         # On a read-only disk, SQLite cannot open a file that still has a write-ahead log.

@@ -7,51 +7,51 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.codec.forms import FruitletForm
-from fieldcam.codec.readings import EncodedReading, load_reading
-from fieldcam.errors import ReadingInvalid
-from fieldcam.store.queries.lookups import row_of
-from fieldcam.store.rows.walk import Reading
-from fieldcam.store.seals import damaged, sealed_document
-from fieldcam.values import ClusterReading, EntryId
+from fieldcam.codec.forms import FruitletSchema
+from fieldcam.codec.readings import EncodedResult, load_result
+from fieldcam.errors import InvalidResultError
+from fieldcam.store.queries.lookups import get_row
+from fieldcam.store.rows.walk import ResultRow
+from fieldcam.store.seals import fetch_verified_document, make_corrupt_result_error
+from fieldcam.values import AnalysisResult, EntryId
 
 
-def reading_row(capture: EntryId, reading: EncodedReading, duration_ms: float) -> Reading:
+def build_result_row(capture: EntryId, result: EncodedResult, duration_ms: float) -> ResultRow:
     """Build the row for a result. `duration_ms` is the time since the capture was saved."""
-    form = reading.form
-    return Reading(
+    parsed = result.parsed
+    return ResultRow(
         capture=capture,
-        document=reading.text,
-        schema_version=form.schema,
-        tag_read=None if form.tag is None else form.tag.id,
-        status=form.verdict.status.value,
-        reasons=tuple(reason.code.value for reason in form.verdict.reasons),
-        target_count=len(form.target),
-        sizes=tuple(_size(fruitlet) for fruitlet in form.fruitlets),
-        models=form.models,
-        method=form.settings.method.value,
-        stereo=form.settings.stereo.value,
-        software_version=form.software_version,
+        document=result.text,
+        schema_version=parsed.schema,
+        tag_read=None if parsed.tag is None else parsed.tag.id,
+        status=parsed.verdict.status.value,
+        reasons=tuple(reason.code.value for reason in parsed.verdict.reasons),
+        target_count=len(parsed.target),
+        sizes=tuple(_summarize_fruitlet(fruitlet) for fruitlet in parsed.fruitlets),
+        models=parsed.models,
+        method=parsed.settings.method.value,
+        stereo=parsed.settings.stereo.value,
+        software_version=parsed.software_version,
         duration_ms=duration_ms,
     )
 
 
-def stored_reading(database: Database, key: EntryId) -> ClusterReading:
+def fetch_result(database: Database, key: EntryId) -> AnalysisResult:
     """Load a complete result with masks, point clouds and disparity.
 
     Raises:
         CorruptResultError: If the stored row is corrupted.
     """
-    document = sealed_document(database, key)
+    document = fetch_verified_document(database, key)
     try:
-        return load_reading(document)
-    except ReadingInvalid as error:
-        if row_of(database, "result", key)["sha256"] is None:
-            raise damaged(database, key) from error
+        return load_result(document)
+    except InvalidResultError as error:
+        if get_row(database, "result", key)["sha256"] is None:
+            raise make_corrupt_result_error(database, key) from error
         raise
 
 
-def _size(fruitlet: FruitletForm) -> dict[str, Any]:
+def _summarize_fruitlet(fruitlet: FruitletSchema) -> dict[str, Any]:
     x_px, y_px = fruitlet.center_px
     return {
         "id": fruitlet.id,

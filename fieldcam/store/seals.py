@@ -10,89 +10,93 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.errors import ReadingDamaged
-from fieldcam.store.connection import database_path, rows, storage_errors
+from fieldcam.errors import CorruptResultError
+from fieldcam.store.connection import fetch_rows, get_database_path, translate_sqlite_errors
 from fieldcam.store.journal import append
 from fieldcam.store.rows.judgements import Undo
-from fieldcam.store.rows.walk import SEALED_COLUMNS, seal
+from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, compute_checksum
 from fieldcam.values import EntryId, cluster_name
 
-WHY = "it was damaged"
+CORRUPT_REASON = "it was damaged"
 _MAX_NAMED = 5
 # Read text as bytes, because SQLite refuses to return corrupted UTF-8.
 _COLUMNS = ", ".join(
     f"CASE typeof({name}) WHEN 'text' THEN CAST({name} AS BLOB) ELSE {name} END AS {name}"
-    for name in (*SEALED_COLUMNS, "sha256")
+    for name in (*CHECKSUM_COLUMNS, "sha256")
 )
-_SOUND = "sha256 IS NOT NULL OR " + " AND ".join(
+_IS_VALID = "sha256 IS NOT NULL OR " + " AND ".join(
     f"json_valid({name})" for name in ("document", "sizes", "reasons", "models")
 )
 """The validity test for rows that have no checksum."""
 
 
 @dataclass(frozen=True, slots=True)
-class DamagedReading:
+class CorruptResult:
     """A stored result that is corrupted."""
 
     id: EntryId
-    picture: str
+    label: str
     """A label such as `tag 17 on 19 May 2026, view 1`."""
 
 
-def damaged_readings(database: Database) -> tuple[DamagedReading, ...]:
+def find_corrupt_results(database: Database) -> tuple[CorruptResult, ...]:
     """Verify all active results and return the corrupted ones. Takes about 1 s per 1,000."""
-    return tuple(_named(database, key) for key in _damaged(database))
+    return tuple(_describe_corrupt_result(database, key) for key in _iter_corrupt_ids(database))
 
 
-def leave_out(database: Database, device: EntryId, found: Sequence[DamagedReading]) -> None:
+def revoke_corrupt_results(
+    database: Database, device: EntryId, found: Sequence[CorruptResult]
+) -> None:
     """Revoke corrupted results, so that their captures count as not analyzed."""
     if found:
-        append(database, device, *(Undo(each.id) for each in found), why=WHY)
+        append(database, device, *(Undo(each.id) for each in found), why=CORRUPT_REASON)
 
 
-def damage_sentence(found: Sequence[DamagedReading]) -> str:
+def format_corrupt_results(found: Sequence[CorruptResult]) -> str:
     """Describe the revoked results, or return an empty string if there are none."""
     if not found:
         return ""
-    named = "; ".join(each.picture for each in found[:_MAX_NAMED])
+    named = "; ".join(each.label for each in found[:_MAX_NAMED])
     more = f"; and {len(found) - _MAX_NAMED} more" if len(found) > _MAX_NAMED else ""
     return f"Corrupted results were excluded: {named}{more}."
 
 
-def sealed_document(database: Database, key: EntryId) -> str:
+def fetch_verified_document(database: Database, key: EntryId) -> str:
     """Return a result's JSON document, raising CorruptResultError if verification fails."""
-    found = rows(database, f"SELECT {_COLUMNS}, ({_SOUND}) AS sound FROM result WHERE id = ?", key)
-    if not all(_is_sound(row) for row in found):
-        raise damaged(database, key)
+    found = fetch_rows(
+        database, f"SELECT {_COLUMNS}, ({_IS_VALID}) AS sound FROM result WHERE id = ?", key
+    )
+    if not all(_is_intact(row) for row in found):
+        raise make_corrupt_result_error(database, key)
     # A missing row does not count as corrupted.
     return found[0]["document"].decode() if found else ""
 
 
-def damaged(database: Database, key: EntryId) -> ReadingDamaged:
+def make_corrupt_result_error(database: Database, key: EntryId) -> CorruptResultError:
     """Return the error for a corrupted result."""
-    return ReadingDamaged(
-        f"The result for {_named(database, key).picture} is corrupted.",
+    return CorruptResultError(
+        f"The result for {_describe_corrupt_result(database, key).label} is corrupted.",
         "Run `fieldcam recover` to analyze the photo again.",
         key,
     )
 
 
-def _damaged(database: Database) -> Iterator[EntryId]:
-    sql = f"SELECT id, {_COLUMNS}, ({_SOUND}) AS sound FROM result JOIN active_entry USING (id)"
-    with storage_errors(database_path(database)):
+def _iter_corrupt_ids(database: Database) -> Iterator[EntryId]:
+    sql = f"SELECT id, {_COLUMNS}, ({_IS_VALID}) AS sound FROM result JOIN active_entry USING (id)"
+    with translate_sqlite_errors(get_database_path(database)):
         for row in database.query(sql):
-            if not _is_sound(row):
+            if not _is_intact(row):
                 yield row["id"]
 
 
-def _is_sound(row: dict[str, Any]) -> bool:
+def _is_intact(row: dict[str, Any]) -> bool:
     written = row["sha256"]
     if written is None:
         return bool(row["sound"])
-    return bool(written == seal(row[name] for name in SEALED_COLUMNS).encode())
+    return bool(written == compute_checksum(row[name] for name in CHECKSUM_COLUMNS).encode())
 
 
-def _named(database: Database, key: EntryId) -> DamagedReading:
+def _describe_corrupt_result(database: Database, key: EntryId) -> CorruptResult:
     sql = (
         "SELECT capture.view, capture.tag_expected, correction.tag_id,"
         " coalesce(visit.day, capture.taken_at) AS day"
@@ -101,10 +105,10 @@ def _named(database: Database, key: EntryId) -> DamagedReading:
         " LEFT JOIN current_tag_correction AS correction ON correction.capture = capture.id"
         " WHERE result.id = ?"
     )
-    found = rows(database, sql, key)
+    found = fetch_rows(database, sql, key)
     if not found:
-        return DamagedReading(key, "an unknown photo")
+        return CorruptResult(key, "an unknown photo")
     row = found[0]
     tag_id = row["tag_expected"] if row["tag_id"] is None else row["tag_id"]
     day: date = datetime.fromisoformat(row["day"]).date()
-    return DamagedReading(key, f"{cluster_name(tag_id)} on {day:%d %b %Y}, view {row['view']}")
+    return CorruptResult(key, f"{cluster_name(tag_id)} on {day:%d %b %Y}, view {row['view']}")

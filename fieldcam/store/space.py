@@ -4,8 +4,8 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from fieldcam.disk.durable import storage_error
-from fieldcam.errors import StorageFull
+from fieldcam.disk.durable import to_storage_error
+from fieldcam.errors import StorageFullError
 
 NEEDED_BYTES = 64 << 20
 """The free space required to start a capture, enough for about ten with results."""
@@ -13,7 +13,7 @@ RESERVE_BYTES = 8 << 20
 RESERVE_NAME = "reserve.bin"
 
 
-class Space:
+class DiskSpace:
     """The free space of a data folder, with a reserve file for writing rows on a full disk."""
 
     def __init__(
@@ -46,14 +46,14 @@ class Space:
         """Raise StorageFullError if there is too little space for a capture."""
         found = os.statvfs(self._folder)
         free = found.f_bavail * found.f_frsize
-        no_names_left = found.f_files > 0 and found.f_favail == 0
-        if free < self._needed or no_names_left:
-            raise StorageFull(
+        out_of_inodes = found.f_files > 0 and found.f_favail == 0
+        if free < self._needed or out_of_inodes:
+            raise StorageFullError(
                 f"Only {free / 1e6:.0f} MB is free for {self._folder}.",
                 "Free some space before taking the next photo.",
             )
 
-    def set_aside(self) -> bool:
+    def ensure_reserve(self) -> bool:
         """Create the reserve file if there is space, and return whether it exists."""
         if self._reserve.exists():
             return True
@@ -66,8 +66,8 @@ class Space:
         except OSError as error:
             with suppress(OSError):
                 self._reserve.unlink(missing_ok=True)
-            found = storage_error(self._reserve, error)
-            if isinstance(found, StorageFull):
+            found = to_storage_error(self._reserve, error)
+            if isinstance(found, StorageFullError):
                 return False
             raise found from error
         return True

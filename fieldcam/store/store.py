@@ -15,43 +15,43 @@ from weakref import WeakSet, finalize
 
 from sqlite_utils import Database
 
-from fieldcam.errors import StorageError, StorageFull
-from fieldcam.store.captures import camera_facts, keep_image, refuse_other_kind
+from fieldcam.errors import StorageError, StorageFullError
+from fieldcam.store.captures import check_data_kind, get_camera_metadata, save_image
 from fieldcam.store.clock import Moment, now
-from fieldcam.store.connection import connect, rows, writing
-from fieldcam.store.facts import dump_facts, facts_of
+from fieldcam.store.connection import connect, fetch_rows, write_transaction
+from fieldcam.store.facts import build_sidecar, dump_sidecar
 from fieldcam.store.folder import (
     DataFolder,
     check_marker,
-    database_in,
-    known_data_folder,
+    find_database,
     open_data_folder,
+    open_existing_folder,
 )
 from fieldcam.store.identity import Identity, identify
 from fieldcam.store.journal import Clock, append
 from fieldcam.store.lock import FolderLock
 from fieldcam.store.migrations import migrate
-from fieldcam.store.objects import CALIBRATION_SUFFIX, FACTS_SUFFIX, Objects, saved_files
-from fieldcam.store.queries.blocks import block_named
+from fieldcam.store.objects import CALIBRATION_SUFFIX, SIDECAR_SUFFIX, Objects, locate_capture
+from fieldcam.store.queries.blocks import find_block
 from fieldcam.store.queries.imports import has_calibration
 from fieldcam.store.recovery.lost_rows import check_rows
 from fieldcam.store.rows.judgements import Undo
 from fieldcam.store.rows.orchard import Block, Operator, Tree
-from fieldcam.store.rows.row import Draft, Row, columns, new_id
+from fieldcam.store.rows.row import Draft, Row, new_id, to_columns
 from fieldcam.store.rows.walk import (
     Capture,
+    CapturePosition,
     Event,
     EventKind,
     ObjectFile,
     ObjectRole,
-    PicturePosition,
     Visit,
 )
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.values import DataKind, EntryId, Position, RawPair, SavedCapture
 from fieldcam.words import normalize_name
 
-_Given = ParamSpec("_Given")
+_Params = ParamSpec("_Params")
 _Result = TypeVar("_Result")
 
 
@@ -59,24 +59,24 @@ class Store:
     """A writable data folder, created by `open_store`."""
 
     def __init__(
-        self, folder: DataFolder, lock: FolderLock, space: Space, clock: Clock = now
+        self, folder: DataFolder, lock: FolderLock, space: DiskSpace, clock: Clock = now
     ) -> None:
         self.folder = folder
         self.lock = lock
         self.space = space
         self.objects = Objects(folder.path)
-        self.database_path = database_in(folder.path)
+        self.database_path = find_database(folder.path)
         self.operator: EntryId | None = None
         """The author of new rows, or None if unknown."""
         self._clock = clock
         self._local = threading.local()
         # SQLite sleeps and retries when the database is locked. Threads of one store wait on this
         # lock instead, which wakes them immediately.
-        self._turn = threading.RLock()
+        self._write_lock = threading.RLock()
         self._open: WeakSet[Database] = WeakSet()
         try:
             migrate(self.database, self.database_path)
-        except StorageFull:
+        except StorageFullError:
             # Even reading needs space, for the WAL index.
             if not space.release():
                 raise
@@ -97,7 +97,7 @@ class Store:
 
     def append(self, *entries: Row | Draft, why: str | None = None) -> tuple[EntryId, ...]:
         """Durably write rows in one transaction, releasing the reserve if the disk is full."""
-        return self.together(
+        return self.transact(
             lambda: append(
                 self.database,
                 self.identity.device,
@@ -108,19 +108,19 @@ class Store:
             )
         )
 
-    def together(
-        self, action: Callable[_Given, _Result], *args: _Given.args, **kwargs: _Given.kwargs
+    def transact(
+        self, action: Callable[_Params, _Result], *args: _Params.args, **kwargs: _Params.kwargs
     ) -> _Result:
         """Run an action in one transaction, which needs only one disk sync.
 
         If the disk is full, the reserve is released and the action runs again.
         """
 
-        def in_one() -> _Result:
-            with self._turn, writing(self.database):
+        def run() -> _Result:
+            with self._write_lock, write_transaction(self.database):
                 return action(*args, **kwargs)
 
-        return self._with_reserve(in_one)
+        return self._with_reserve(run)
 
     def undo(self, entry: EntryId, why: str | None = None) -> EntryId:
         """Revoke a decision, mark, correction, skip or note."""
@@ -145,9 +145,9 @@ class Store:
         `calibration` is a name from `save_calibration` if the pair has its own calibration.
         `followed_by` is called under the write lock and returns rows to append after the capture.
         """
-        refuse_other_kind(self.folder, raw.simulated)
+        check_data_kind(self.folder, raw.simulated)
         self.space.check()
-        left, right = keep_image(self.objects, raw.left), keep_image(self.objects, raw.right)
+        left, right = save_image(self.objects, raw.left), save_image(self.objects, raw.right)
         capture = Capture(
             visit=visit,
             tag_expected=tag_expected,
@@ -158,15 +158,15 @@ class Store:
             left_bytes=left.stat().st_size,
             right_bytes=right.stat().st_size,
             calibration=calibration,
-            **camera_facts(raw),
+            **get_camera_metadata(raw),
         )
         return self.add_capture(capture, shutter, tree, position, followed_by)
 
-    def keep_calibration(self, content: bytes) -> str:
+    def save_calibration(self, content: bytes) -> str:
         """Durably save a calibration with its row, and return the object name."""
-        name = self.objects.keep(content, CALIBRATION_SUFFIX).name
-        self.together(
-            self._name_calibration, ObjectFile(name, len(content), ObjectRole.CALIBRATION)
+        name = self.objects.save(content, CALIBRATION_SUFFIX).name
+        self.transact(
+            self._register_calibration, ObjectFile(name, len(content), ObjectRole.CALIBRATION)
         )
         return name
 
@@ -179,43 +179,45 @@ class Store:
         followed_by: Callable[[], Sequence[Row]] = tuple,
     ) -> SavedCapture:
         """Write the sidecar and then the row of a capture whose images are already saved."""
-        refuse_other_kind(self.folder, capture.simulated)
+        check_data_kind(self.folder, capture.simulated)
         draft = Draft(capture, new_id())
-        facts = replace(facts_of(self.database, draft.id, capture, shutter), position=position)
-        self._with_reserve(lambda: self.objects.keep(dump_facts(facts), FACTS_SUFFIX))
+        sidecar = replace(
+            build_sidecar(self.database, draft.id, capture, shutter), position=position
+        )
+        self._with_reserve(lambda: self.objects.save(dump_sidecar(sidecar), SIDECAR_SUFFIX))
         event = Event(EventKind.SHUTTER, capture.visit, draft.id, capture.tag_expected, tree)
         shots = () if shutter is None else (Draft(event, new_id(), shutter),)
-        where = () if position is None else (PicturePosition.of(draft.id, position),)
-        self.together(lambda: self.append(draft, *shots, *where, *followed_by()))
-        return saved_files(self.database_path, {"id": draft.id, **columns(capture)})
+        where = () if position is None else (CapturePosition.from_position(draft.id, position),)
+        self.transact(lambda: self.append(draft, *shots, *where, *followed_by()))
+        return locate_capture(self.database_path, {"id": draft.id, **to_columns(capture)})
 
     def sign_in(self, name: str) -> EntryId:
         """Attribute subsequent rows to this operator."""
         name = normalize_name(name)
-        self.operator = self._known_or_new(Operator(name), "normalize_name(name) = ?", name)
+        self.operator = self._get_or_create(Operator(name), "normalize_name(name) = ?", name)
         return self.operator
 
-    def block(self, block: Block) -> EntryId:
+    def ensure_block(self, block: Block) -> EntryId:
         """Return the ID of the block that `find_block` matches, creating it if necessary."""
         block = replace(block, name=normalize_name(block.name))
         if not block.name:
             raise StorageError("A block needs a name.")
 
         def look_up_or_append() -> EntryId:
-            known = block_named(self.database, block.name)
+            known = find_block(self.database, block.name)
             return self.append(block)[0] if known is None else known.id
 
-        return self.together(look_up_or_append)
+        return self.transact(look_up_or_append)
 
-    def tree(self, block: EntryId, label: str) -> EntryId:
+    def ensure_tree(self, block: EntryId, label: str) -> EntryId:
         """Return the ID of the tree with this label, creating it if necessary."""
         label, where = normalize_name(label), "block = ? AND normalize_name(label) = ?"
-        return self._known_or_new(Tree(block, label), where, block, label)
+        return self._get_or_create(Tree(block, label), where, block, label)
 
-    def visit(self, block: EntryId, day: date) -> EntryId:
+    def ensure_visit(self, block: EntryId, day: date) -> EntryId:
         """Return the ID of the block's visit on this day, creating it if necessary."""
         where = "id IN (SELECT id FROM current_visit WHERE block = ? AND day = ?)"
-        return self._known_or_new(Visit(block, day), where, block, day.isoformat())
+        return self._get_or_create(Visit(block, day), where, block, day.isoformat())
 
     def close(self) -> None:
         """Close all connections. This is idempotent."""
@@ -230,7 +232,7 @@ class Store:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _known_or_new(self, row: Row, where: str, *parameters: str) -> EntryId:
+    def _get_or_create(self, row: Row, where: str, *parameters: str) -> EntryId:
         """Look up or insert a row under one lock, so that two processes create it only once."""
         sql = (
             f"SELECT id FROM {row.table} JOIN active_entry USING (id)"
@@ -238,12 +240,12 @@ class Store:
         )
 
         def look_up_or_append() -> EntryId:
-            found = rows(self.database, sql, *parameters)
+            found = fetch_rows(self.database, sql, *parameters)
             return found[0]["id"] if found else self.append(row)[0]
 
-        return self.together(look_up_or_append)
+        return self.transact(look_up_or_append)
 
-    def _name_calibration(self, row: ObjectFile) -> None:
+    def _register_calibration(self, row: ObjectFile) -> None:
         """Append a calibration's row unless another thread already did."""
         if not has_calibration(self.database, row.file):
             self.append(row)
@@ -252,7 +254,7 @@ class Store:
         inside = self.database.conn.in_transaction
         try:
             return action()
-        except StorageFull:
+        except StorageFullError:
             # An enclosing transaction cannot be resumed.
             if inside or not self.space.release():
                 raise
@@ -260,7 +262,7 @@ class Store:
 
 
 def open_store(
-    path: Path, kind: DataKind | None = None, clock: Clock = now, space: Space | None = None
+    path: Path, kind: DataKind | None = None, clock: Clock = now, space: DiskSpace | None = None
 ) -> Store:
     """Open a data folder for writing.
 
@@ -276,16 +278,16 @@ def open_store(
 
 
 def open_unchecked(
-    path: Path, kind: DataKind | None = None, clock: Clock = now, space: Space | None = None
+    path: Path, kind: DataKind | None = None, clock: Clock = now, space: DiskSpace | None = None
 ) -> Store:
     """Open a data folder like `open_store`, without checking for images that have no row."""
-    folder = known_data_folder(path) if kind is None else open_data_folder(path, kind)
+    folder = open_existing_folder(path) if kind is None else open_data_folder(path, kind)
     lock = FolderLock(path)
-    space = space or Space(path)
+    space = space or DiskSpace(path)
     try:
         store = Store(folder, lock, space, clock)
     except BaseException:
         lock.close()
         raise
-    space.set_aside()
+    space.ensure_reserve()
     return store

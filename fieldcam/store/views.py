@@ -8,26 +8,26 @@ from functools import cache
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import rows, writing
+from fieldcam.store.connection import fetch_rows, write_transaction
 from fieldcam.store.rows.judgements import Decision, TagCorrection
 from fieldcam.store.rows.kinds import KINDS
-from fieldcam.store.rows.orchard import BlockFacts
+from fieldcam.store.rows.orchard import BlockDetails
 from fieldcam.store.rows.row import Row
-from fieldcam.store.rows.walk import Reading
+from fieldcam.store.rows.walk import ResultRow
 
-_LAST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
+_LATEST_FIRST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
 """Selects the highest logical time, then the later wall-clock time, then the ID."""
 
 
-def last_word(kind: type[Row], about: str) -> str:
+def select_latest(kind: type[Row], condition: str) -> str:
     """Return SQL for the ID of the latest active row that meets a condition on `other`."""
     return (
         f"SELECT other.id FROM {kind.table} AS other JOIN active_entry AS item ON item.id ="
-        f" other.id WHERE ({about}) {_LAST}"
+        f" other.id WHERE ({condition}) {_LATEST_FIRST}"
     )
 
 
-def _now(kind: type[Row]) -> str:
+def _select_current(kind: type[Row]) -> str:
     if not kind.key:
         return (
             f"SELECT own.*, active_entry.logical_time FROM {kind.table} AS own"
@@ -35,15 +35,15 @@ def _now(kind: type[Row]) -> str:
         )
     return (
         f"SELECT own.*, entry.logical_time FROM {kind.table} AS own JOIN entry ON entry.id = own.id"
-        f" WHERE own.id = ({last_word(kind, kind.key)})"
+        f" WHERE own.id = ({select_latest(kind, kind.key)})"
     )
 
 
-_STANDING = f"""
+_ACTIVE = f"""
 SELECT * FROM entry
 WHERE coalesce((
     SELECT undo.undone FROM undo JOIN entry AS item ON item.id = undo.id
-    WHERE undo.target = entry.id {_LAST}
+    WHERE undo.target = entry.id {_LATEST_FIRST}
 ), 0) = 0
 """
 """The rows that are not revoked."""
@@ -57,7 +57,7 @@ SELECT
     coalesce(facts.season, block.season) AS season
 FROM block
 LEFT JOIN block_correction AS facts
-    ON facts.id = ({last_word(BlockFacts, "other.block = block.id")})
+    ON facts.id = ({select_latest(BlockDetails, "other.block = block.id")})
 """
 
 _VISIT = """
@@ -80,10 +80,10 @@ SELECT
     ) AS tag_id
 FROM capture
 JOIN entry ON entry.id = capture.id
-LEFT JOIN result ON result.id = ({last_word(Reading, "other.capture = capture.id")})
-LEFT JOIN decision ON decision.id = ({last_word(Decision, "other.capture = capture.id")})
+LEFT JOIN result ON result.id = ({select_latest(ResultRow, "other.capture = capture.id")})
+LEFT JOIN decision ON decision.id = ({select_latest(Decision, "other.capture = capture.id")})
 LEFT JOIN tag_correction
-    ON tag_correction.id = ({last_word(TagCorrection, "other.capture = capture.id")})
+    ON tag_correction.id = ({select_latest(TagCorrection, "other.capture = capture.id")})
 """
 """An accepted capture belongs to the tag that it shows, and any other to the expected tag.
 
@@ -204,11 +204,15 @@ GROUP BY block.name, block.variety, block.season, visit.day, block.id, visit.id
 
 
 @cache
-def views() -> dict[str, str]:
+def build_views() -> dict[str, str]:
     """Return the CREATE statement of each view by name."""
-    of_kinds = {f"current_{kind.table}": _now(kind) for kind in KINDS if kind.named or kind.key}
+    of_kinds = {
+        f"current_{kind.table}": _select_current(kind)
+        for kind in KINDS
+        if kind.undo_label or kind.key
+    }
     selects = {
-        "active_entry": _STANDING,
+        "active_entry": _ACTIVE,
         **of_kinds,
         "current_block": _BLOCK,
         "current_visit": _VISIT,
@@ -225,16 +229,16 @@ def views() -> dict[str, str]:
 
 def renew_views(database: Database) -> None:
     """Recreate the views that are missing or outdated."""
-    if stale_views(database):
-        with writing(database):
+    if find_stale_views(database):
+        with write_transaction(database):
             # Another process may have done it while this one waited for the lock.
-            for name in stale_views(database):
+            for name in find_stale_views(database):
                 database.execute(f"DROP VIEW IF EXISTS {name}")
-                database.execute(views()[name])
+                database.execute(build_views()[name])
 
 
-def stale_views(database: Database) -> list[str]:
+def find_stale_views(database: Database) -> list[str]:
     """Return the names of the views that are missing or outdated."""
-    found = rows(database, "SELECT name, sql FROM sqlite_schema WHERE type = 'view'")
+    found = fetch_rows(database, "SELECT name, sql FROM sqlite_schema WHERE type = 'view'")
     known = {row["name"]: row["sql"] for row in found}
-    return [name for name, sql in views().items() if known.get(name) != sql]
+    return [name for name, sql in build_views().items() if known.get(name) != sql]

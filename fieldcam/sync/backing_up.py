@@ -6,19 +6,19 @@ from typing import NamedTuple
 
 from sqlite_utils import Database
 
-from fieldcam.errors import StorageDamaged
-from fieldcam.store.elsewhere import images_elsewhere
+from fieldcam.errors import CorruptDatabaseError
+from fieldcam.store.elsewhere import read_offloaded_images
 from fieldcam.store.folder import DataFolder
-from fieldcam.store.recovery.integrity import named_files, owners
+from fieldcam.store.recovery.integrity import get_owner_labels, get_referenced_files
 from fieldcam.sync.folder import FolderTransport
-from fieldcam.sync.names import LOG_FOLDER, object_path
-from fieldcam.sync.places import memory_of
-from fieldcam.sync.sending import send
-from fieldcam.sync.wholeness import is_whole
-from fieldcam.words import number_of
+from fieldcam.sync.names import LOG_FOLDER, get_object_path
+from fieldcam.sync.places import load_remote_state
+from fieldcam.sync.sending import push_folder
+from fieldcam.sync.wholeness import is_intact
+from fieldcam.words import format_count
 
 
-class NotCopied(NamedTuple):
+class MissingFromBackup(NamedTuple):
     """An offloaded image that the backup lacks."""
 
     belongs_to: str
@@ -38,49 +38,53 @@ def back_up(folder: DataFolder, database: Database, target: Path) -> Iterator[tu
         CorruptDatabaseError: At the end, if some files are also corrupted locally.
     """
     transport = FolderTransport(target)
-    memory_of(folder.path, str(target), transport)
+    load_remote_state(folder.path, str(target), transport)
     for path in transport.list(LOG_FOLDER):
-        if not is_whole(target / path):
-            transport.set_aside(path)
-    for _ in send(folder, database, transport, str(target)):
+        if not is_intact(target / path):
+            transport.quarantine(path)
+    for _ in push_folder(folder, database, transport, str(target)):
         pass
-    gone = _let_go(folder, target)
-    paths = [object_path(name) for name in named_files(database) if name not in gone]
+    gone = _find_unavailable(folder, target)
+    paths = [get_object_path(name) for name in get_referenced_files(database) if name not in gone]
     left = set(paths)
-    for whole, path in enumerate(transport.put(folder.path, paths), 1):
+    for verified, path in enumerate(transport.put(folder.path, paths), 1):
         left.remove(path)
-        yield whole, len(paths)
-    elsewhere = set(map(object_path, images_elsewhere(folder.path)))
-    for path in [path for path in left & elsewhere if not (folder.path / path).exists()]:
-        transport.set_aside(path)  # A device with an intact copy can then push it again.
+        yield verified, len(paths)
+    offloaded = set(map(get_object_path, read_offloaded_images(folder.path)))
+    for path in [path for path in left & offloaded if not (folder.path / path).exists()]:
+        transport.quarantine(path)  # A device with an intact copy can then push it again.
         left.remove(path)
         paths.remove(path)
     yield len(paths) - len(left), len(paths)
     if left:
-        raise StorageDamaged(
-            f"{number_of(len(left), 'file')} could not be copied.",
+        raise CorruptDatabaseError(
+            f"{format_count(len(left), 'file')} could not be copied.",
             "Run `fieldcam verify` to list the missing or changed files.",
         )
 
 
-def not_in_copy(folder: DataFolder, database: Database, target: Path) -> tuple[NotCopied, ...]:
+def find_missing_from_backup(
+    folder: DataFolder, database: Database, target: Path
+) -> tuple[MissingFromBackup, ...]:
     """Return the offloaded images that the backup does not have."""
-    gone = _let_go(folder, target)
-    rows, belong = (named_files(database), owners(database)) if gone else ({}, {})
+    gone = _find_unavailable(folder, target)
+    rows, labels = (
+        (get_referenced_files(database), get_owner_labels(database)) if gone else ({}, {})
+    )
     return tuple(
-        NotCopied(
-            belongs_to=belong.get(rows.get(name), "no photo"),
-            held_at=tuple(place for place in places if place != str(target)),
-            was_there=str(target) in places,
+        MissingFromBackup(
+            belongs_to=labels.get(rows.get(name), "no photo"),
+            held_at=tuple(place for place in remotes if place != str(target)),
+            was_there=str(target) in remotes,
         )
-        for name, places in images_elsewhere(folder.path).items()
+        for name, remotes in read_offloaded_images(folder.path).items()
         if name in gone
     )
 
 
-def _let_go(folder: DataFolder, target: Path) -> frozenset[str]:
+def _find_unavailable(folder: DataFolder, target: Path) -> frozenset[str]:
     return frozenset(
         name
-        for name in images_elsewhere(folder.path)
-        if not any((place / object_path(name)).exists() for place in (folder.path, target))
+        for name in read_offloaded_images(folder.path)
+        if not any((place / get_object_path(name)).exists() for place in (folder.path, target))
     )

@@ -12,18 +12,18 @@ from typing import Any
 import msgspec
 
 from fieldcam.store.arrivals import RowBatch
-from fieldcam.store.logged_rows import LoggedRow
+from fieldcam.store.logged_rows import LogRow
 from fieldcam.store.migrations import SCHEMA_VERSION
 from fieldcam.store.upgrade import upgrade_row
-from fieldcam.sync.names import LogName, is_object
+from fieldcam.sync.names import LogName, is_object_name
 from fieldcam.values import DataKind, EntryId
 
-FORM = 1
-DAMAGED = "it is corrupted: its checksum does not match"
+LOG_FORMAT = 1
+CORRUPT_LOG = "it is corrupted: its checksum does not match"
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 
 
-class RowsRefused(ValueError):
+class InvalidLogError(ValueError):
     """A log file is rejected. The message gives the reason."""
 
 
@@ -45,59 +45,59 @@ class LogFile:
     content: bytes
     objects: tuple[str, ...]
     """The distinct object files that its rows reference."""
-    pictures: int
+    captures: int
     """The number of captures in it."""
 
 
-def dump_log(device: EntryId, data: DataKind, rows: Sequence[LoggedRow]) -> LogFile:
+def dump_log(device: EntryId, data: DataKind, rows: Sequence[LogRow]) -> LogFile:
     """Serialize consecutive rows of one device."""
     encoder = msgspec.json.Encoder()
-    header = LogHeader(FORM, SCHEMA_VERSION, data, device)
+    header = LogHeader(LOG_FORMAT, SCHEMA_VERSION, data, device)
     content = b"".join(encoder.encode(line) + b"\n" for line in (header, *rows))
     name = LogName(device, rows[0].seq, rows[-1].seq, sha256(content).hexdigest())
     objects = tuple(dict.fromkeys(name for row in rows for name in row.objects))
     return LogFile(name, content, objects, sum(row.kind == "capture" for row in rows))
 
 
-def header_of(content: bytes) -> LogHeader:
+def parse_header(content: bytes) -> LogHeader:
     """Parse a log's header, raising InvalidLogError if it is invalid or too new."""
     try:
         header = msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
     except _UNREADABLE as error:
-        raise RowsRefused("it is not a log file") from error
-    if header.form > FORM or header.schema > SCHEMA_VERSION:
-        raise RowsRefused("it was written by a newer fieldcam; update fieldcam on this machine")
+        raise InvalidLogError("it is not a log file") from error
+    if header.form > LOG_FORMAT or header.schema > SCHEMA_VERSION:
+        raise InvalidLogError("it was written by a newer fieldcam; update fieldcam on this machine")
     return header
 
 
 def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
     """Parse a log, raising InvalidLogError unless it matches its name and the data kind."""
     if sha256(content).hexdigest() != name.sha256:
-        raise RowsRefused(DAMAGED)
-    header = header_of(content)
+        raise InvalidLogError(CORRUPT_LOG)
+    header = parse_header(content)
     if header.data is not data:
-        raise RowsRefused(
+        raise InvalidLogError(
             f"it contains {header.data} photos, which cannot be mixed with {data} ones"
         )
     try:
         rows = _decode_rows(content.partition(b"\n")[2], header.schema)
     except _UNREADABLE as error:
-        raise RowsRefused("it contains invalid records") from error
-    if header.device != name.device or not _are_counted(name, rows):
-        raise RowsRefused("its records do not match its file name")
-    if not all(is_object(each) for row in rows for each in row.objects):
-        raise RowsRefused("it references invalid file names")
+        raise InvalidLogError("it contains invalid records") from error
+    if header.device != name.device or not _has_expected_seqs(name, rows):
+        raise InvalidLogError("its records do not match its file name")
+    if not all(is_object_name(each) for row in rows for each in row.objects):
+        raise InvalidLogError("it references invalid file names")
     return RowBatch(name.path, name.device, rows)
 
 
-def _decode_rows(lines: bytes, schema: int) -> tuple[LoggedRow, ...]:
+def _decode_rows(lines: bytes, schema: int) -> tuple[LogRow, ...]:
     if schema == SCHEMA_VERSION:
-        return tuple(msgspec.json.Decoder(LoggedRow).decode_lines(lines))
+        return tuple(msgspec.json.Decoder(LogRow).decode_lines(lines))
     old_rows = msgspec.json.Decoder(dict[str, Any]).decode_lines(lines)
-    return tuple(msgspec.convert(upgrade_row(row), LoggedRow) for row in old_rows)
+    return tuple(msgspec.convert(upgrade_row(row), LogRow) for row in old_rows)
 
 
-def _are_counted(name: LogName, rows: Sequence[LoggedRow]) -> bool:
+def _has_expected_seqs(name: LogName, rows: Sequence[LogRow]) -> bool:
     """Return whether the rows have exactly the sequence numbers in the log's name."""
     return len(rows) == name.last - name.first + 1 and all(
         row.seq == seq for seq, row in enumerate(rows, name.first)

@@ -10,12 +10,12 @@ from pathlib import Path
 import msgspec
 
 from fieldcam.disk.durable import write_durably
-from fieldcam.store.sent_rows import MEMORY_FOLDER
-from fieldcam.sync.names import RowNumbers
+from fieldcam.store.sent_rows import SYNC_STATE_FOLDER
+from fieldcam.sync.names import SeqRanges
 from fieldcam.sync.receipts import Receipt
 
 
-class TargetMemory(msgspec.Struct, frozen=True):
+class RemoteState(msgspec.Struct, frozen=True):
     """The saved state of one remote. Losing it only makes the next sync slower."""
 
     target: str
@@ -35,70 +35,72 @@ class TargetMemory(msgspec.Struct, frozen=True):
     """The receipts of all offices on the remote, by path."""
 
     @property
-    def rows(self) -> RowNumbers:
+    def rows(self) -> SeqRanges:
         """The sequence numbers of all rows on the remote."""
-        return RowNumbers.of(self.sent)
+        return SeqRanges.from_logs(self.sent)
 
     @property
     def refused(self) -> frozenset[str]:
         """The device and reason of each log that an office rejected and none ingested."""
         taken = frozenset().union(*(receipt.taken for receipt in self.receipts.values()))
         return frozenset(
-            f"device {Path(about).name[:8]}: {why}"
-            for about, receipt in self.receipts.items()
-            for path, why in receipt.refused.items()
+            f"device {Path(receipt_path).name[:8]}: {reason}"
+            for receipt_path, receipt in self.receipts.items()
+            for path, reason in receipt.refused.items()
             if path not in taken
         )
 
 
-def recall(data: Path, target: str, place: str) -> TargetMemory:
+def load_state(data: Path, target: str, remote_id: str) -> RemoteState:
     """Load a remote's state. `remote_id` is empty unless the remote is a folder."""
-    return _read(_file(data, target, place)) or TargetMemory(target, place)
+    return _read_state(_get_state_path(data, target, remote_id)) or RemoteState(target, remote_id)
 
 
-def recall_all(data: Path) -> tuple[TargetMemory, ...]:
+def load_all_states(data: Path) -> tuple[RemoteState, ...]:
     """Load the states of all remotes, most recently reached first."""
-    found = [memory for path in (data / MEMORY_FOLDER).glob("*.json") if (memory := _read(path))]
-    return tuple(sorted(found, key=_reached, reverse=True))
+    found = [
+        state for path in (data / SYNC_STATE_FOLDER).glob("*.json") if (state := _read_state(path))
+    ]
+    return tuple(sorted(found, key=_get_reached_timestamp, reverse=True))
 
 
-def known_targets(data: Path) -> tuple[str, ...]:
+def list_remotes(data: Path) -> tuple[str, ...]:
     """Return the distinct remote addresses, most recently reached first."""
-    return tuple(dict.fromkeys(memory.target for memory in recall_all(data)))
+    return tuple(dict.fromkeys(state.target for state in load_all_states(data)))
 
 
-def is_known(data: Path, target: str, place: str) -> bool:
+def is_known(data: Path, target: str, remote_id: str) -> bool:
     """Return whether a remote has a saved state."""
-    return _file(data, target, place).exists()
+    return _get_state_path(data, target, remote_id).exists()
 
 
-def forget(data: Path, target: str) -> None:
+def forget_remote(data: Path, target: str) -> None:
     """Delete a remote's saved state. The files on the remote are kept."""
-    for memory in recall_all(data):
-        if memory.target == target:
-            _file(data, target, memory.place).unlink(missing_ok=True)
+    for state in load_all_states(data):
+        if state.target == target:
+            _get_state_path(data, target, state.place).unlink(missing_ok=True)
 
 
-def remember(data: Path, memory: TargetMemory) -> None:
+def save_state(data: Path, state: RemoteState) -> None:
     """Durably save a remote's state."""
-    content = msgspec.json.encode(memory, order="deterministic")
-    write_durably(_file(data, memory.target, memory.place), content)
-    if memory.place:
+    content = msgspec.json.encode(state, order="deterministic")
+    write_durably(_get_state_path(data, state.target, state.place), content)
+    if state.place:
         # Remove the state saved before the folder had an ID.
-        _file(data, memory.target, "").unlink(missing_ok=True)
+        _get_state_path(data, state.target, "").unlink(missing_ok=True)
 
 
-def _file(data: Path, target: str, place: str) -> Path:
-    name = sha256(f"{target}\n{place}".encode() if place else target.encode()).hexdigest()
-    return data / MEMORY_FOLDER / f"{name[:16]}.json"
+def _get_state_path(data: Path, target: str, remote_id: str) -> Path:
+    name = sha256(f"{target}\n{remote_id}".encode() if remote_id else target.encode()).hexdigest()
+    return data / SYNC_STATE_FOLDER / f"{name[:16]}.json"
 
 
-def _read(path: Path) -> TargetMemory | None:
+def _read_state(path: Path) -> RemoteState | None:
     try:
-        return msgspec.json.decode(path.read_bytes(), type=TargetMemory)
+        return msgspec.json.decode(path.read_bytes(), type=RemoteState)
     except (OSError, msgspec.DecodeError, UnicodeDecodeError):
         return None
 
 
-def _reached(memory: TargetMemory) -> float:
-    return 0.0 if memory.reached_at is None else memory.reached_at.timestamp()
+def _get_reached_timestamp(state: RemoteState) -> float:
+    return 0.0 if state.reached_at is None else state.reached_at.timestamp()

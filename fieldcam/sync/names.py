@@ -17,7 +17,7 @@ from fieldcam.values import EntryId
 LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER = "log", "objects", "receipts"
 REFUSED_FOLDER = "refused"
 """The quarantine folder for corrupted files."""
-PLACE_FILE = "fieldcam-place"
+REMOTE_ID_NAME = "fieldcam-place"
 """The file with the ID that distinguishes this folder from another at the same path."""
 _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _LOG = re.compile(
@@ -71,30 +71,30 @@ class ReceiptName:
         return None if found is None else cls(found[1], found[2])
 
 
-def is_object(name: str) -> bool:
+def is_object_name(name: str) -> bool:
     """Return whether this is a valid object name."""
     return _OBJECT.fullmatch(name) is not None
 
 
-def object_path(name: str) -> str:
+def get_object_path(name: str) -> str:
     """Return an object's relative path on a remote or in a data folder."""
     return f"{OBJECT_FOLDER}/{name[:2]}/{name}"
 
 
-def content_of(path: str) -> str:
+def get_hash_from_name(path: str) -> str:
     """Return the SHA-256 in the name of a log or object."""
     return path.rpartition("/")[2].partition(".")[0].rpartition("-")[2]
 
 
 @dataclass(frozen=True, slots=True)
-class RowNumbers:
+class SeqRanges:
     """A set of sequence numbers per device."""
 
     ranges: Mapping[EntryId, tuple[tuple[int, int], ...]]
     """Sorted, disjoint (first, last) ranges."""
 
     @classmethod
-    def of(cls, paths: Iterable[str]) -> Self:
+    def from_logs(cls, paths: Iterable[str]) -> Self:
         """Return the sequence numbers that these logs contain."""
         found: dict[EntryId, list[tuple[int, int]]] = {}
         for log in sorted(log for path in paths if (log := LogName.parse(path))):
@@ -110,15 +110,15 @@ class RowNumbers:
         """Return whether a (device, sequence number) pair is in the set."""
         device, seq = row
         ranges = self.ranges.get(device, ())
-        place = bisect_right(ranges, seq, key=lambda each: each[0])
-        return place > 0 and seq <= ranges[place - 1][1]
+        index = bisect_right(ranges, seq, key=lambda each: each[0])
+        return index > 0 and seq <= ranges[index - 1][1]
 
-    def gaps(self, device: EntryId) -> tuple[tuple[int, int], ...]:
+    def find_gaps(self, device: EntryId) -> tuple[tuple[int, int], ...]:
         """Return a device's missing ranges below its highest number."""
         ranges = self.ranges.get(device, ())
         return tuple((one[1] + 1, other[0] - 1) for one, other in pairwise(ranges))
 
-    def last(self, device: EntryId) -> int:
+    def get_last(self, device: EntryId) -> int:
         """Return a device's highest number, or 0 if it has none."""
         ranges = self.ranges.get(device, ())
         return ranges[-1][1] if ranges else 0

@@ -17,17 +17,17 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fieldcam.disk.durable import write_durably
-from fieldcam.errors import ExtraMissing, RemoteError, RemoteUnreachable
-from fieldcam.sync.at_once import placed
-from fieldcam.sync.names import REFUSED_FOLDER, content_of
+from fieldcam.errors import MissingExtraError, RemoteError, RemoteUnreachableError
+from fieldcam.sync.at_once import transfer_in_parallel
+from fieldcam.sync.names import REFUSED_FOLDER, get_hash_from_name
 
 if TYPE_CHECKING:
     from obstore.store import S3Store
 
 
-CONNECT, ANSWER = timedelta(seconds=15), timedelta(seconds=120)
+CONNECT_TIMEOUT, REQUEST_TIMEOUT = timedelta(seconds=15), timedelta(seconds=120)
 """The connection and request timeouts."""
-_NO_KEYS = ("169.254.", "MissingAccessKeyId", "MissingSecretAccessKey")
+_NO_CREDENTIALS = ("169.254.", "MissingAccessKeyId", "MissingSecretAccessKey")
 """The first is the EC2 metadata address, where obstore looks for credentials last."""
 
 
@@ -39,16 +39,16 @@ class ObjectStoreTransport:
         try:
             from obstore.store import S3Store
         except ImportError as error:
-            raise ExtraMissing(
+            raise MissingExtraError(
                 "Syncing to an object store requires the s3 extra, which is not installed.",
                 "Install it with `pip install 'fieldcam[s3]'`.",
             ) from error
-        with _remote_errors():
+        with _translate_errors():
             self._store: S3Store = S3Store.from_url(
                 url,
                 client_options={
-                    "connect_timeout": CONNECT,
-                    "timeout": ANSWER,
+                    "connect_timeout": CONNECT_TIMEOUT,
+                    "timeout": REQUEST_TIMEOUT,
                     "allow_http": os.environ.get("AWS_ENDPOINT_URL", "").startswith("http:"),
                 },
                 retry_config={"max_retries": 3, "retry_timeout": timedelta(seconds=30)},
@@ -58,7 +58,7 @@ class ObjectStoreTransport:
         """Return the size of each file under these folders."""
         import obstore
 
-        with _remote_errors():
+        with _translate_errors():
             found = (obstore.list(self._store, prefix=each) for each in folders)
             return {
                 each["path"]: each["size"] for batch in chain.from_iterable(found) for each in batch
@@ -66,26 +66,26 @@ class ObjectStoreTransport:
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
         """Upload files, yielding each path once it is stored."""
-        with _remote_errors():
-            yield from placed(partial(self._create, root), paths)
+        with _translate_errors():
+            yield from transfer_in_parallel(partial(self._create, root), paths)
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
         """Download files, yielding each path once it has arrived."""
-        with _remote_errors():
-            yield from placed(partial(self._fetch, root), paths)
+        with _translate_errors():
+            yield from transfer_in_parallel(partial(self._fetch, root), paths)
 
     def write(self, path: str, content: bytes) -> None:
         """Write one file, replacing any existing one."""
         import obstore
 
-        with _remote_errors():
+        with _translate_errors():
             obstore.put(self._store, path, content)
 
-    def set_aside(self, path: str) -> None:
+    def quarantine(self, path: str) -> None:
         """Move a corrupted file to the `refused` folder."""
         import obstore
 
-        with _remote_errors():
+        with _translate_errors():
             obstore.rename(self._store, path, f"{REFUSED_FOLDER}/{path}")
 
     def _create(self, root: Path, path: str) -> bool:
@@ -96,7 +96,7 @@ class ObjectStoreTransport:
             content = (root / path).read_bytes()
         except OSError:
             return False
-        if sha256(content).hexdigest() != content_of(path):
+        if sha256(content).hexdigest() != get_hash_from_name(path):
             return False
         with suppress(AlreadyExistsError):
             obstore.put(self._store, path, content, mode="create", use_multipart=False)
@@ -114,7 +114,7 @@ class ObjectStoreTransport:
 
 
 @contextmanager
-def _remote_errors() -> Iterator[None]:
+def _translate_errors() -> Iterator[None]:
     """Translate obstore's errors into RemoteError."""
     from obstore.exceptions import BaseError, GenericError
 
@@ -125,12 +125,12 @@ def _remote_errors() -> Iterator[None]:
             raise RemoteError(
                 "The bucket does not exist.", "Create it, or check its name."
             ) from error
-        if any(sign in str(error) for sign in _NO_KEYS):
+        if any(sign in str(error) for sign in _NO_CREDENTIALS):
             raise RemoteError(
                 "The object store credentials are not set.",
                 "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
             ) from error
-        raise RemoteUnreachable(
+        raise RemoteUnreachableError(
             "Cannot reach the object store.", "Check the network and AWS_ENDPOINT_URL."
         ) from error
     except BaseError as error:

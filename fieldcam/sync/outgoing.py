@@ -5,30 +5,30 @@ from itertools import groupby
 
 from sqlite_utils import Database
 
-from fieldcam.store.logged_rows import LoggedRow
-from fieldcam.store.queries.devices import rows_between
+from fieldcam.store.logged_rows import LogRow
+from fieldcam.store.queries.devices import fetch_log_rows
 from fieldcam.sync.log_text import LogFile, dump_log
-from fieldcam.sync.names import RowNumbers
+from fieldcam.sync.names import SeqRanges
 from fieldcam.values import DataKind, EntryId
 
-MAX_ROWS, MAX_READINGS = 2000, 25
+MAX_ROWS, MAX_RESULTS = 2000, 25
 """A result takes about 100 KB, and an interrupted transfer resumes after the last file."""
 _NO_END = 2**62
 
 
-def logs_beside(
-    database: Database, data: DataKind, device: EntryId, sent: RowNumbers
+def iter_unsent_logs(
+    database: Database, data: DataKind, device: EntryId, sent: SeqRanges
 ) -> Iterator[LogFile]:
     """Yield log files with a device's rows that are not in `sent`, oldest first."""
-    for first, last in (*sent.gaps(device), (sent.last(device) + 1, _NO_END)):
+    for first, last in (*sent.find_gaps(device), (sent.get_last(device) + 1, _NO_END)):
         after = first - 1
-        while found := rows_between(database, device, after, last, MAX_ROWS, MAX_READINGS):
+        while found := fetch_log_rows(database, device, after, last, MAX_ROWS, MAX_RESULTS):
             after = found[-1].seq
-            for together in _without_gap(found):
-                yield dump_log(device, data, together)
+            for run in _split_at_gaps(found):
+                yield dump_log(device, data, run)
 
 
-def _without_gap(found: Sequence[LoggedRow]) -> Iterator[list[LoggedRow]]:
+def _split_at_gaps(found: Sequence[LogRow]) -> Iterator[list[LogRow]]:
     """Split rows into consecutive runs, so that no log claims rows that it lacks."""
-    for _, together in groupby(enumerate(found), key=lambda each: each[1].seq - each[0]):
-        yield [row for _, row in together]
+    for _, run in groupby(enumerate(found), key=lambda each: each[1].seq - each[0]):
+        yield [row for _, row in run]

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import msgspec
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.foreign.bounds import RECEIPT
-from fieldcam.foreign.files import read_foreign
+from fieldcam.foreign.files import read_untrusted
 
-FORM = 1
+RECEIPT_FORMAT = 1
 
 
 class Receipt(msgspec.Struct, frozen=True):
@@ -26,7 +26,7 @@ class Receipt(msgspec.Struct, frozen=True):
     """The referenced objects that are missing or arrived corrupted."""
     refused: dict[str, str] = {}
     """The reason for each rejected log, by path."""
-    form: int = FORM
+    form: int = RECEIPT_FORMAT
 
 
 def dump_receipt(receipt: Receipt) -> bytes:
@@ -37,10 +37,10 @@ def dump_receipt(receipt: Receipt) -> bytes:
 def read_receipt(path: Path) -> Receipt:
     """Read a receipt. An unreadable one confirms nothing and holds the reason in `refused`."""
     try:
-        receipt = msgspec.json.decode(read_foreign(path, RECEIPT), type=Receipt)
-    except (BadInput, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        receipt = msgspec.json.decode(read_untrusted(path, RECEIPT), type=Receipt)
+    except (InputError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return Receipt(refused={"": "the office's receipt cannot be read"})
-    if receipt.form > FORM:
+    if receipt.form > RECEIPT_FORMAT:
         newer = "the office has a newer fieldcam; update fieldcam on this machine"
         return Receipt(refused={"": newer})
     return receipt

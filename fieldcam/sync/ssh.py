@@ -11,19 +11,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryFile
 
-from fieldcam.errors import ExtraMissing, RemoteError, RemoteUnreachable, TargetFull
-from fieldcam.sync.wholeness import is_whole
+from fieldcam.errors import MissingExtraError, RemoteError, RemoteUnreachableError, TargetFullError
+from fieldcam.sync.wholeness import is_intact
 
 SSH = "ssh -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=15"
-SILENT_S = 60
+IDLE_TIMEOUT_S = 60
 """A transfer that is idle for this long has been interrupted."""
-_SETTINGS = ("--times", "--fsync", "--ignore-missing-args")
+_RSYNC_OPTIONS = ("--times", "--fsync", "--ignore-missing-args")
 """Partial files are not kept: a write-once key cannot resume them, and files are small."""
 _SOME_MISSING = 23
 """The exit status of rsync when a file or folder does not exist."""
-_LOST = (10, 12, 30, 35, 255)
+_UNREACHABLE = (10, 12, 30, 35, 255)
 """The exit statuses of rsync when the host is unreachable or disconnects."""
-_NOT_LET_IN = re.compile(r"Permission denied \([a-z]")
+_AUTH_FAILED = re.compile(r"Permission denied \([a-z]")
 _REFUSED = re.compile(r"Permission denied|rrsync error|rsync: (command )?not found")
 """Messages from a host that was reached, for which retrying does not help."""
 
@@ -39,7 +39,9 @@ class SshTransport:
         """Return the size of each file under these folders."""
         # List from the root, because naming a missing folder would be an error.
         only = (*(f"--include=/{each}/***" for each in folders), "--exclude=*")
-        lines = _rsync("--recursive", "--list-only", *only, self._there(""), missing_ok=True)
+        lines = _run_rsync(
+            "--recursive", "--list-only", *only, self._get_remote_path(""), missing_ok=True
+        )
         # Lines look like `-rw-r--r-- 1,234 2026/05/21 09:00:00 log/name`. Folders start with d.
         columns = (line.split(maxsplit=4) for line in lines if line.startswith("-"))
         files = (each for each in columns if len(each) == 5)
@@ -48,44 +50,48 @@ class SshTransport:
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
         """Upload the files that are intact locally, yielding each path."""
         # A corrupted local file must not replace an intact remote one.
-        here = [path for path in paths if is_whole(root / path)]
-        yield from _copied(here, f"{root}/", self._there(""))
+        intact = [path for path in paths if is_intact(root / path)]
+        yield from _copy_files(intact, f"{root}/", self._get_remote_path(""))
 
     def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
         """Download files, yielding the paths that arrived."""
         # rsync prints a name when its transfer starts, so wait for the end.
-        came = list(_copied(paths, self._there(""), f"{root}/"))
-        yield from (path for path in came if (root / path).is_file())
+        started = list(_copy_files(paths, self._get_remote_path(""), f"{root}/"))
+        yield from (path for path in started if (root / path).is_file())
 
-    def _there(self, path: str) -> str:
+    def _get_remote_path(self, path: str) -> str:
         host, _, folder = self.target.partition(":")
         return f"{host}:{folder.rstrip('/')}/{path}" if folder else f"{host}:{path}"
 
 
-def _copied(paths: Sequence[str], source: str, target: str) -> Iterator[str]:
+def _copy_files(paths: Sequence[str], source: str, target: str) -> Iterator[str]:
     """Copy files, yielding each path as it is copied, or at the end if it already existed."""
-    left = dict.fromkeys(paths)
-    if not left:
+    remaining = dict.fromkeys(paths)
+    if not remaining:
         return
-    for line in _rsync(*_SETTINGS, "--out-format=%n", "--files-from=-", source, target, given=left):
-        if line in left:
-            del left[line]
+    for line in _run_rsync(
+        *_RSYNC_OPTIONS, "--out-format=%n", "--files-from=-", source, target, given=remaining
+    ):
+        if line in remaining:
+            del remaining[line]
             yield line
-    yield from left
+    yield from remaining
 
 
-def _rsync(*arguments: str, given: Iterable[str] = (), missing_ok: bool = False) -> Iterator[str]:
+def _run_rsync(
+    *arguments: str, given: Iterable[str] = (), missing_ok: bool = False
+) -> Iterator[str]:
     """Run rsync and yield its output lines, raising RemoteError if it fails."""
-    command = ["rsync", f"--rsh={SSH}", f"--timeout={SILENT_S}", *arguments]
-    with TemporaryFile("w+") as names, TemporaryFile("w+") as said:
+    command = ["rsync", f"--rsh={SSH}", f"--timeout={IDLE_TIMEOUT_S}", *arguments]
+    with TemporaryFile("w+") as names, TemporaryFile("w+") as stderr:
         names.writelines(f"{name}\n" for name in given)
         names.seek(0)
         try:
             process = subprocess.Popen(
-                command, stdin=names, stdout=subprocess.PIPE, stderr=said, text=True
+                command, stdin=names, stdout=subprocess.PIPE, stderr=stderr, text=True
             )
         except FileNotFoundError as error:
-            raise ExtraMissing(
+            raise MissingExtraError(
                 "rsync is not installed.", "Install it with `sudo apt install rsync`."
             ) from error
         with process:
@@ -95,38 +101,38 @@ def _rsync(*arguments: str, given: Iterable[str] = (), missing_ok: bool = False)
             except BaseException:
                 process.terminate()
                 raise
-        said.seek(0)
+        stderr.seek(0)
         if process.returncode and not (missing_ok and process.returncode == _SOME_MISSING):
-            raise _failure(process.returncode, said.read())
+            raise _make_error(process.returncode, stderr.read())
 
 
-def _failure(status: int, said: str) -> RemoteError | TargetFull:
+def _make_error(status: int, stderr: str) -> RemoteError | TargetFullError:
     """Convert an rsync failure to an error. The first line of stderr gives the cause."""
-    lines = [line for line in said.splitlines() if line.strip()]
-    why = (
+    lines = [line for line in stderr.splitlines() if line.strip()]
+    reason = (
         lines[0].removeprefix("rsync: ").rstrip(".!")
         if lines
         else f"rsync exited with status {status}"
     )
-    if "IDENTIFICATION HAS CHANGED" in said:
+    if "IDENTIFICATION HAS CHANGED" in stderr:
         return RemoteError(
             "The host key has changed. Either the office has a new machine, or another"
             " host is impersonating it.",
             "Ask the office for the new fingerprint. `ssh-keygen -R HOST` removes the old"
             " key, and `ssh HOST` shows the new one.",
         )
-    if "Host key verification failed" in said:
+    if "Host key verification failed" in stderr:
         return RemoteError(
             "The host key is unknown.",
             "Connect once with `ssh HOST` and compare the fingerprint with the office's.",
         )
-    if _NOT_LET_IN.search(said):
+    if _AUTH_FAILED.search(stderr):
         return RemoteError(
             "The office denied access to this laptop.",
             "Send it this laptop's public key, and run `fieldcam office authorize` there.",
         )
-    if "No space left" in said:
-        return TargetFull("The remote is full.", "Free some space there.")
-    if status in _LOST and not _REFUSED.search(said):
-        return RemoteUnreachable(f"Cannot reach the remote: {why}.", "Sync again later.")
-    return RemoteError(f"The remote refused the request: {why}.", "Contact its administrator.")
+    if "No space left" in stderr:
+        return TargetFullError("The remote is full.", "Free some space there.")
+    if status in _UNREACHABLE and not _REFUSED.search(stderr):
+        return RemoteUnreachableError(f"Cannot reach the remote: {reason}.", "Sync again later.")
+    return RemoteError(f"The remote refused the request: {reason}.", "Contact its administrator.")

@@ -8,18 +8,18 @@ from typing import NamedTuple
 
 from sqlite_utils import Database
 
-from fieldcam.store.arrivals import copies_of
-from fieldcam.store.elsewhere import images_elsewhere
+from fieldcam.store.arrivals import derive_clone_ids
+from fieldcam.store.elsewhere import read_offloaded_images
 from fieldcam.store.objects import Objects
-from fieldcam.store.queries.devices import StoredPicture, stored_pictures, this_device
-from fieldcam.sync.memory import TargetMemory, recall_all
-from fieldcam.sync.names import LogName, RowNumbers
-from fieldcam.sync.places import disk_of, disk_of_office
+from fieldcam.store.queries.devices import StoredCapture, get_local_device, list_stored_captures
+from fieldcam.sync.memory import RemoteState, load_all_states
+from fieldcam.sync.names import LogName, SeqRanges
+from fieldcam.sync.places import identify_disk, identify_office_disk
 from fieldcam.values import EntryId
 
 
 @dataclass(frozen=True, slots=True)
-class TargetStanding:
+class RemoteStatus:
     """The sync status of one remote."""
 
     target: str
@@ -43,7 +43,7 @@ class TargetStanding:
 
 
 @dataclass(frozen=True, slots=True)
-class HomeStanding:
+class SyncStatus:
     """The sync status of a data folder across all remotes."""
 
     device: EntryId
@@ -55,11 +55,11 @@ class HomeStanding:
     """The number of captures that exist on no other disk."""
     absent: int
     """The number of captures whose rows were pulled but whose images no remote has."""
-    targets: tuple[TargetStanding, ...]
+    targets: tuple[RemoteStatus, ...]
     """The remotes, most recently reached first."""
 
 
-class Confirming(NamedTuple):
+class ConfirmingOffice(NamedTuple):
     """An office that has confirmed a capture."""
 
     office: str
@@ -68,92 +68,94 @@ class Confirming(NamedTuple):
     """The value from `identify_office_disk`."""
 
 
-def home_standing(database: Database, data: Path) -> HomeStanding:
+def compute_sync_status(database: Database, data: Path) -> SyncStatus:
     """Compute the sync status from the saved states, without contacting any remote."""
-    pictures, elsewhere = stored_pictures(database), images_elsewhere(data).keys()
-    own, disk = this_device(database), disk_of(data)
-    files = {path.name for path in Objects(data).names()}
-    here = {each.id for each in pictures if files.issuperset(each.files)}
+    captures, offloaded = list_stored_captures(database), read_offloaded_images(data).keys()
+    own, disk = get_local_device(database), identify_disk(data)
+    files = {path.name for path in Objects(data).iter_paths()}
+    local = {each.id for each in captures if files.issuperset(each.files)}
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
     safe: set[EntryId] = set()
     targets = []
-    for memory in recall_all(data):
-        logs = memory.sent | _as_counted_here(memory.of_copies, own)
-        there = {each.id for each in in_logs(pictures, logs, memory.lacking)}
-        offices = confirmed_by(memory, pictures, own)
+    for state in load_all_states(data):
+        logs = state.sent | _expand_clone_logs(state.of_copies, own)
+        on_remote = {each.id for each in filter_in_logs(captures, logs, state.lacking)}
+        offices = find_confirmations(state, captures, own)
         known = offices.keys()
-        named |= there | known
+        named |= on_remote | known
         confirmed |= known
-        if not memory.shares_disk:
-            safe |= there
+        if not state.shares_disk:
+            safe |= on_remote
         safe |= {
             each for each, by in offices.items() if any(o.disk not in (None, disk) for o in by)
         }
-        let_go = len(memory.lacking & elsewhere)
+        offloaded_count = len(state.lacking & offloaded)
         targets.append(
-            TargetStanding(
-                target=memory.target,
-                place=memory.place,
-                reached_at=memory.reached_at,
-                shares_disk=memory.shares_disk,
-                waiting=len(here - there - known),
-                sent=len(there - known),
+            RemoteStatus(
+                target=state.target,
+                place=state.place,
+                reached_at=state.reached_at,
+                shares_disk=state.shares_disk,
+                waiting=len(local - on_remote - known),
+                sent=len(on_remote - known),
                 confirmed=len(known),
-                refused=tuple(sorted(memory.refused)),
-                lacking=len(memory.lacking) - let_go,
-                let_go=let_go,
+                refused=tuple(sorted(state.refused)),
+                lacking=len(state.lacking) - offloaded_count,
+                let_go=offloaded_count,
             )
         )
-    expected = {each.id for each in pictures if elsewhere.isdisjoint(each.files)}
-    return HomeStanding(
+    expected = {each.id for each in captures if offloaded.isdisjoint(each.files)}
+    return SyncStatus(
         device=own,
-        pictures=len(pictures),
+        pictures=len(captures),
         confirmed=len(confirmed),
-        waiting=len(here - safe),
-        absent=len(expected - here - named),
+        waiting=len(local - safe),
+        absent=len(expected - local - named),
         targets=tuple(targets),
     )
 
 
-def confirmed_by(
-    memory: TargetMemory, pictures: Iterable[StoredPicture], own: EntryId
-) -> dict[EntryId, set[Confirming]]:
+def find_confirmations(
+    state: RemoteState, captures: Iterable[StoredCapture], own: EntryId
+) -> dict[EntryId, set[ConfirmingOffice]]:
     """Return the offices that have confirmed each capture, according to their receipts.
 
     For a cloned device, a sequence number is confirmed once the office has it from every clone.
     """
     taken: dict[str, set[str]] = {}
-    for path, receipt in memory.receipts.items():
+    for path, receipt in state.receipts.items():
         taken.setdefault(path.rpartition("/")[0], set()).update(receipt.taken)
-    found: dict[EntryId, set[Confirming]] = {}
-    for path, receipt in memory.receipts.items():
-        office = Confirming(receipt.office, disk_of_office(memory.target, path, receipt))
-        of_copies = _as_counted_here(receipt.taken & memory.of_copies, own)
-        unsure = _as_counted_here(memory.of_copies - taken[path.rpartition("/")[0]], own)
-        there = in_logs(pictures, receipt.taken & memory.sent | of_copies, receipt.missing)
-        for each in there - in_logs(pictures, unsure, frozenset()):
+    found: dict[EntryId, set[ConfirmingOffice]] = {}
+    for path, receipt in state.receipts.items():
+        office = ConfirmingOffice(receipt.office, identify_office_disk(state.target, path, receipt))
+        of_copies = _expand_clone_logs(receipt.taken & state.of_copies, own)
+        unconfirmed = _expand_clone_logs(state.of_copies - taken[path.rpartition("/")[0]], own)
+        on_remote = filter_in_logs(
+            captures, receipt.taken & state.sent | of_copies, receipt.missing
+        )
+        for each in on_remote - filter_in_logs(captures, unconfirmed, frozenset()):
             found.setdefault(each.id, set()).add(office)
     return found
 
 
-def _as_counted_here(paths: Iterable[str], own: EntryId) -> frozenset[str]:
+def _expand_clone_logs(paths: Iterable[str], own: EntryId) -> frozenset[str]:
     """Expand the logs of cloned devices to all device IDs that their rows may have locally."""
     return frozenset(
         replace(log, device=device).path
         for log in filter(None, map(LogName.parse, paths))
-        for device in (log.device, *copies_of(log.device))
+        for device in (log.device, *derive_clone_ids(log.device))
         if device != own
     )
 
 
-def in_logs(
-    pictures: Iterable[StoredPicture], paths: frozenset[str], without: frozenset[str]
-) -> set[StoredPicture]:
+def filter_in_logs(
+    captures: Iterable[StoredCapture], paths: frozenset[str], without: frozenset[str]
+) -> set[StoredCapture]:
     """Return the captures that are in these logs and have no file in `without`."""
-    there = RowNumbers.of(paths)
+    on_remote = SeqRanges.from_logs(paths)
     return {
         each
-        for each in pictures
-        if (each.device, each.seq) in there and without.isdisjoint(each.files)
+        for each in captures
+        if (each.device, each.seq) in on_remote and without.isdisjoint(each.files)
     }

@@ -11,13 +11,13 @@ from pathlib import Path
 from fieldcam.disk.durable import write_durably
 from fieldcam.errors import StorageError
 from fieldcam.store.recovery.integrity import FileFault, FileProblem
-from fieldcam.store.recovery.orphans import took_in_files
-from fieldcam.store.sent_rows import MEMORY_FOLDER
+from fieldcam.store.recovery.orphans import has_pulled_files
+from fieldcam.store.sent_rows import SYNC_STATE_FOLDER
 
-_FILE = f"{MEMORY_FOLDER}/suspects.txt"
+_SUSPECTS_FILE = f"{SYNC_STATE_FOLDER}/suspects.txt"
 
 
-def note_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
+def record_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
     """Record the files that `fieldcam verify` found changed, replacing the earlier list.
 
     An office hashes files on arrival and afterward checks only their sizes, because hashing a
@@ -25,14 +25,14 @@ def note_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
     and are fetched again. Write errors are ignored, since a read-only folder issues no receipts.
     """
     changed = [each.name for each in problems if each.fault is FileFault.CHANGED]
-    if changed and took_in_files(data):
+    if changed and has_pulled_files(data):
         with suppress(StorageError):
-            write_durably(data / _FILE, "\n".join(changed).encode(errors="replace"))
+            write_durably(data / _SUSPECTS_FILE, "\n".join(changed).encode(errors="replace"))
 
 
-def suspects(data: Path) -> frozenset[str]:
+def read_suspects(data: Path) -> frozenset[str]:
     """Return the names of the suspect files. Some may have been repaired since."""
     try:
-        return frozenset((data / _FILE).read_text("utf-8", "replace").split())
+        return frozenset((data / _SUSPECTS_FILE).read_text("utf-8", "replace").split())
     except OSError:
         return frozenset()

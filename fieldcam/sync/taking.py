@@ -14,27 +14,27 @@ from tempfile import TemporaryDirectory
 
 from sqlite_utils import Database
 
-from fieldcam.disk.durable import PARTS, fsync_folder, make_folder, storage_error
-from fieldcam.errors import BadInput, StorageBusy
+from fieldcam.disk.durable import TEMP_FILE_GLOB, fsync_folder, make_folder, to_storage_error
+from fieldcam.errors import InputError, StorageBusyError
 from fieldcam.foreign.bounds import IMAGE, LOG
-from fieldcam.foreign.files import read_foreign
-from fieldcam.store.arrivals import Arrival, Arrived, RowBatch, add_rows
-from fieldcam.store.elsewhere import images_elsewhere
+from fieldcam.foreign.files import read_untrusted
+from fieldcam.store.arrivals import IngestResult, RowBatch, RowOutcome, ingest_rows
+from fieldcam.store.elsewhere import read_offloaded_images
 from fieldcam.store.lock import FolderLock
 from fieldcam.store.objects import Objects
-from fieldcam.store.queries.devices import StoredObject, stored_objects, taken_logs
-from fieldcam.store.sent_rows import ARRIVING
+from fieldcam.store.queries.devices import StoredObject, get_ingested_logs, list_stored_objects
+from fieldcam.store.sent_rows import STAGING_FOLDER
 from fieldcam.store.store import Store
-from fieldcam.sync.folder import plain_bytes
-from fieldcam.sync.log_text import RowsRefused, header_of, parse_log
-from fieldcam.sync.names import LOG_FOLDER, OBJECT_FOLDER, LogName, object_path
-from fieldcam.sync.suspects import suspects
+from fieldcam.sync.folder import get_regular_file_size
+from fieldcam.sync.log_text import InvalidLogError, parse_header, parse_log
+from fieldcam.sync.names import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
+from fieldcam.sync.suspects import read_suspects
 from fieldcam.sync.transport import Transport
 from fieldcam.values import DataKind, EntryId
 
-AT_ONCE = 20
+LOGS_PER_BATCH = 20
 """The number of logs fetched together, which takes up to 60 MB."""
-MAX_ASKED = 5
+MAX_PROBED_LOGS = 5
 """The number of logs read to detect a remote's kind of data."""
 UNNAMED = "the office does not know this device"
 NO_FILE = "it is a link or cannot be read"
@@ -43,181 +43,192 @@ TOO_LARGE = "it is too large"
 
 
 @dataclass(slots=True)
-class Taken:
+class PullResult:
     """The outcome of one pull."""
 
     new: int = 0
     """The number of new rows."""
     devices: frozenset[EntryId] = frozenset()
     """The devices that have logs on the remote."""
-    looked_into: dict[LogName, Arrived] = field(default_factory=dict)
+    ingested: dict[LogName, IngestResult] = field(default_factory=dict)
     """The final outcome of each log that was read."""
     refused: dict[LogName, str] = field(default_factory=dict)
     """The reason for each rejected log."""
-    strange: frozenset[str] = frozenset()
+    misnamed: frozenset[str] = frozenset()
     """The paths of files with invalid names."""
     files: int = 0
     """The number of images downloaded."""
-    damaged: set[str] = field(default_factory=set)
+    corrupt: set[str] = field(default_factory=set)
     """The objects that are corrupted on the remote."""
-    unanswered: str = ""
+    receipt_error: str = ""
     """The reason why an office could not write its receipts."""
 
     @property
-    def contradicting(self) -> int:
+    def conflicts(self) -> int:
         """The number of rows skipped because they conflict with existing ones."""
-        return sum(each.rows[Arrival.CONTRADICTS] for each in self.looked_into.values())
+        return sum(each.rows[RowOutcome.CONFLICT] for each in self.ingested.values())
 
     @property
-    def partly(self) -> dict[LogName, str]:
+    def partial(self) -> dict[LogName, str]:
         """A description of the skipped rows of each partly ingested log."""
-        return {log: each.left_out for log, each in self.looked_into.items() if each.left_out}
+        return {log: each.skipped for log, each in self.ingested.items() if each.skipped}
 
 
-def take(store: Store, transport: Transport, admits: Callable[[EntryId], bool]) -> Taken:
+def pull_remote(
+    store: Store, transport: Transport, admits: Callable[[EntryId], bool]
+) -> PullResult:
     """Pull everything new from the devices that `admits` accepts."""
-    found = Taken()
-    with _arriving(store) as folder:
-        _take_rows(store, transport, _new_logs(store, transport, found, admits), folder, found)
-        _take_files(store, transport, folder, found)
-    return found
+    result = PullResult()
+    with _open_staging(store) as folder:
+        _pull_rows(
+            store, transport, _list_new_logs(store, transport, result, admits), folder, result
+        )
+        _pull_objects(store, transport, folder, result)
+    return result
 
 
 @contextmanager
-def _arriving(store: Store) -> Iterator[Path]:
+def _open_staging(store: Store) -> Iterator[Path]:
     """Lock and yield the staging folder, from which an interrupted transfer resumes."""
-    folder = store.folder.path / ARRIVING
+    folder = store.folder.path / STAGING_FOLDER
     make_folder(folder)
     lock = FolderLock(folder)
     try:
-        with lock.alone() as alone:
-            if not alone:
-                raise StorageBusy(
+        with lock.try_exclusive() as acquired:
+            if not acquired:
+                raise StorageBusyError(
                     f"Another fieldcam process is pulling into {store.folder.path}.",
                     "Wait until it finishes.",
                 )
-            for cut in folder.rglob(PARTS):
-                cut.unlink()
+            for temp_file in folder.rglob(TEMP_FILE_GLOB):
+                temp_file.unlink()
             yield folder
             rmtree(folder / LOG_FOLDER, ignore_errors=True)
     finally:
         lock.close()
 
 
-def kind_of_tree(transport: Transport) -> DataKind | None:
+def detect_data_kind(transport: Transport) -> DataKind | None:
     """Return a remote's kind of data from its first readable log, or None if it has none."""
     names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
     with TemporaryDirectory() as name:
-        for path in transport.get([log.path for log in names[:MAX_ASKED]], Path(name)):
-            with suppress(RowsRefused, BadInput):
-                return header_of(read_foreign(Path(name) / path, LOG)).data
+        for path in transport.get([log.path for log in names[:MAX_PROBED_LOGS]], Path(name)):
+            with suppress(InvalidLogError, InputError):
+                return parse_header(read_untrusted(Path(name) / path, LOG)).data
     return None
 
 
-def missing_objects(database: Database, data: Path) -> tuple[StoredObject, ...]:
+def find_missing_objects(database: Database, data: Path) -> tuple[StoredObject, ...]:
     """Return the referenced files that are missing or known to be corrupted, once per row."""
-    objects, doubted = Objects(data), suspects(data)
+    objects, suspect_names = Objects(data), read_suspects(data)
 
-    def looks_whole(each: StoredObject) -> bool:
-        return each.name not in doubted and 0 < plain_bytes(objects.path(each.name)) == each.bytes
+    def has_expected_size(each: StoredObject) -> bool:
+        return (
+            each.name not in suspect_names
+            and 0 < get_regular_file_size(objects.path(each.name)) == each.bytes
+        )
 
     # The hash decides, because a row may have the wrong size for an intact file.
     return tuple(
         each
-        for each in stored_objects(database)
-        if not looks_whole(each) and not objects.is_intact(each.name)
+        for each in list_stored_objects(database)
+        if not has_expected_size(each) and not objects.is_intact(each.name)
     )
 
 
-def _new_logs(
-    store: Store, transport: Transport, found: Taken, admits: Callable[[EntryId], bool]
+def _list_new_logs(
+    store: Store, transport: Transport, result: PullResult, admits: Callable[[EntryId], bool]
 ) -> list[LogName]:
     sizes = transport.list(LOG_FOLDER)
     paths = {path: LogName.parse(path) for path in sizes}
-    found.strange = frozenset(path for path, name in paths.items() if name is None)
+    result.misnamed = frozenset(path for path, name in paths.items() if name is None)
     names = sorted(filter(None, paths.values()))
-    found.devices = frozenset(name.device for name in names)
-    found.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.most_bytes}
-    found.refused |= {name: UNNAMED for name in names if not admits(name.device)}
-    known = found.refused.keys() | set(map(LogName.parse, taken_logs(store.database)))
+    result.devices = frozenset(name.device for name in names)
+    result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
+    result.refused |= {name: UNNAMED for name in names if not admits(name.device)}
+    known = result.refused.keys() | set(map(LogName.parse, get_ingested_logs(store.database)))
     return [name for name in names if name not in known]
 
 
-def _take_rows(
-    store: Store, transport: Transport, names: Sequence[LogName], folder: Path, found: Taken
+def _pull_rows(
+    store: Store, transport: Transport, names: Sequence[LogName], folder: Path, result: PullResult
 ) -> None:
     """Ingest each log as it arrives, then retry the deferred ones while there is progress."""
     waiting = []
-    for first in range(0, len(names), AT_ONCE):
-        asked = names[first : first + AT_ONCE]
-        came = set(transport.get([name.path for name in asked], folder))
-        found.refused |= {name: NO_FILE for name in asked if name.path not in came}
-        waiting += _add(store, [name for name in asked if name.path in came], folder, found)
+    for first in range(0, len(names), LOGS_PER_BATCH):
+        asked = names[first : first + LOGS_PER_BATCH]
+        fetched = set(transport.get([name.path for name in asked], folder))
+        result.refused |= {name: NO_FILE for name in asked if name.path not in fetched}
+        waiting += _ingest_logs(
+            store, [name for name in asked if name.path in fetched], folder, result
+        )
     before = -1
-    while waiting and found.new > before:
-        before = found.new
-        waiting = _add(store, waiting, folder, found)
+    while waiting and result.new > before:
+        before = result.new
+        waiting = _ingest_logs(store, waiting, folder, result)
 
 
-def _add(store: Store, names: Iterable[LogName], folder: Path, found: Taken) -> list[LogName]:
+def _ingest_logs(
+    store: Store, names: Iterable[LogName], folder: Path, result: PullResult
+) -> list[LogName]:
     """Ingest logs, and return those that have rows with missing references."""
     waiting = []
     for name in names:
         try:
-            arrived = add_rows(store.database, _read(store, name, folder))
-        except RowsRefused as refused:
-            found.refused[name] = str(refused)
+            arrived = ingest_rows(store.database, _read_log(store, name, folder))
+        except InvalidLogError as refused:
+            result.refused[name] = str(refused)
             continue
-        found.new += arrived.rows[Arrival.NEW]
-        found.looked_into[name] = arrived
-        if arrived.rows[Arrival.AWAITED]:
+        result.new += arrived.rows[RowOutcome.NEW]
+        result.ingested[name] = arrived
+        if arrived.rows[RowOutcome.DEFERRED]:
             waiting.append(name)
         else:
             (folder / name.path).unlink()
     return waiting
 
 
-def _read(store: Store, name: LogName, folder: Path) -> RowBatch:
+def _read_log(store: Store, name: LogName, folder: Path) -> RowBatch:
     try:
-        content = read_foreign(folder / name.path, LOG)
-    except BadInput as error:
-        raise RowsRefused(TOO_LARGE) from error
+        content = read_untrusted(folder / name.path, LOG)
+    except InputError as error:
+        raise InvalidLogError(TOO_LARGE) from error
     return parse_log(name, content, store.folder.kind)
 
 
-def _take_files(store: Store, transport: Transport, folder: Path, found: Taken) -> None:
+def _pull_objects(store: Store, transport: Transport, folder: Path, result: PullResult) -> None:
     """Download objects and verify each before moving it, since stored files get confirmed."""
-    arriving, data = Objects(folder), store.folder.path
-    wanted = _whole_by_size(store, transport, found)
+    staged, data = Objects(folder), store.folder.path
+    wanted = _select_by_size(store, transport, result)
     folders = {(data / path).parent for path in wanted}
     try:
         make_folder(*folders)
         for path in transport.get(wanted, folder):
             name = path.rpartition("/")[2]
-            if arriving.is_intact(name):
+            if staged.is_intact(name):
                 (folder / path).replace(data / path)
-                found.files += 1
+                result.files += 1
             else:
                 (folder / path).unlink()
-                found.damaged.add(name)
+                result.corrupt.add(name)
         for each in folders:
             fsync_folder(each)
     except OSError as error:
-        raise storage_error(Path(error.filename2 or data), error) from error
+        raise to_storage_error(Path(error.filename2 or data), error) from error
 
 
-def _whole_by_size(store: Store, transport: Transport, found: Taken) -> list[str]:
+def _select_by_size(store: Store, transport: Transport, result: PullResult) -> list[str]:
     """Return the paths of the missing objects whose remote size matches their row.
 
     The others are corrupted or could fill the disk.
     """
-    data, said = store.folder.path, dict[str, set[int]]()
-    elsewhere = images_elsewhere(data)
-    for each in missing_objects(store.database, data):
-        if each.name not in elsewhere and each.bytes <= IMAGE.most_bytes:
-            said.setdefault(object_path(each.name), set()).add(each.bytes)
-    sizes = transport.list(OBJECT_FOLDER) if said else {}
-    there = [path for path in said if path in sizes]
-    whole = [path for path in there if sizes[path] in said[path]]
-    found.damaged |= {path.rpartition("/")[2] for path in set(there).difference(whole)}
-    return whole
+    data, expected_sizes = store.folder.path, dict[str, set[int]]()
+    offloaded = read_offloaded_images(data)
+    for each in find_missing_objects(store.database, data):
+        if each.name not in offloaded and each.bytes <= IMAGE.max_bytes:
+            expected_sizes.setdefault(get_object_path(each.name), set()).add(each.bytes)
+    sizes = transport.list(OBJECT_FOLDER) if expected_sizes else {}
+    available = [path for path in expected_sizes if path in sizes]
+    matching = [path for path in available if sizes[path] in expected_sizes[path]]
+    result.corrupt |= {path.rpartition("/")[2] for path in set(available).difference(matching)}
+    return matching

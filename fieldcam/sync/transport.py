@@ -41,6 +41,6 @@ class Inbox(Transport, Protocol):
         """Write one file, replacing any existing one."""
         ...
 
-    def set_aside(self, path: str) -> None:
+    def quarantine(self, path: str) -> None:
         """Move a corrupted file out of the way, so that it can be pushed again."""
         ...

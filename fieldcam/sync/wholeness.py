@@ -3,13 +3,15 @@
 import stat
 from pathlib import Path
 
-from fieldcam.disk.copying import digest_on_disk
-from fieldcam.sync.names import content_of
+from fieldcam.disk.copying import hash_from_disk
+from fieldcam.sync.names import get_hash_from_name
 
 
-def is_whole(path: Path) -> bool:
+def is_intact(path: Path) -> bool:
     """Return whether a path is a regular file whose content on disk matches its name."""
     try:
-        return stat.S_ISREG(path.lstat().st_mode) and digest_on_disk(path) == content_of(path.name)
+        return stat.S_ISREG(path.lstat().st_mode) and hash_from_disk(path) == get_hash_from_name(
+            path.name
+        )
     except OSError:
         return False

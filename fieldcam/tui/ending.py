@@ -20,15 +20,15 @@ from textual.drivers import linux_driver
 from textual.drivers.linux_driver import LinuxDriver
 from textual.worker import WorkerFailed
 
-from fieldcam.errors import Stopped
-from fieldcam.tui.keys_in_turn import KeysInTurn
-from fieldcam.tui.text.ascii_only import has_utf8, in_ascii
+from fieldcam.errors import SignalInterrupt
+from fieldcam.tui.keys_in_turn import OrderedKeysApp
+from fieldcam.tui.text.ascii_only import has_utf8, to_ascii
 
 Result = TypeVar("Result")
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 
 
-class Output:
+class SafeOutput:
     """A terminal output stream that ignores write errors and falls back to ASCII.
 
     If the terminal closed, Textual's writer thread would otherwise die and the app would hang.
@@ -41,7 +41,7 @@ class Output:
     def write(self, text: str) -> None:
         """Write text, converted to ASCII if the terminal lacks UTF-8."""
         with suppress(OSError):
-            self._terminal.write(text if self._has_utf8 else in_ascii(text))
+            self._terminal.write(text if self._has_utf8 else to_ascii(text))
 
     def flush(self) -> None:
         """Flush the terminal, ignoring errors."""
@@ -53,12 +53,12 @@ class Output:
         return self._terminal.fileno()
 
 
-def _forgiving(encoding: str) -> Callable[[], IncrementalDecoder]:
+def _make_lenient_decoder(encoding: str) -> Callable[[], IncrementalDecoder]:
     """Return a lenient decoder, because a key in another encoding crashes Textual's."""
     return partial(getincrementaldecoder(encoding), errors="replace")
 
 
-vars(linux_driver)["getincrementaldecoder"] = _forgiving
+vars(linux_driver)["getincrementaldecoder"] = _make_lenient_decoder
 
 
 class TerminalDriver(LinuxDriver):
@@ -67,15 +67,15 @@ class TerminalDriver(LinuxDriver):
     def start_application_mode(self) -> None:
         """Start application mode with the error-tolerant output stream."""
         assert sys.__stderr__ is not None  # The app always runs in a terminal.
-        self._file = cast(Any, Output(sys.__stderr__))
+        self._file = cast(Any, SafeOutput(sys.__stderr__))
         super().start_application_mode()  # type: ignore[no-untyped-call]
 
 
-class EndableApp(KeysInTurn[Result], Generic[Result]):
+class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     """An app that can be asked to exit at any time, even before it runs."""
 
-    _loop_of_app: asyncio.AbstractEventLoop | None = None
-    _is_to_end = False
+    _signal_loop: asyncio.AbstractEventLoop | None = None
+    _should_exit = False
 
     def __init__(self, ansi_color: bool | None = None) -> None:
         """Create the app. With `ansi_color`, the terminal's own colors are kept."""
@@ -89,20 +89,20 @@ class EndableApp(KeysInTurn[Result], Generic[Result]):
         return TerminalDriver if found is LinuxDriver else found
 
     def on_mount(self) -> None:
-        self._loop_of_app = asyncio.get_running_loop()
-        if self._is_to_end:
+        self._signal_loop = asyncio.get_running_loop()
+        if self._should_exit:
             self.exit()
 
-    def end_soon(self) -> None:
+    def request_exit(self) -> None:
         """Ask the app to exit. This is safe to call from a signal handler."""
-        self._is_to_end = True
-        if self._loop_of_app is not None:
-            self._loop_of_app.call_soon_threadsafe(self.exit)
+        self._should_exit = True
+        if self._signal_loop is not None:
+            self._signal_loop.call_soon_threadsafe(self.exit)
 
     def action_help_quit(self) -> None:
         """Ignore Ctrl+C, because Textual's notification would cover the buttons."""
 
-    def raise_defect(self) -> None:
+    def raise_if_crashed(self) -> None:
         """Raise RuntimeError with the cause if the app crashed. Call this after `run`."""
         if self.return_code:
             error = self._exception
@@ -115,22 +115,22 @@ class EndableApp(KeysInTurn[Result], Generic[Result]):
 
 
 @contextmanager
-def ended_by_signals(app: EndableApp[Any]) -> Iterator[None]:
+def exit_on_signals(app: BaseApp[Any]) -> Iterator[None]:
     """Make signals exit the app, and then raise SignalInterrupt if one arrived."""
-    heard: list[int] = []
+    received: list[int] = []
 
-    def hear(number: int, frame: FrameType | None) -> None:
-        heard.append(number)
-        app.end_soon()
+    def handle_signal(number: int, frame: FrameType | None) -> None:
+        received.append(number)
+        app.request_exit()
 
-    before = {number: signal.signal(number, hear) for number in SIGNALS}
+    before = {number: signal.signal(number, handle_signal) for number in SIGNALS}
     try:
         yield
     except OSError:
-        if signal.SIGHUP not in heard:
+        if signal.SIGHUP not in received:
             raise  # After SIGHUP, write errors are expected because the terminal is gone.
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
-    if heard:
-        raise Stopped(heard[0])
+    if received:
+        raise SignalInterrupt(received[0])

@@ -15,16 +15,16 @@ from textual.binding import Binding
 from textual.dom import DOMNode
 from textual.screen import Screen
 
-CHOOSE = (
+FRUITLET_BINDINGS = (
     Binding(
         "up", "choose(-1)", "Previous fruitlet", show=False, tooltip="Select the previous fruitlet"
     ),
     Binding("down", "choose(1)", "Next fruitlet", show=False, tooltip="Select the next fruitlet"),
 )
 """The bindings shared by all screens that list fruitlets."""
-WAYS_OUT = {"escape": "Back", "q": "Quit", "ctrl+q": "Quit", "ctrl+c": "How to quit"}
+RESERVED_KEYS = {"escape": "Back", "q": "Quit", "ctrl+q": "Quit", "ctrl+c": "How to quit"}
 """The reserved keys, with their function on every screen."""
-_NAMES = {
+_KEY_NAMES = {
     "space": "Space",
     "enter": "Enter",
     "escape": "Esc",
@@ -32,7 +32,7 @@ _NAMES = {
     "pagedown": "PgDn",
     "question_mark": "?",
 }
-_MOVED: ContextVar[Mapping[str, str]] = ContextVar("moved", default=MappingProxyType({}))
+_REMAPPED: ContextVar[Mapping[str, str]] = ContextVar("moved", default=MappingProxyType({}))
 """The running app's custom key names by default key name."""
 
 
@@ -48,7 +48,7 @@ class KeyCommand:
     """The node that owns the action."""
 
 
-def key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
+def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
     """Return the commands that have a tooltip, the screen's before the app's."""
     found: dict[tuple[str, str], KeyCommand] = {}
     for active in screen.active_bindings.values():
@@ -57,36 +57,38 @@ def key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
             continue
         about = binding.tooltip, binding.action
         if about not in found:
-            key = binding.key_display or key_name(binding.key)
+            key = binding.key_display or format_key(binding.key)
             found[about] = KeyCommand(key, binding.tooltip, binding.action, active.node)
     return tuple(found.values())
 
 
-def key_of(screen: Screen[object], action: str) -> str:
+def find_action_key(screen: Screen[object], action: str) -> str:
     """Return the name of an action's first key, or an empty string if it has none."""
     bindings = (active.binding for active in screen.active_bindings.values())
     found = (b for b in bindings if b.action.removeprefix("app.") == action)
-    return next((binding.key_display or key_name(binding.key) for binding in found), "")
+    return next((binding.key_display or format_key(binding.key) for binding in found), "")
 
 
-def key(usual: str) -> str:
+def get_key_label(default: str) -> str:
     """Return the name of the key that currently replaces a default key, for messages."""
-    return _MOVED.get().get(usual, usual)
+    return _REMAPPED.get().get(default, default)
 
 
-def move_keys(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> None:
+def set_key_labels(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> None:
     """Make `get_key_label` use the custom keys of this keymap."""
     moved = (each for each in bindings if each.id in keymap)
-    _MOVED.set({_first(each.key): _first(keymap[each.id or ""]) for each in moved})
+    _REMAPPED.set(
+        {_format_first_key(each.key): _format_first_key(keymap[each.id or ""]) for each in moved}
+    )
 
 
-def _first(keys: str) -> str:
-    return key_name(keys.split(",")[0])
+def _format_first_key(keys: str) -> str:
+    return format_key(keys.split(",")[0])
 
 
-def key_name(key: str) -> str:
+def format_key(key: str) -> str:
     """Return a key's display name in ASCII."""
     if key.startswith("ctrl+"):
         return f"Ctrl+{key[-1].upper()}"
     is_capital = len(key) == 1 or fullmatch(r"f\d+", key)
-    return _NAMES.get(key, key.upper() if is_capital else key)
+    return _KEY_NAMES.get(key, key.upper() if is_capital else key)

@@ -16,15 +16,15 @@ from enum import StrEnum
 from importlib import import_module
 from importlib.util import find_spec
 
-from fieldcam.errors import ExtraMissing
+from fieldcam.errors import MissingExtraError
 from fieldcam.tui.text.ascii_only import has_utf8
-from fieldcam.tui.themes import CONSOLE, DARK, OTHER
+from fieldcam.tui.themes import CONSOLE, DARK, OPPOSITE_THEME
 
-VARIABLE = "FIELDCAM_PICTURES"
-LIBRARY = "textual_image"
+IMAGE_STYLE_VARIABLE = "FIELDCAM_PICTURES"
+IMAGE_LIBRARY = "textual_image"
 
 
-class PictureStyle(StrEnum):
+class ImageStyle(StrEnum):
     """The way in which images are drawn."""
 
     KITTY = "kitty"
@@ -39,58 +39,64 @@ class PictureStyle(StrEnum):
     """No images."""
 
 
-PIXELS = (PictureStyle.KITTY, PictureStyle.SIXEL)
+PIXEL_STYLES = (ImageStyle.KITTY, ImageStyle.SIXEL)
 """The styles that need the `pictures` extra."""
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class Appearance:
     """The display settings for a terminal."""
 
-    pictures: PictureStyle = PictureStyle.BLOCKS
+    image_style: ImageStyle = ImageStyle.BLOCKS
     theme: str = DARK.name
-    colour: bool = True
+    color: bool = True
 
 
-def ask_terminal() -> PictureStyle:
+def detect_image_style() -> ImageStyle:
     """Query the terminal's graphics support. This reads stdin, so call it before the app runs."""
     at_a_terminal = all(stream.isatty() for stream in (sys.stdin, sys.stdout))
-    if not at_a_terminal or find_spec(LIBRARY) is None:
-        return PictureStyle.BLOCKS
+    if not at_a_terminal or find_spec(IMAGE_LIBRARY) is None:
+        return ImageStyle.BLOCKS
     from textual_image import renderable
 
-    known = {renderable.TGPImage: PictureStyle.KITTY, renderable.SixelImage: PictureStyle.SIXEL}
-    return known.get(renderable.Image, PictureStyle.BLOCKS)
+    known = {renderable.TGPImage: ImageStyle.KITTY, renderable.SixelImage: ImageStyle.SIXEL}
+    return known.get(renderable.Image, ImageStyle.BLOCKS)
 
 
-def chosen_look(environ: Mapping[str, str], ask: Callable[[], PictureStyle] = ask_terminal) -> Look:
+def choose_appearance(
+    environ: Mapping[str, str], ask: Callable[[], ImageStyle] = detect_image_style
+) -> Appearance:
     """Choose the appearance from the environment, calling `ask` if it leaves the style open."""
     terminal = environ.get("TERM", "")
     if environ.get("NO_COLOR") or terminal in ("dumb", "unknown") or terminal.startswith("vt"):
-        return Look(PictureStyle.NONE, colour=False)
-    named = environ.get(VARIABLE, "")
+        return Appearance(ImageStyle.NONE, color=False)
+    named = environ.get(IMAGE_STYLE_VARIABLE, "")
     if terminal == "linux":
-        return Look(
-            PictureStyle.NONE if named == PictureStyle.NONE else PictureStyle.CELLS, CONSOLE.name
+        return Appearance(
+            ImageStyle.NONE if named == ImageStyle.NONE else ImageStyle.CELLS, CONSOLE.name
         )
-    pictures = PictureStyle(named) if named in tuple(PictureStyle) else ask()
-    if pictures is PictureStyle.BLOCKS and not has_utf8(environ):
-        pictures = PictureStyle.CELLS
-    if pictures in PIXELS:
-        _load()
-    return Look(pictures)
+    style = ImageStyle(named) if named in tuple(ImageStyle) else ask()
+    if style is ImageStyle.BLOCKS and not has_utf8(environ):
+        style = ImageStyle.CELLS
+    if style in PIXEL_STYLES:
+        _load_image_library()
+    return Appearance(style)
 
 
-def in_theme(look: Look, theme: str | None) -> Look:
+def apply_theme(appearance: Appearance, theme: str | None) -> Appearance:
     """Apply the saved theme if it is this terminal's alternative theme."""
-    return replace(look, theme=theme) if theme == OTHER[look.theme] else look
+    return (
+        replace(appearance, theme=theme)
+        if theme == OPPOSITE_THEME[appearance.theme]
+        else appearance
+    )
 
 
-def _load() -> None:
+def _load_image_library() -> None:
     """Import the image library, which queries the cell size and so must precede the app."""
-    if find_spec(LIBRARY) is None:
-        raise ExtraMissing(
+    if find_spec(IMAGE_LIBRARY) is None:
+        raise MissingExtraError(
             "Pixel graphics require the `pictures` extra.",
-            f"Install it with `pip install 'fieldcam[pictures]'`, or unset {VARIABLE}.",
+            f"Install it with `pip install 'fieldcam[pictures]'`, or unset {IMAGE_STYLE_VARIABLE}.",
         )
-    import_module(f"{LIBRARY}.widget")
+    import_module(f"{IMAGE_LIBRARY}.widget")

@@ -8,8 +8,8 @@ that bounces, or is pressed again to go back, must not change data unnoticed.
 from textual.app import App
 from textual.binding import ActiveBinding
 
-from fieldcam.tui.keys import key_name
-from fieldcam.tui.questions.asking import AskYes
+from fieldcam.tui.keys import format_key
+from fieldcam.tui.questions.asking import ConfirmDialog
 from fieldcam.tui.screens.page import FullScreen
 
 
@@ -56,6 +56,6 @@ class NavigationGuard:
 
         question = (
             f"{binding.tooltip or binding.description}?\n"
-            f"{key_name(binding.key)} opened this screen, but here it changes data."
+            f"{format_key(binding.key)} opened this screen, but here it changes data."
         )
-        self._app.push_screen(AskYes(question), run_if_confirmed)
+        self._app.push_screen(ConfirmDialog(question), run_if_confirmed)

@@ -4,16 +4,16 @@ from collections import deque
 from collections.abc import Callable, Iterable
 
 from fieldcam.models import Models
-from fieldcam.session.aim.automatic import Automatic
-from fieldcam.tui.ending import EndableApp
-from fieldcam.tui.keys import key_commands
-from fieldcam.tui.looks import Look
+from fieldcam.session.aim.automatic import AutoCapture
+from fieldcam.tui.ending import BaseApp
+from fieldcam.tui.keys import list_key_commands
+from fieldcam.tui.looks import Appearance
 from fieldcam.tui.navigation_guard import NavigationGuard
 from fieldcam.tui.screens.aim_screen import AimScreen
 from fieldcam.tui.screens.block_screen import BlockScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.device_screen import DeviceScreen
-from fieldcam.tui.screens.growth_screen import GrowthScreen, KnownBlocks
+from fieldcam.tui.screens.growth_screen import ClusterCache, GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.log_screen import LogScreen
 from fieldcam.tui.screens.page import FullScreen, Page
@@ -27,18 +27,18 @@ from fieldcam.values.state import WalkState
 LOG_LINES = 500
 
 
-class OpeningApp(EndableApp[None]):
+class NavigationApp(BaseApp[None]):
     """The base of the app, which opens screens over a walk that its subclass manages."""
 
-    def __init__(self, look: Look, models: Models | None, lines: Iterable[str]) -> None:
+    def __init__(self, appearance: Appearance, models: Models | None, lines: Iterable[str]) -> None:
         # Without color, keep the terminal's own colors. Bold and reverse video still work.
-        super().__init__(ansi_color=None if look.colour else True)
-        self._look, self._models = look, models
+        super().__init__(ansi_color=None if appearance.color else True)
+        self._appearance, self._models = appearance, models
         self.walk: Walk | None = None
         self.state: WalkState | None = None
-        self.automatic = Automatic()
+        self.automatic = AutoCapture()
         self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
-        self._known: KnownBlocks = {}
+        self._cluster_cache: ClusterCache = {}
         """The clusters that the Growth screen has tracked so far."""
         self.navigation_guard = NavigationGuard(self)
 
@@ -63,7 +63,7 @@ class OpeningApp(EndableApp[None]):
     def action_two_days(self) -> None:
         """Open the Two days screen."""
         over_walk = isinstance(self.screen, WalkScreen)
-        match = self.screen.asked_match if isinstance(self.screen, GrowthScreen) else None
+        match = self.screen.selected_match if isinstance(self.screen, GrowthScreen) else None
         self.open_page(lambda walk, state: TwoDaysScreen(walk, state, over_walk, match))
 
     def action_block(self) -> None:
@@ -73,7 +73,7 @@ class OpeningApp(EndableApp[None]):
     def action_growth(self) -> None:
         """Open the Growth screen."""
         match = self.screen.match if isinstance(self.screen, TwoDaysScreen) else None
-        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._known, match))
+        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._cluster_cache, match))
 
     def action_device(self) -> None:
         """Open the Device screen."""
@@ -87,7 +87,7 @@ class OpeningApp(EndableApp[None]):
         """Show the purpose and keys of the current screen."""
         screen = self.screen
         about = screen.about if isinstance(screen, FullScreen) else ""
-        self.push_screen(HelpScreen(about, key_commands(screen)))
+        self.push_screen(HelpScreen(about, list_key_commands(screen)))
 
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
         """Open a page over the Walk or Aim screen, unless a dialog is open."""
@@ -95,8 +95,8 @@ class OpeningApp(EndableApp[None]):
             self.back_to_walk()
         if self.walk is None or not isinstance(self.screen, Page):
             return
-        page = self.dressed(make(self.walk, self.state))
-        page.looks_at = self.screen.looks_at
+        page = self.configure_page(make(self.walk, self.state))
+        page.selected_tag = self.screen.selected_tag
         if isinstance(self.screen, WalkScreen | AimScreen):
             self.push_screen(page)
         else:
@@ -107,20 +107,20 @@ class OpeningApp(EndableApp[None]):
         while self.walk is not None and not isinstance(self.screen, WalkScreen):
             self.pop_screen()
         if self.walk is not None:
-            self.walk.do(Refresh())
+            self.walk.submit(Refresh())
 
     def leave_aim(self) -> None:
         """Close the Aim screen, because the Walk screen shows the new capture."""
         if isinstance(self.screen, AimScreen):
             self.pop_screen()
 
-    def dressed(self, page: Page) -> Page:
+    def configure_page(self, page: Page) -> Page:
         """Apply this terminal's image style to a page and return the page."""
-        page.pictures = self._look.pictures
+        page.image_style = self._appearance.image_style
         return page
 
     @property
-    def frames(self) -> list[FullScreen]:
+    def mounted_screens(self) -> list[FullScreen]:
         """The open screens that have widgets. A screen opened during shutdown has none."""
         found = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
         return [frame for frame in found if frame.is_mounted and frame.children]

@@ -12,17 +12,17 @@ from pathlib import Path
 from textual.binding import Binding, BindingType
 from textual.keys import KEY_ALIASES, Keys, key_to_character
 
-from fieldcam.errors import BadInput
-from fieldcam.tui.keys import WAYS_OUT, key_name
-from fieldcam.user_folders import UserFolder, user_folder
-from fieldcam.words import number_of
+from fieldcam.errors import InputError
+from fieldcam.tui.keys import RESERVED_KEYS, format_key
+from fieldcam.user_folders import UserFolder, get_user_folder
+from fieldcam.words import format_count
 
-Screens = Sequence[Sequence[Binding]]
+BindingGroups = Sequence[Sequence[Binding]]
 """The bindings that are active together on each screen."""
-_KNOWN = frozenset(key.value for key in Keys)
-MAX_TOLD = 5
+_KNOWN_KEYS = frozenset(key.value for key in Keys)
+MAX_PROBLEMS = 5
 """The limit on reported problems, since an unrelated file has one on every line."""
-_SPELLED = {
+_ALIASES = {
     **{alias: key for key, aliases in KEY_ALIASES.items() for alias in aliases},
     **{"esc": "escape", "pgup": "pageup", "pgdn": "pagedown", "return": "enter"},
 }
@@ -30,7 +30,7 @@ _SPELLED = {
 
 
 @dataclass(frozen=True, slots=True)
-class OwnKeys:
+class CustomKeys:
     """The valid part of `keys.toml`."""
 
     keymap: Mapping[str, str] = field(default_factory=dict)
@@ -39,105 +39,105 @@ class OwnKeys:
     """Messages about ignored lines, whose commands keep their default keys."""
 
 
-def movable(*bindings: Binding) -> list[BindingType]:
+def make_configurable(*bindings: Binding) -> list[BindingType]:
     """Make bindings configurable by giving each an ID derived from its footer label."""
-    return [replace(each, id=_named(each.description)) for each in bindings]
+    return [replace(each, id=_to_command_id(each.description)) for each in bindings]
 
 
-def own_keys(screens: Screens) -> OwnKeys:
+def load_custom_keys(screens: BindingGroups) -> CustomKeys:
     """Load the current user's custom keys."""
-    folder = user_folder(UserFolder.CONFIG)
-    return OwnKeys() if folder is None else read_keys(folder / "fieldcam" / "keys.toml", screens)
+    folder = get_user_folder(UserFolder.CONFIG)
+    return CustomKeys() if folder is None else read_keys(folder / "fieldcam" / "keys.toml", screens)
 
 
-def read_keys(path: Path, screens: Screens) -> OwnKeys:
+def read_keys(path: Path, screens: BindingGroups) -> CustomKeys:
     """Read custom keys, skipping invalid lines. A missing file gives no custom keys."""
     try:
         lines = path.read_text(encoding="utf-8-sig").splitlines()
     except FileNotFoundError:
-        return OwnKeys()
+        return CustomKeys()
     except (OSError, UnicodeDecodeError):
-        return OwnKeys(problems=(f"Cannot read {path} as text. The default keys are used.",))
+        return CustomKeys(problems=(f"Cannot read {path} as text. The default keys are used.",))
     wanted: dict[str, tuple[str, ...]] = {}
     problems = []
     for number, line in enumerate(lines, start=1):
         try:
-            for name, value in _statement(line, number).items():
-                if (command := _command(name, screens)) in wanted:
-                    raise BadInput(f"{name} already has a key, so line {number} is ignored.")
-                wanted[command] = tuple(_keys(name, value))
-        except BadInput as error:
+            for name, value in _parse_line(line, number).items():
+                if (command := _resolve_command(name, screens)) in wanted:
+                    raise InputError(f"{name} already has a key, so line {number} is ignored.")
+                wanted[command] = tuple(_parse_keys(name, value))
+        except InputError as error:
             problems.append(f"{path.name}: {error}")
-    while (taken := next(_taken_twice(wanted, screens), None)) is not None:
+    while (taken := next(_iter_conflicts(wanted, screens), None)) is not None:
         name, key, other = taken
         del wanted[name]
-        told = f"{name} keeps its default key because {key_name(key)} is used for {other}"
-        problems.append(f"{path.name}: {told}.")
-    if len(problems) > MAX_TOLD:
-        more = number_of(len(problems) - MAX_TOLD, "more line")
-        problems[MAX_TOLD:] = [f"{path.name}: {more} ignored."]
-    return OwnKeys({name: ",".join(keys) for name, keys in wanted.items()}, tuple(problems))
+        message = f"{name} keeps its default key because {format_key(key)} is used for {other}"
+        problems.append(f"{path.name}: {message}.")
+    if len(problems) > MAX_PROBLEMS:
+        more = format_count(len(problems) - MAX_PROBLEMS, "more line")
+        problems[MAX_PROBLEMS:] = [f"{path.name}: {more} ignored."]
+    return CustomKeys({name: ",".join(keys) for name, keys in wanted.items()}, tuple(problems))
 
 
-def _statement(line: str, number: int) -> dict[str, object]:
+def _parse_line(line: str, number: int) -> dict[str, object]:
     """Parse one line, which may be empty or a comment."""
     try:
         found = tomllib.loads(line)
     except tomllib.TOMLDecodeError:
         found = {line: {}}
     if any(isinstance(value, dict) for value in found.values()):
-        raise BadInput(f'Line {number} must look like accept = "f5".')
+        raise InputError(f'Line {number} must look like accept = "f5".')
     return found
 
 
-def _named(description: str) -> str:
+def _to_command_id(description: str) -> str:
     return description.lower().replace(" ", "_").replace("-", "_")
 
 
-def _command(name: str, screens: Screens) -> str:
+def _resolve_command(name: str, screens: BindingGroups) -> str:
     known = {binding.id: None for screen in screens for binding in screen if binding.id}
-    if (found := _named(name)) in known:
+    if (found := _to_command_id(name)) in known:
         return found
     near = get_close_matches(found, known, 1)
-    meant = f"Did you mean {near[0]}?" if near else f"The commands are {', '.join(known)}."
-    raise BadInput(f"There is no command {name!r}.", meant)
+    hint = f"Did you mean {near[0]}?" if near else f"The commands are {', '.join(known)}."
+    raise InputError(f"There is no command {name!r}.", hint)
 
 
-def _keys(name: str, value: object) -> Iterator[str]:
+def _parse_keys(name: str, value: object) -> Iterator[str]:
     """Yield a command's keys by their Textual names."""
-    words = value.split(",") if isinstance(value, str) else value
-    if not isinstance(words, list) or not words:
-        raise BadInput(f'{name} needs a key in quotes, such as {name} = "f5".')
-    for word in words:
-        key = word.strip().lower() if isinstance(word, str) else ""
-        key = _SPELLED.get(key, key)
-        if len(key) != 1 and key not in _KNOWN and not _names_a_sign(key):
-            raise BadInput(f"{name} keeps its default key because there is no key {word!r}.")
+    entries = value.split(",") if isinstance(value, str) else value
+    if not isinstance(entries, list) or not entries:
+        raise InputError(f'{name} needs a key in quotes, such as {name} = "f5".')
+    for entry in entries:
+        key = entry.strip().lower() if isinstance(entry, str) else ""
+        key = _ALIASES.get(key, key)
+        if len(key) != 1 and key not in _KNOWN_KEYS and not _is_symbol_name(key):
+            raise InputError(f"{name} keeps its default key because there is no key {entry!r}.")
         yield from (each.key for each in Binding.make_bindings([Binding(key, "nothing")]))
 
 
-def _names_a_sign(key: str) -> bool:
+def _is_symbol_name(key: str) -> bool:
     """Return whether a name is an ASCII symbol such as full_stop, and not any Unicode name."""
     sign = key_to_character(key)
     return sign is not None and sign.isascii() and key.isidentifier()
 
 
-def _taken_twice(
-    wanted: Mapping[str, Sequence[str]], screens: Screens
+def _iter_conflicts(
+    wanted: Mapping[str, Sequence[str]], screens: BindingGroups
 ) -> Iterator[tuple[str, str, str]]:
     """Yield each command whose key is taken, with the key and its current function.
 
     The default shutter keys stay reserved even if the shutter gets more keys.
     """
     for screen in screens:
-        does = {
+        functions = {
             key: binding.description
             for binding in screen
             if binding.id not in wanted or binding.priority
             for key in binding.key.split(",")
-        } | WAYS_OUT
+        } | RESERVED_KEYS
         here = {binding.id: binding.description for binding in screen}
         for name, keys in wanted.items():
             for key in keys if name in here else ():
-                if does.setdefault(key, here[name]) != here[name]:
-                    yield name, key, does[key]
+                if functions.setdefault(key, here[name]) != here[name]:
+                    yield name, key, functions[key]

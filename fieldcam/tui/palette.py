@@ -6,16 +6,16 @@ from functools import partial
 from textual.app import App, SystemCommand
 from textual.screen import Screen
 
-from fieldcam.tui.keys import KeyCommand, key_commands
-from fieldcam.tui.trick import Trick
+from fieldcam.tui.keys import KeyCommand, list_key_commands
+from fieldcam.tui.trick import ExtraCommand
 
-CAMERA = (
+FIRST_COMMANDS = (
     ("Route", "Trees and clusters; go to any", "route"),
     ("Aim", "Live view from the camera", "aim"),
     ("Learn a remote key", "Use your own button as the shutter", "learn_key"),
 )
 """The name, description and action of the commands listed before the camera's own."""
-OTHERS = (
+OTHER_COMMANDS = (
     ("Cluster", "Photos and sizes of all days", "cluster"),
     ("Two days", "Match fruitlets between days", "two_days"),
     ("Block", "Sizes by day, missing clusters", "block"),
@@ -29,26 +29,28 @@ OTHERS = (
 )
 
 
-def palette_commands(
+def iter_palette_commands(
     app: App[None],
     screen: Screen[object],
-    tricks: Sequence[Trick],
-    play: Callable[[Trick], None],
+    extra_commands: Sequence[ExtraCommand],
+    run_extra: Callable[[ExtraCommand], None],
 ) -> Iterator[SystemCommand]:
     """Yield the palette's commands, starting with those of the current screen."""
-    for command in key_commands(screen):
+    for command in list_key_commands(screen):
         if command.node is screen and not command.action.startswith("app."):
             yield SystemCommand(command.name, command.key, partial(_run, app, command))
-    yield from _offered(app, CAMERA)
-    for trick in tricks:
-        yield SystemCommand(trick.name, trick.does, partial(play, trick))
-    yield from _offered(app, OTHERS)
+    yield from _iter_app_commands(app, FIRST_COMMANDS)
+    for extra in extra_commands:
+        yield SystemCommand(extra.name, extra.description, partial(run_extra, extra))
+    yield from _iter_app_commands(app, OTHER_COMMANDS)
     yield SystemCommand("Quit", "Quit the walk and resume later", app.exit)
 
 
-def _offered(app: App[None], commands: Sequence[tuple[str, str, str]]) -> Iterator[SystemCommand]:
-    for name, does, action in commands:
-        yield SystemCommand(name, does, getattr(app, f"action_{action}"))
+def _iter_app_commands(
+    app: App[None], commands: Sequence[tuple[str, str, str]]
+) -> Iterator[SystemCommand]:
+    for name, description, action in commands:
+        yield SystemCommand(name, description, getattr(app, f"action_{action}"))
 
 
 def _run(app: App[None], command: KeyCommand) -> None:

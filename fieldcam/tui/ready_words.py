@@ -4,16 +4,16 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
-from fieldcam.user_folders import UserFolder, user_folder
-from fieldcam.words import number_of
+from fieldcam.user_folders import UserFolder, get_user_folder
+from fieldcam.words import format_count
 
-KEYS = "1234567890"
+PRESET_KEYS = "1234567890"
 """The key of each line."""
 MAX_CHARS = 60
 """The length that fits on one line of a small terminal."""
 
 
-class ReadyList(Enum):
+class PresetList(Enum):
     """The file name and default lines of each list."""
 
     NOTES = (
@@ -42,7 +42,7 @@ class ReadyList(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class ReadyWords:
+class Presets:
     """The presets in use."""
 
     lines: tuple[str, ...]
@@ -50,25 +50,27 @@ class ReadyWords:
     """A message about ignored lines, or empty if there are none."""
 
 
-def ready_words(which: ReadyList) -> ReadyWords:
+def load_presets(which: PresetList) -> Presets:
     """Load a list of presets. It is read each time, so edits apply immediately."""
-    name, usual = which.value
-    folder = user_folder(UserFolder.CONFIG)
-    return ReadyWords(usual) if folder is None else read_words(folder / "fieldcam" / name, usual)
+    name, defaults = which.value
+    folder = get_user_folder(UserFolder.CONFIG)
+    return (
+        Presets(defaults) if folder is None else read_presets(folder / "fieldcam" / name, defaults)
+    )
 
 
-def read_words(path: Path, usual: tuple[str, ...]) -> ReadyWords:
+def read_presets(path: Path, defaults: tuple[str, ...]) -> Presets:
     """Read one preset per line, skipping blank lines, # comments and unusable lines."""
     try:
         found = path.read_text(encoding="utf-8-sig").splitlines()
     except FileNotFoundError:
-        return ReadyWords(usual)
+        return Presets(defaults)
     except (OSError, UnicodeDecodeError):
-        return ReadyWords(usual, f"Cannot read {path}. The default list is used.")
+        return Presets(defaults, f"Cannot read {path}. The default list is used.")
     lines = tuple(" ".join(line.split()) for line in found if line.strip() and line[0] != "#")
-    used = tuple(n for n in lines if len(n) <= MAX_CHARS and n.isprintable())[: len(KEYS)]
+    used = tuple(n for n in lines if len(n) <= MAX_CHARS and n.isprintable())[: len(PRESET_KEYS)]
     if used == lines:
-        return ReadyWords(lines)
-    left_out = number_of(len(lines) - len(used), "line")
-    room = f"the limit is {len(KEYS)} lines of {MAX_CHARS} characters"
-    return ReadyWords(used, f"{path.name}: {left_out} ignored because {room}.")
+        return Presets(lines)
+    ignored = format_count(len(lines) - len(used), "line")
+    limit = f"the limit is {len(PRESET_KEYS)} lines of {MAX_CHARS} characters"
+    return Presets(used, f"{path.name}: {ignored} ignored because {limit}.")

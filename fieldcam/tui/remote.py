@@ -4,21 +4,27 @@ import os
 
 from textual.binding import Binding
 
-from fieldcam.tui.keys import WAYS_OUT
+from fieldcam.tui.keys import RESERVED_KEYS
 
-VARIABLE = "FIELDCAM_SHUTTER_KEYS"
+SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
 """Holds additional shutter keys, separated by commas, named as in `Learn a remote key`."""
-COMMON = "space,pageup,pagedown,raise_volume,lower_volume"
-SHOOT = Binding(
-    COMMON, "shoot", "Capture", show=False, priority=True, id="capture", tooltip="Take the photo"
+DEFAULT_SHUTTER_KEYS = "space,pageup,pagedown,raise_volume,lower_volume"
+SHUTTER_BINDING = Binding(
+    DEFAULT_SHUTTER_KEYS,
+    "shoot",
+    "Capture",
+    show=False,
+    priority=True,
+    id="capture",
+    tooltip="Take the photo",
 )
 
 
-def shutter_keys(*more: str) -> str:
+def join_shutter_keys(*more: str) -> str:
     """Return all shutter keys for a keymap: Space, common remote keys and custom ones.
 
     Each of `more` is a comma-separated list. Reserved keys are excluded.
     """
-    lists = COMMON, os.environ.get(VARIABLE, ""), *more
+    lists = DEFAULT_SHUTTER_KEYS, os.environ.get(SHUTTER_KEYS_VARIABLE, ""), *more
     named = (name.strip() for names in lists for name in names.split(","))
-    return ",".join(dict.fromkeys(name for name in named if name and name not in WAYS_OUT))
+    return ",".join(dict.fromkeys(name for name in named if name and name not in RESERVED_KEYS))

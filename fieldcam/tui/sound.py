@@ -17,7 +17,7 @@ PLAYERS = (
     ("paplay", "--raw", "--format=s16le", "--channels=1", f"--rate={RATE_HZ}"),
 )
 """The ALSA and PulseAudio players. PipeWire supports the latter too."""
-Later = Callable[[float, Callable[[], None]], object]
+Scheduler = Callable[[float, Callable[[], None]], object]
 
 
 class Tune(StrEnum):
@@ -39,34 +39,34 @@ _NOTES = {
 """The frequencies in Hz: rising, repeated with a rest, and falling."""
 NOTE_S = 0.12
 _RINGS = {Tune.GOOD: 1, Tune.ASK: 2, Tune.BAD: 3}
-APART_S = 0.3
+BELL_INTERVAL_S = 0.3
 """The pause between bells, because terminals merge bells in quick succession."""
 
 
 class Sound(Protocol):
     """A player of tunes that never blocks."""
 
-    def play(self, tune: Tune) -> None: ...
+    def run(self, tune: Tune) -> None: ...
 
 
 class Silence:
     """A player that makes no sound."""
 
-    def play(self, tune: Tune) -> None:
+    def run(self, tune: Tune) -> None:
         """Do nothing."""
 
 
 class Bell:
     """A player that rings the terminal bell one to three times."""
 
-    def __init__(self, ring: Callable[[], None], later: Later) -> None:
-        self._ring, self._later = ring, later
+    def __init__(self, ring: Callable[[], None], schedule: Scheduler) -> None:
+        self._ring, self._schedule = ring, schedule
 
-    def play(self, tune: Tune) -> None:
+    def run(self, tune: Tune) -> None:
         """Ring the bell as often as the tune requires."""
         self._ring()
         for time in range(1, _RINGS[tune]):
-            self._later(time * APART_S, self._ring)
+            self._schedule(time * BELL_INTERVAL_S, self._ring)
 
 
 class Player:
@@ -75,7 +75,7 @@ class Player:
     def __init__(self, command: Sequence[str]) -> None:
         self._command = tuple(command)
 
-    def play(self, tune: Tune) -> None:
+    def run(self, tune: Tune) -> None:
         """Start playing a tune."""
         # Errors are ignored because the screen shows everything too. A tune fits in the pipe
         # buffer.
@@ -86,17 +86,17 @@ class Player:
             )
             assert player.stdin is not None
             with player.stdin as samples:
-                samples.write(waves(tune))
+                samples.write(synthesize(tune))
 
 
-def waves(tune: Tune) -> bytes:
+def synthesize(tune: Tune) -> bytes:
     """Return a tune as 16-bit samples."""
     seconds = np.arange(int(RATE_HZ * NOTE_S)) / RATE_HZ
     notes = [np.sin(2 * np.pi * hertz * seconds) for hertz in _NOTES[tune]]
     return (np.concatenate(notes) * 12_000).astype("<i2").tobytes()
 
 
-def chosen_sound(name: str, ring: Callable[[], None], later: Later) -> Sound:
+def choose_sound(name: str, ring: Callable[[], None], schedule: Scheduler) -> Sound:
     """Return the sound for `bell` or `none`, or else the first available player or the bell.
 
     `schedule` calls a function after a delay in seconds.
@@ -104,4 +104,4 @@ def chosen_sound(name: str, ring: Callable[[], None], later: Later) -> Sound:
     if name == "none":
         return Silence()
     command = next((each for each in PLAYERS if shutil.which(each[0])), None)
-    return Bell(ring, later) if name == "bell" or command is None else Player(command)
+    return Bell(ring, schedule) if name == "bell" or command is None else Player(command)

@@ -69,8 +69,8 @@ CONSOLE_LIGHT = Theme(
     panel="#ffffff",
     variables={"footer-key-foreground": "#0000aa", "footer-background": "#ffffff"},
 )
-ALL = (DARK, LIGHT, CONSOLE, CONSOLE_LIGHT)
-OTHER = {
+ALL_THEMES = (DARK, LIGHT, CONSOLE, CONSOLE_LIGHT)
+OPPOSITE_THEME = {
     DARK.name: LIGHT.name,
     LIGHT.name: DARK.name,
     CONSOLE.name: CONSOLE_LIGHT.name,

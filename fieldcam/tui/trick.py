@@ -5,11 +5,11 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Trick:
+class ExtraCommand:
     """A palette command that controls a virtual camera."""
 
     name: str
-    does: str
+    description: str
     """The text shown below the name."""
-    play: Callable[[], str]
+    run: Callable[[], str]
     """Runs the command and returns a status message."""

@@ -10,11 +10,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
 
-FEEDS = 3
+PINGS_PER_PERIOD = 3
 """The number of pings per watchdog period."""
 
 
-class Word(StrEnum):
+class ServiceState(StrEnum):
     """A state message as defined by sd_notify(3)."""
 
     READY = "READY=1"
@@ -28,22 +28,22 @@ class ServiceManager:
 
     address: str = ""
     """The socket's path, or its abstract name after `@`."""
-    feed_every_s: float | None = None
+    ping_interval_s: float | None = None
     """The interval between watchdog pings, or None if there is no watchdog."""
 
-    def tell(self, word: Word) -> None:
+    def notify(self, state: ServiceState) -> None:
         """Send a notification, ignoring any error."""
         if not self.address:
             return
         address = self.address.replace("@", "\0", 1) if self.address[0] == "@" else self.address
         with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
             sender.setblocking(False)
-            sender.sendto(word.encode(), address)
+            sender.sendto(state.encode(), address)
 
 
-def service_manager(environment: Mapping[str, str]) -> ServiceManager:
+def get_service_manager(environment: Mapping[str, str]) -> ServiceManager:
     """Build the manager from the environment, ignoring WATCHDOG_PID since the UI is a child."""
     period_us = environment.get("WATCHDOG_USEC", "")
     watches = period_us.isascii() and period_us.isdigit() and int(period_us) > 0
-    every_s = int(period_us) / 1e6 / FEEDS if watches else None
+    every_s = int(period_us) / 1e6 / PINGS_PER_PERIOD if watches else None
     return ServiceManager(environment.get("NOTIFY_SOCKET", ""), every_s)

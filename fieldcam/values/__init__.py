@@ -13,7 +13,7 @@ from fieldcam.values.fruitlets import (
     Presence,
     Sighting,
     SizeSource,
-    fruit_name,
+    normalize_fruit_name,
 )
 from fieldcam.values.journal import Action, Answer, DataKind, EntryId, MarkKind, Setting
 from fieldcam.values.pictures import (
@@ -28,16 +28,16 @@ from fieldcam.values.pictures import (
     SavedCapture,
     StereoPair,
 )
-from fieldcam.values.positions import GeoPoint, GpsStatus, Position, TreePlace
+from fieldcam.values.positions import GeoPoint, GpsStatus, Position, TreeLocation
 from fieldcam.values.reading import (
     BEST_RANGE_MM,
     FARTHEST_MM,
+    FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
     NEAREST_MM,
-    READING_SCHEMA_VERSION,
+    RESULT_SCHEMA_VERSION,
     TAG_SIZE_MM,
-    UNTAGGED_FROM,
-    ClusterReading,
+    AnalysisResult,
     Expectation,
     Flag,
     Fruitlet,
@@ -51,16 +51,16 @@ from fieldcam.values.reading import (
     is_untagged,
 )
 from fieldcam.values.records import (
+    ActiveAnnotation,
     CaptureRecord,
-    CheckedPicture,
     ClusterMark,
-    FruitletSeen,
+    FruitletRef,
+    FruitletSummary,
     LastCamera,
-    MatchWord,
-    Place,
-    ReadingSummary,
-    StandingWord,
-    letter_of,
+    MatchAnnotation,
+    ResultSummary,
+    ReviewedCapture,
+    index_to_letters,
 )
 from fieldcam.values.route import (
     OPEN_STATES,

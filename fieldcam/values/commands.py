@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Protocol
 
-from fieldcam.values import Answer, EntryId, MatchWord, Place
+from fieldcam.values import Answer, EntryId, FruitletRef, MatchAnnotation
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class RestartAnalysis:
 
 
 @dataclass(frozen=True, slots=True)
-class BringHome:
+class StartSync:
     """Sync to all known remotes in the background."""
 
     target: str = ""
@@ -69,7 +69,7 @@ class CorrectTag:
 
 
 @dataclass(frozen=True, slots=True)
-class OtherTarget:
+class SwitchTarget:
     """Select the next cluster in the capture as the tagged one."""
 
 
@@ -80,32 +80,32 @@ class Strike:
     fruitlet: int
 
 
-OnShown = Accept | Retake | AnswerQuestion | CorrectTag | OtherTarget | Strike
+CaptureCommand = Accept | Retake | AnswerQuestion | CorrectTag | SwitchTarget | Strike
 """Commands that apply to the displayed capture."""
 
 
 @dataclass(frozen=True, slots=True)
-class AcceptPicture:
+class AcceptCapture:
     """Accept a capture from any visit, wherever the operator currently is."""
 
     capture: EntryId
 
 
 @dataclass(frozen=True, slots=True)
-class TellMissing:
+class ExplainMissing:
     """Record why a fruitlet is missing from a capture of any visit.
 
     The capture is accepted once its last missing fruitlet is explained.
     """
 
     capture: EntryId
-    place: Place | None
+    place: FruitletRef | None
     """The fruitlet in an earlier result, or None if it has no depth there."""
     answer: Answer
 
 
 @dataclass(frozen=True, slots=True)
-class CrownKing:
+class MarkKing:
     """Mark a fruitlet in any capture as the king fruit, replacing an earlier choice."""
 
     capture: EntryId
@@ -137,7 +137,7 @@ class NameFruit:
 class MatchFruit:
     """Match a fruitlet in one capture to a fruitlet in another."""
 
-    word: MatchWord
+    annotation: MatchAnnotation
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,7 +151,7 @@ class WriteNote:
 class SkipCluster:
     """Skip this cluster on this visit."""
 
-    why: str = ""
+    reason: str = ""
     """The reason, or empty if none was given."""
 
 
@@ -193,11 +193,11 @@ class UndoFruit:
     tag_id: int
 
 
-Writing = (
-    OnShown
-    | AcceptPicture
-    | TellMissing
-    | CrownKing
+WriteCommand = (
+    CaptureCommand
+    | AcceptCapture
+    | ExplainMissing
+    | MarkKing
     | AddByHand
     | NameFruit
     | MatchFruit
@@ -218,15 +218,15 @@ Command = (
     | SecondView
     | Refresh
     | RestartAnalysis
-    | BringHome
-    | Writing
+    | StartSync
+    | WriteCommand
 )
 
 
 class Walk(Protocol):
     """The command interface of a walk, implemented by `LiveWalk`."""
 
-    def do(self, command: Command) -> None:
+    def submit(self, command: Command) -> None:
         """Queue a command and return immediately. The listener receives the outcome."""
         ...
 

@@ -23,11 +23,11 @@ class Zone(StrEnum):
 class Cue:
     """Aiming feedback from one preview frame."""
 
-    due: int | None
+    expected_tag: int | None
     """The current cluster's tag, or None if a new tag is to be learned."""
-    read: tuple[int, ...] = ()
+    visible_tags: tuple[int, ...] = ()
     """All tags in view."""
-    place_mm: tuple[float, float, float] | None = None
+    position_mm: tuple[float, float, float] | None = None
     """The expected tag's center in the camera frame. None unless it is visible exactly once."""
     moved_mm: float | None = None
     """The movement since the previous preview. None if either lacks the tag or its range."""
@@ -38,12 +38,16 @@ class Cue:
     @property
     def range_mm(self) -> float | None:
         """The distance to the expected tag, or None if it is unknown."""
-        return None if self.place_mm is None else self.place_mm[2]
+        return None if self.position_mm is None else self.position_mm[2]
 
     @property
     def in_view(self) -> bool:
         """Whether the expected tag is visible once or, if none is expected, any single tag."""
-        return len(self.read) == 1 if self.due is None else self.read.count(self.due) == 1
+        return (
+            len(self.visible_tags) == 1
+            if self.expected_tag is None
+            else self.visible_tags.count(self.expected_tag) == 1
+        )
 
     @property
     def zone(self) -> Zone | None:
@@ -65,10 +69,12 @@ class Cue:
         return self.zone is Zone.GOOD and self.still is True and self.flash_ready
 
 
-def cue_of(due: int | None, tags: Sequence[TagPose], before: Cue | None, flash_ready: bool) -> Cue:
+def compute_cue(
+    due: int | None, tags: Sequence[TagPose], before: Cue | None, flash_ready: bool
+) -> Cue:
     """Compute the aiming cue from the visible tags and the previous cue, `before`."""
     poses = [tag for tag in tags if due in (None, tag.id)]
-    place_mm = poses[0].translation_mm if len(poses) == 1 else None
-    last_mm = before.place_mm if before is not None and before.due == due else None
-    moved_mm = None if last_mm is None or place_mm is None else dist(last_mm, place_mm)
-    return Cue(due, tuple(sorted(tag.id for tag in tags)), place_mm, moved_mm, flash_ready)
+    position_mm = poses[0].translation_mm if len(poses) == 1 else None
+    last_mm = before.position_mm if before is not None and before.expected_tag == due else None
+    moved_mm = None if last_mm is None or position_mm is None else dist(last_mm, position_mm)
+    return Cue(due, tuple(sorted(tag.id for tag in tags)), position_mm, moved_mm, flash_ready)

@@ -11,7 +11,7 @@ from fieldcam.values.cue import Cue
 from fieldcam.values.state import WalkState
 
 
-class Instead(Enum):
+class Alternative(Enum):
     """An alternative to a refused command. Screens supply the wording and the keys."""
 
     ANSWER_OR_RETAKE = auto()
@@ -19,19 +19,19 @@ class Instead(Enum):
     """Only fruitlets that no capture shows can be marked fallen or hidden."""
     COMPARE_DAYS = auto()
     """Explain each missing fruitlet on the Two days screen."""
-    SAY_TAG_OR_RETAKE = auto()
-    RETAKE_OR_SAY_TAG = auto()
+    SET_TAG_OR_RETAKE = auto()
+    RETAKE_OR_SET_TAG = auto()
     UNDO_ANSWER = auto()
     UNDO_DECISION = auto()
-    GIVE_TREES = auto()
+    ASSIGN_TREES = auto()
     """Plan a route that assigns each tag to a tree."""
 
 
 @dataclass(frozen=True, slots=True)
-class AnotherDay:
+class DateChange:
     """The date changed during a visit."""
 
-    of_visit: date
+    visit_date: date
     now: date
 
 
@@ -46,7 +46,7 @@ class CameraReady:
 
 
 @dataclass(frozen=True, slots=True)
-class CameraTrouble:
+class CameraFailed:
     """A capture failed."""
 
     error: FieldcamError
@@ -65,24 +65,24 @@ class Saved:
 
 
 @dataclass(frozen=True, slots=True)
-class StorageTrouble:
+class StorageFailed:
     """A write failed. A capture is saved only if a `Saved` event was sent for it."""
 
     error: FieldcamError
 
 
 @dataclass(frozen=True, slots=True)
-class Damaged:
+class CorruptionFound:
     """Previously stored data is corrupted."""
 
-    sentence: str
+    message: str
 
 
 @dataclass(frozen=True, slots=True)
-class Unlocated:
+class PositionLost:
     """Further captures will have no GPS position."""
 
-    sentence: str
+    message: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +97,7 @@ class VerdictReady:
 
 
 @dataclass(frozen=True, slots=True)
-class AnalysisTrouble:
+class AnalysisFailed:
     """The analysis of a saved capture failed. The capture is kept."""
 
     capture: SavedCapture
@@ -151,37 +151,37 @@ class WalkCrashed:
 class Done:
     """A command was executed."""
 
-    sentence: str
+    message: str
 
 
 @dataclass(frozen=True, slots=True)
 class Refused:
     """A command was refused."""
 
-    sentence: str
-    instead: Instead | None = None
+    message: str
+    alternative: Alternative | None = None
 
 
 @dataclass(frozen=True, slots=True)
-class Doubted:
+class ConfirmationRequested:
     """A command runs only if the operator confirms it."""
 
-    sentence: str
-    insist: Callable[[], None]
+    message: str
+    confirm: Callable[[], None]
 
 
 @dataclass(frozen=True, slots=True)
-class DayDoubted:
+class DateConfirmationRequested:
     """A capture is waiting for the operator to decide whether a new visit begins."""
 
-    day: AnotherDay
+    day: DateChange
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Previewed:
     """A preview frame taken while the operator aims."""
 
-    picture: ImageU8
+    image: ImageU8
     """(h, w) grayscale or (h, w, 3) RGB, a few hundred pixels wide."""
     cue: Cue
 
@@ -193,19 +193,19 @@ class Changed:
     state: WalkState
 
 
-ShutterEvent = CameraReady | CameraTrouble | Saved | StorageTrouble | WalkCrashed
+ShutterEvent = CameraReady | CameraFailed | Saved | StorageFailed | WalkCrashed
 LiveEvent = (
     ShutterEvent
-    | Damaged
-    | Unlocated
+    | CorruptionFound
+    | PositionLost
     | VerdictReady
-    | AnalysisTrouble
+    | AnalysisFailed
     | SyncEnded
     | TaskFailed
     | Done
     | Refused
-    | Doubted
-    | DayDoubted
+    | ConfirmationRequested
+    | DateConfirmationRequested
     | Previewed
     | Changed
 )

@@ -66,10 +66,10 @@ class FruitletRecord:
         return sorted(self.sightings.items(), key=lambda entry: entry[0])
 
 
-def fruit_name(written: str) -> str:
+def normalize_fruit_name(text: str) -> str:
     """Normalize a fruitlet name, so that `fl3` (authors' workbooks) and `3.0` become `3`."""
-    number = _NUMBERED.fullmatch(written.strip())
-    return str(int(number[1])) if number else written.strip()
+    number = _NUMBERED.fullmatch(text.strip())
+    return str(int(number[1])) if number else text.strip()
 
 
 _NUMBERED = re.compile(r"(?:fl[._ ]?)?(\d{1,9})(?:\.0)?", re.ASCII | re.IGNORECASE)
@@ -88,14 +88,14 @@ class BlockRecord:
     fruitlets: tuple[FruitletRecord, ...]
     tree_of: Mapping[int, str] = field(default_factory=dict)
     """The tree label for each tag whose tree is known."""
-    unread: Mapping[date, int] = field(default_factory=dict)
+    unanalyzed: Mapping[date, int] = field(default_factory=dict)
     """The number of clusters with stored but unanalyzed captures, by date."""
     undecided: Mapping[date, int] = field(default_factory=dict)
     """The number of clusters with analyzed captures but no accepted one, by date."""
-    read_otherwise: int = 0
+    analyzed_differently: int = 0
     """The number of accepted captures analyzed with a minority network or method."""
 
-    def only(self, tags: Set[int]) -> BlockRecord:
+    def restrict_to(self, tags: Set[int]) -> BlockRecord:
         """Return the block restricted to the given clusters."""
         return replace(
             self,

@@ -14,10 +14,10 @@ class Action(StrEnum):
     DISCARD = "discard"
 
     @property
-    def done(self) -> str:
+    def label(self) -> str:
         """The decision as shown to the operator."""
-        words = {Action.ACCEPT: "accepted", Action.RETAKE: "marked for retake"}
-        return words.get(self, "discarded")
+        labels = {Action.ACCEPT: "accepted", Action.RETAKE: "marked for retake"}
+        return labels.get(self, "discarded")
 
 
 class Answer(StrEnum):
@@ -37,7 +37,7 @@ class MarkKind(StrEnum):
     ADDED_BY_HAND = "added_by_hand"
 
     @property
-    def told(self) -> str:
+    def label(self) -> str:
         """The name of the mark as shown to the operator."""
         return "struck out" if self is MarkKind.NOT_A_FRUITLET else self.replace("_", " ")
 

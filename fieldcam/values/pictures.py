@@ -126,16 +126,16 @@ class Calibration:
         """Return the image scale at depth z."""
         return self.focal_px / range_mm
 
-    def places_px(self, points_mm: Floats) -> Floats:
+    def project(self, points_mm: Floats) -> Floats:
         """Project (..., 3) points to (..., 2) x, y in the rectified left image."""
         x, y, z = (points_mm[..., axis] for axis in range(3))
         columns, rows = x / z * self.focal_px + self.cx_px, y / z * self.focal_px + self.cy_px
         return np.stack([columns, rows], axis=-1)
 
-    def points_mm(self, places_px: Floats, range_mm: Floats) -> Floats:
+    def back_project(self, positions_px: Floats, range_mm: Floats) -> Floats:
         """Back-project (..., 2) image x, y at (...) depths z to (..., 3) points."""
-        x = (places_px[..., 0] - self.cx_px) * range_mm / self.focal_px
-        y = (places_px[..., 1] - self.cy_px) * range_mm / self.focal_px
+        x = (positions_px[..., 0] - self.cx_px) * range_mm / self.focal_px
+        y = (positions_px[..., 1] - self.cy_px) * range_mm / self.focal_px
         return np.stack([x, y, range_mm], axis=-1)
 
 

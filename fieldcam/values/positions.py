@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Self
 
-METRES_PER_DEGREE = 111_320.0
+METERS_PER_DEGREE = 111_320.0
 """Per degree of latitude on a sphere. The error of 0.5% is negligible in an orchard."""
 
 
@@ -19,18 +19,18 @@ class GeoPoint:
     def offset_m(self, other: "GeoPoint") -> tuple[float, float]:
         """Return the east and north offset to another point, valid over a few kilometers."""
         east_deg = math.remainder(other.longitude_deg - self.longitude_deg, 360.0)
-        east_m = east_deg * METRES_PER_DEGREE * math.cos(math.radians(self.latitude_deg))
-        return east_m, (other.latitude_deg - self.latitude_deg) * METRES_PER_DEGREE
+        east_m = east_deg * METERS_PER_DEGREE * math.cos(math.radians(self.latitude_deg))
+        return east_m, (other.latitude_deg - self.latitude_deg) * METERS_PER_DEGREE
 
     def distance_m(self, other: "GeoPoint") -> float:
         """Return the distance to another point."""
         return math.hypot(*self.offset_m(other))
 
-    def moved(self, east_m: float, north_m: float) -> "GeoPoint":
+    def translate(self, east_m: float, north_m: float) -> "GeoPoint":
         """Return the point at the given offset. This is the inverse of `offset_m`."""
-        per_degree_m = METRES_PER_DEGREE * math.cos(math.radians(self.latitude_deg))
+        per_degree_m = METERS_PER_DEGREE * math.cos(math.radians(self.latitude_deg))
         longitude_deg = math.remainder(self.longitude_deg + east_m / per_degree_m, 360.0)
-        return GeoPoint(self.latitude_deg + north_m / METRES_PER_DEGREE, longitude_deg)
+        return GeoPoint(self.latitude_deg + north_m / METERS_PER_DEGREE, longitude_deg)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,10 +43,10 @@ class Position(GeoPoint):
     """The age of the fix at the time of the capture."""
 
     @property
-    def told(self) -> str:
+    def label(self) -> str:
         """The position as text, such as "42.253100, -72.360100 (WGS 84) ±2.5 m"."""
-        place = f"{self.latitude_deg:.6f}, {self.longitude_deg:.6f}"
-        return f"{place} (WGS 84) ±{self.accuracy_m:.1f} m"
+        coordinates = f"{self.latitude_deg:.6f}, {self.longitude_deg:.6f}"
+        return f"{coordinates} (WGS 84) ±{self.accuracy_m:.1f} m"
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,12 +55,12 @@ class GpsStatus:
 
     position: Position | None
     """The position, or None if it is unknown or unreliable."""
-    trouble: str = ""
+    error: str = ""
     """The reason why there is no position. Empty while the receiver is being queried."""
 
 
 @dataclass(frozen=True, slots=True)
-class TreePlace(GeoPoint):
+class TreeLocation(GeoPoint):
     """The location of a tree, estimated from the captures of its clusters."""
 
     accuracy_m: float
@@ -73,7 +73,7 @@ class TreePlace(GeoPoint):
     pictures: int
 
     @classmethod
-    def of(cls, positions: Sequence[Position]) -> Self:
+    def from_positions(cls, positions: Sequence[Position]) -> Self:
         """Return the accuracy-weighted mean of one or more positions."""
         origin = positions[0]
         weights = [each.accuracy_m**-2 for each in positions]
@@ -84,7 +84,7 @@ class TreePlace(GeoPoint):
             / total
             for axis in (0, 1)
         )
-        mean = origin.moved(east_m, north_m)
+        mean = origin.translate(east_m, north_m)
         square = sum(
             weight * mean.distance_m(each) ** 2
             for weight, each in zip(weights, positions, strict=True)

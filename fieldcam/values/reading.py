@@ -7,7 +7,7 @@ from fieldcam.values.pictures import Calibration, FloatMap, Points
 from fieldcam.values.shapes import DisparityWindow, Ellipse, Mask
 from fieldcam.values.verdicts import Verdict
 
-READING_SCHEMA_VERSION = 1
+RESULT_SCHEMA_VERSION = 1
 """Increment this whenever the serialized format of `AnalysisResult` changes."""
 
 TAG_SIZE_MM = 27.95
@@ -16,7 +16,7 @@ TAG_SIZE_MM = 27.95
 HIGHEST_TAG_ID = 586
 """The highest ID in the tag36h11 family."""
 
-UNTAGGED_FROM = 10_000
+FIRST_UNTAGGED_ID = 10_000
 """The first ID of untagged clusters, which are never revisited.
 
 The last four digits are a counter, and the leading digits identify the laptop.
@@ -25,12 +25,12 @@ The last four digits are a counter, and the leading digits identify the laptop.
 
 def is_untagged(tag_id: int) -> bool:
     """Return whether a cluster ID belongs to an untagged cluster."""
-    return tag_id >= UNTAGGED_FROM
+    return tag_id >= FIRST_UNTAGGED_ID
 
 
 def cluster_number(tag_id: int) -> int:
     """Return the number shown to users: the tag ID, or an untagged cluster's counter."""
-    return tag_id % UNTAGGED_FROM
+    return tag_id % FIRST_UNTAGGED_ID
 
 
 def cluster_name(tag_id: int | None) -> str:
@@ -99,7 +99,7 @@ class Flag(StrEnum):
     OUTLIER = "outlier"
 
     @property
-    def told(self) -> str:
+    def label(self) -> str:
         """The flag as shown to the operator."""
         return self.replace("_", " ")
 
@@ -172,7 +172,7 @@ class Expectation:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class ClusterReading:
+class AnalysisResult:
     """The analysis result of one stereo pair of a cluster.
 
     It holds everything that later steps need, so that stored pairs need not be analyzed again.
@@ -201,7 +201,7 @@ class ClusterReading:
     software_version: str = ""
     processor: str = ""
     """The CPU class that ran the networks. Rounding differs slightly between classes."""
-    schema_version: int = READING_SCHEMA_VERSION
+    schema_version: int = RESULT_SCHEMA_VERSION
 
     @property
     def target(self) -> tuple[Fruitlet, ...]:

@@ -8,13 +8,13 @@ from string import ascii_uppercase
 from fieldcam.values.journal import Action, Answer, EntryId, MarkKind
 from fieldcam.values.pictures import PixelFormat
 from fieldcam.values.positions import Position
-from fieldcam.values.reading import ClusterReading
+from fieldcam.values.reading import AnalysisResult
 from fieldcam.values.shapes import Region
 from fieldcam.values.verdicts import ReasonCode, Status
 
 
 @dataclass(frozen=True, slots=True)
-class FruitletSeen:
+class FruitletSummary:
     """A fruitlet of a result, with corrections and marks applied."""
 
     id: int
@@ -28,7 +28,7 @@ class FruitletSeen:
 
 
 @dataclass(frozen=True, slots=True)
-class ReadingSummary:
+class ResultSummary:
     """The latest result of a capture, without masks, point clouds and disparity."""
 
     id: EntryId
@@ -37,13 +37,13 @@ class ReadingSummary:
     tag_read: int | None
     living: int
     """The number of living fruitlets in the target cluster, including those added by hand."""
-    fruitlets: tuple[FruitletSeen, ...]
+    fruitlets: tuple[FruitletSummary, ...]
     software_version: str
     by_hand_mm: tuple[float | None, ...] = ()
     """The diameters of fruitlets added by hand, with None for those that were only counted."""
 
     @property
-    def target(self) -> tuple[FruitletSeen, ...]:
+    def target(self) -> tuple[FruitletSummary, ...]:
         """The fruitlets of the tagged cluster."""
         return tuple(fruitlet for fruitlet in self.fruitlets if fruitlet.in_target)
 
@@ -54,7 +54,7 @@ class ReadingSummary:
         """
         others = (seen for seen in self.fruitlets if not seen.in_target)
         ids = [seen.id for seen in (*self.target, *others)]
-        return letter_of(ids.index(fruitlet) if fruitlet in ids else fruitlet)
+        return index_to_letters(ids.index(fruitlet) if fruitlet in ids else fruitlet)
 
     @property
     def sizes_mm(self) -> tuple[float, ...]:
@@ -82,7 +82,7 @@ class CaptureRecord:
     left_file: str
     right_file: str
     pixel_format: PixelFormat
-    result: ReadingSummary | None
+    result: ResultSummary | None
     failure: str
     """The error message of the last analysis, or empty if it did not fail."""
     corrected: bool
@@ -94,11 +94,11 @@ class CaptureRecord:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class CheckedPicture:
+class ReviewedCapture:
     """An accepted capture with its full result and all annotations applied."""
 
     record: CaptureRecord
-    reading: ClusterReading
+    result: AnalysisResult
     """The result without struck-out fruitlets and with the target that the operator selected."""
     names: Mapping[int, str]
     """The fruit names by fruitlet ID."""
@@ -112,17 +112,17 @@ class CheckedPicture:
     @property
     def region(self) -> Region:
         """The part of the left image that was searched for fruitlets."""
-        window, camera = self.reading.window, self.reading.calibration
+        window, camera = self.result.window, self.result.calibration
         return Region.whole(*camera.size_px) if window is None else window.region
 
     def letter(self, fruitlet: int) -> str:
         """Return the letter that screens show for a fruitlet."""
         read = self.record.result
-        return letter_of(fruitlet) if read is None else read.letter(fruitlet)
+        return index_to_letters(fruitlet) if read is None else read.letter(fruitlet)
 
 
 @dataclass(frozen=True, slots=True)
-class StandingWord:
+class ActiveAnnotation:
     """An operator's annotation of a cluster that has not been revoked."""
 
     at: datetime
@@ -152,7 +152,7 @@ class ClusterMark:
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Place:
+class FruitletRef:
     """A reference to one fruitlet in one result."""
 
     reading: str
@@ -161,11 +161,11 @@ class Place:
 
 
 @dataclass(frozen=True, slots=True)
-class MatchWord:
+class MatchAnnotation:
     """A manual match of fruitlet `one` to fruitlet `other`, or to nothing."""
 
-    one: Place
-    other: Place | None
+    one: FruitletRef
+    other: FruitletRef | None
     not_in: str | None = None
     """The ID of the result that lacks the fruitlet, if `other` is None."""
 
@@ -179,7 +179,7 @@ class LastCamera:
     taken_at: datetime
 
 
-def letter_of(place: int) -> str:
+def index_to_letters(index: int) -> str:
     """Convert a zero-based index to letters: A, B, ..., Z, AA, AB, ..."""
-    rest, last = divmod(place, len(ascii_uppercase))
-    return (letter_of(rest - 1) if rest else "") + ascii_uppercase[last]
+    rest, last = divmod(index, len(ascii_uppercase))
+    return (index_to_letters(rest - 1) if rest else "") + ascii_uppercase[last]

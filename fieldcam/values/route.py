@@ -80,11 +80,11 @@ class WalkRoute:
         return sum(stop.state is ClusterState.SKIPPED for stop in self.stops)
 
     @property
-    def settled(self) -> bool:
+    def is_complete(self) -> bool:
         """Whether every cluster was accepted or skipped."""
         return all(stop.state in SETTLED_STATES for stop in self.stops)
 
-    def stop(self, tag_id: int) -> Stop | None:
+    def find_stop(self, tag_id: int) -> Stop | None:
         """Return the stop for a tag, or None if the tag is not on the route."""
         return next((stop for stop in self.stops if stop.tag_id == tag_id), None)
 
@@ -97,7 +97,7 @@ class WalkRoute:
 
     def progress(self, tag_id: int) -> Progress | None:
         """Return a tag's position (tree 4 of 10, cluster 3 of 7), or None if it is off route."""
-        here = self.stop(tag_id)
+        here = self.find_stop(tag_id)
         if here is None:
             return None
         trees = list(dict.fromkeys(stop.tree for stop in self.stops))

@@ -47,13 +47,13 @@ class Region:
             slice(self.x0 - outer.x0, self.x1 - outer.x0),
         )
 
-    def overlap(self, other: Region) -> Region:
+    def intersect(self, other: Region) -> Region:
         """Return the intersection, which has zero width or height if it is empty."""
         x0, y0 = max(self.x0, other.x0), max(self.y0, other.y0)
         x1, y1 = min(self.x1, other.x1), min(self.y1, other.y1)
         return Region(x0, y0, max(x0, x1), max(y0, y1))
 
-    def grown(self, margin_px: int) -> Region:
+    def expand(self, margin_px: int) -> Region:
         """Return the region with a margin on all sides, which may extend beyond the image."""
         return Region(
             self.x0 - margin_px, self.y0 - margin_px, self.x1 + margin_px, self.y1 + margin_px
@@ -96,16 +96,16 @@ class Mask:
         y0, y1, x0, x1 = int(rows[0]), int(rows[-1]) + 1, int(columns[0]), int(columns[-1]) + 1
         return Mask(self.x0 + x0, self.y0 + y0, self.window[y0:y1, x0:x1])
 
-    def over(self, region: Region) -> BoolMask:
+    def crop_to(self, region: Region) -> BoolMask:
         """Return the mask within a region as a (region.height, region.width) array."""
         shown = np.zeros((region.height, region.width), np.bool_)
-        shared = region.overlap(self.region)
+        shared = region.intersect(self.region)
         shown[shared.slices_in(region)] = self.window[shared.slices_in(self.region)]
         return shown
 
-    def shared_px(self, other: Mask) -> int:
+    def count_overlap_px(self, other: Mask) -> int:
         """Count the pixels that two masks of the same image have in common."""
-        shared = self.region.overlap(other.region)
+        shared = self.region.intersect(other.region)
         if not (shared.width and shared.height):
             return 0
         own = self.window[shared.slices_in(self.region)]
@@ -113,7 +113,7 @@ class Mask:
 
     def iou(self, other: Mask) -> float:
         """Return the intersection over union of two masks, or 0 if both are empty."""
-        shared = self.shared_px(other)
+        shared = self.count_overlap_px(other)
         return shared / (self.area_px + other.area_px - shared) if shared else 0.0
 
 
@@ -135,8 +135,8 @@ class Ellipse:
 
     def points_px(self, count: int) -> Floats:
         """Return (count, 2) x, y points around the ellipse, starting on the major axis."""
-        turn = np.linspace(0, 2 * math.pi, count, endpoint=False)
-        along, across = self.major_px / 2 * np.cos(turn), self.minor_px / 2 * np.sin(turn)
+        angle = np.linspace(0, 2 * math.pi, count, endpoint=False)
+        along, across = self.major_px / 2 * np.cos(angle), self.minor_px / 2 * np.sin(angle)
         cosine, sine = math.cos(self.angle_rad), math.sin(self.angle_rad)
         x = self.center_px[0] + along * cosine - across * sine
         y = self.center_px[1] + along * sine + across * cosine
@@ -151,9 +151,9 @@ class DisparityWindow:
     disparity_px: FloatMap
     """(region.height, region.width); NaN where unknown."""
 
-    def over(self, wanted: Region) -> FloatMap:
+    def crop_to(self, wanted: Region) -> FloatMap:
         """Return the (wanted.height, wanted.width) disparity, with NaN outside the window."""
         found = np.full((wanted.height, wanted.width), np.nan, np.float32)
-        shared = wanted.overlap(self.region)
+        shared = wanted.intersect(self.region)
         found[shared.slices_in(wanted)] = self.disparity_px[shared.slices_in(self.region)]
         return found

@@ -6,11 +6,11 @@ from enum import StrEnum
 from pathlib import Path
 
 from fieldcam.values import (
+    AnalysisResult,
     CaptureRecord,
     ClusterMark,
-    ClusterReading,
     EntryId,
-    FruitletSeen,
+    FruitletSummary,
     GpsStatus,
     Progress,
     Status,
@@ -32,22 +32,22 @@ class CameraState(StrEnum):
 class Stage(StrEnum):
     """The analysis progress of a saved capture."""
 
-    ANALYSING = "analysing"
-    READ = "read"
+    ANALYZING = "analysing"
+    ANALYZED = "read"
     FAILED = "failed"
     """The analysis failed. The capture is kept."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Shown:
+class DisplayedCapture:
     """The cluster's latest capture, on which the operator decides."""
 
     record: CaptureRecord
     left: Path
     """The raw image as PGM or PPM, or an imported PNG or JPEG."""
     right: Path
-    reading: ClusterReading | None
-    read_again: bool = False
+    result: AnalysisResult | None
+    reanalyzing: bool = False
     """Whether the capture is being analyzed again, regardless of the earlier outcome."""
 
     @property
@@ -58,18 +58,18 @@ class Shown:
     @property
     def stage(self) -> Stage:
         """The analysis stage. A failed capture that is being retried counts as analyzing."""
-        if self.reading is not None:
-            return Stage.READ
-        failed = self.record.failure and not self.read_again
-        return Stage.FAILED if failed else Stage.ANALYSING
+        if self.result is not None:
+            return Stage.ANALYZED
+        failed = self.record.failure and not self.reanalyzing
+        return Stage.FAILED if failed else Stage.ANALYZING
 
     @property
     def status(self) -> Status | None:
         """The status of the original verdict, or None if there is no result."""
-        return None if self.reading is None else self.reading.verdict.status
+        return None if self.result is None else self.result.verdict.status
 
     @property
-    def target(self) -> tuple[FruitletSeen, ...]:
+    def target(self) -> tuple[FruitletSummary, ...]:
         """The fruitlets of the target cluster, with corrections and marks applied."""
         return () if self.record.result is None else self.record.result.target
 
@@ -98,22 +98,22 @@ class WalkSummary:
     fallen: int
     """The number of fruitlets that the operator marked as fallen and that no capture shows."""
     hidden: int
-    doubtful: tuple[int, ...]
+    overridden_tags: tuple[int, ...]
     """The tags of captures accepted against the verdict or without a verdict."""
     visited_before: bool
     """Whether there is an earlier visit to compare with."""
 
 
 @dataclass(frozen=True, slots=True)
-class Homeward:
+class SyncProgress:
     """The progress of a sync started by the operator."""
 
     running: bool = False
     done: int = 0
     """The number of captures sent so far."""
-    of: int = 0
+    total: int = 0
     target: str = ""
-    trouble: str = ""
+    error: str = ""
     """The error message if a remote was unreachable or refused the sync."""
 
 
@@ -129,9 +129,9 @@ class WalkState:
     next_tag: int | None
     """The cluster after the current one."""
     progress: Progress | None
-    before: int | None
+    previous_count: int | None
     """The number of living fruitlets in this cluster on the last visit."""
-    shown: Shown | None
+    shown: DisplayedCapture | None
     route: WalkRoute
     folder: Path = Path()
     """The data folder, for screens that query earlier visits."""
@@ -150,13 +150,13 @@ class WalkState:
     failed: int = 0
     """The number of captures whose analysis failed. The operator can retry them."""
     camera: CameraState = CameraState.READY
-    camera_trouble: str = ""
+    camera_error: str = ""
     """The camera's error message if the connection is lost."""
-    afterwards: str = ""
+    completion_hint: str = ""
     """A hint about what to do, other than ending the walk, once all clusters are done."""
     summary: WalkSummary | None = None
     """The totals, once no cluster is left."""
-    patience: str = ""
+    delay_notice: str = ""
     """An explanation shown while waiting for a slow camera."""
     camera_notes: tuple[str, ...] = ()
     """Nonfatal warnings from opening the camera."""
@@ -165,26 +165,26 @@ class WalkState:
     gps: GpsStatus | None = None
     """The GPS status, or None if there is no receiver."""
     analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
-    homeward: Homeward = field(default_factory=Homeward)
+    sync: SyncProgress = field(default_factory=SyncProgress)
 
     @property
     def missing(self) -> int:
         """The number of fruitlets to mark as fallen or hidden before accepting the capture."""
-        return 0 if self.shown is None else missing(self.shown.record, self.before)
+        return 0 if self.shown is None else count_missing(self.shown.record, self.previous_count)
 
     @property
-    def told(self) -> int:
+    def marked_count(self) -> int:
         """The number of missing fruitlets that are already marked."""
         return sum(mark.count for mark in self.marks)
 
 
-def missing(record: CaptureRecord, before: int | None) -> int:
+def count_missing(record: CaptureRecord, before: int | None) -> int:
     """Return how many fruitlets must be marked fallen or hidden before accepting a capture.
 
     Unlike the verdict, this follows the operator's corrections. It is zero if the count
     on the last visit (`before`) is unknown, or the capture is decided or to be retaken.
     """
-    reading, decided = record.result, record.action is not None
-    if before is None or reading is None or decided or reading.status is Status.RETAKE:
+    result, decided = record.result, record.action is not None
+    if before is None or result is None or decided or result.status is Status.RETAKE:
         return 0
-    return max(0, before - reading.living)
+    return max(0, before - result.living)

@@ -22,7 +22,7 @@ class AnalysisState(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Setup:
+class WorkerConfig:
     """The worker configuration that applies to all pairs."""
 
     camera: Calibration | Path | None
@@ -51,7 +51,7 @@ class AnalysisStatus:
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
+class WorkerLimits:
     """Timeouts and retry limits for the analysis worker."""
 
     pair_s: float = 10.0

@@ -29,12 +29,12 @@ class ReasonCode(StrEnum):
     TOO_FAR = "too_far"
     TOO_COARSE = "too_coarse"
     NO_DEPTH = "no_depth"
-    SWAPPED_EYES = "swapped_eyes"
+    SWAPPED_CAMERAS = "swapped_eyes"
     MISPAIRED = "mispaired"
     TORN = "torn"
     CALIBRATION_DRIFT = "calibration_drift"
     OTHER_CAMERA = "other_camera"
-    UNSURE_FRUIT = "unsure_fruit"
+    UNCERTAIN_FRUIT = "unsure_fruit"
     OTHER_CLUSTER = "other_cluster"
 
 

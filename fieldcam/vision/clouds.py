@@ -14,7 +14,7 @@ from fieldcam.values import BoolMask, Calibration, DisparityWindow, FloatMap, Ma
 NO_POINTS: Points = np.zeros((0, 3), dtype=np.float32)
 FAR_PX = 50.0
 """Unknown disparities are set this far below the others, so that the filter ignores them."""
-NEIGHBOURS_PX = 2
+NEIGHBORS_PX = 2
 """The margin around a mask that the filters use. More distant pixels belong to other surfaces."""
 
 
@@ -55,7 +55,7 @@ class FruitletCloud:
     """The pixels of the mask's window that have a reliable disparity."""
 
 
-def fruitlet_cloud(
+def compute_cloud(
     mask: Mask,
     window: DisparityWindow,
     calibration: Calibration,
@@ -64,30 +64,30 @@ def fruitlet_cloud(
     """Compute the points of one fruitlet's visible surface in the camera frame."""
     parameters = parameters or CloudParameters()
     tight = mask.tight
-    region = tight.region.grown(NEIGHBOURS_PX)
-    smooth = bilateral(window.over(region), parameters)
-    smooth[depth_edges(smooth, parameters.jump_ratio)] = np.nan
-    inner = smooth[NEIGHBOURS_PX:-NEIGHBOURS_PX, NEIGHBOURS_PX:-NEIGHBOURS_PX]
+    region = tight.region.expand(NEIGHBORS_PX)
+    smooth = filter_bilateral(window.crop_to(region), parameters)
+    smooth[find_depth_edges(smooth, parameters.jump_ratio)] = np.nan
+    inner = smooth[NEIGHBORS_PX:-NEIGHBORS_PX, NEIGHBORS_PX:-NEIGHBORS_PX]
     inside = np.where(tight.window, inner, np.nan)
     points, pixels = back_project(inside, tight.region, calibration)
-    kept = keep_consistent(points, parameters)
+    kept = find_inliers(points, parameters)
     known = np.zeros(mask.window.shape, dtype=np.bool_)
     if kept is None:
         return FruitletCloud(NO_POINTS, None, known)
     known[pixels[0][kept] + tight.y0 - mask.y0, pixels[1][kept] + tight.x0 - mask.x0] = True
     x, y, z = (float(v) for v in np.median(points[kept], axis=0))
-    return FruitletCloud(thinned(points[kept], parameters.grid_mm), (x, y, z), known)
+    return FruitletCloud(downsample(points[kept], parameters.grid_mm), (x, y, z), known)
 
 
-def bilateral(disparity: FloatMap, parameters: CloudParameters) -> FloatMap:
+def filter_bilateral(disparity: FloatMap, parameters: CloudParameters) -> FloatMap:
     """Apply a bilateral filter to an (H, W) disparity map, ignoring unknown pixels."""
     known = np.isfinite(disparity)
     if not known.any():
         return disparity.copy()
     low, high = float(disparity[known].min()), float(disparity[known].max())
     # The filter tabulates its weights over the whole value range, so clip outliers first.
-    middle = float(np.median(disparity[known]))
-    low, high = max(low, middle - 2 * FAR_PX), min(high, middle + 2 * FAR_PX)
+    median = float(np.median(disparity[known]))
+    low, high = max(low, median - 2 * FAR_PX), min(high, median + 2 * FAR_PX)
     filled = np.where(known, np.clip(disparity, low, high), low - FAR_PX).astype(np.float32)
     smooth = cv2.bilateralFilter(
         filled,
@@ -99,7 +99,7 @@ def bilateral(disparity: FloatMap, parameters: CloudParameters) -> FloatMap:
     return np.where(known, smooth, np.nan).astype(np.float32)
 
 
-def depth_edges(disparity: FloatMap, jump_ratio: float) -> BoolMask:
+def find_depth_edges(disparity: FloatMap, jump_ratio: float) -> BoolMask:
     """Return an (H, W) mask of depth discontinuities, ignoring unknown neighbors."""
     known = np.isfinite(disparity)
     depth = (1.0 / np.where(known, disparity, 1.0)).astype(np.float32)
@@ -116,29 +116,29 @@ def back_project(
 ) -> tuple[Points, tuple[npt.NDArray[np.intp], npt.NDArray[np.intp]]]:
     """Return the (N, 3) points in mm of a region's known pixels, with their rows and columns."""
     rows, columns = np.nonzero(disparity > 0)
-    places = np.stack([columns + region.x0, rows + region.y0], axis=1).astype(np.float64)
+    positions = np.stack([columns + region.x0, rows + region.y0], axis=1).astype(np.float64)
     range_mm = calibration.range_mm(disparity[rows, columns])
-    return calibration.points_mm(places, range_mm).astype(np.float32), (rows, columns)
+    return calibration.back_project(positions, range_mm).astype(np.float32), (rows, columns)
 
 
-def keep_consistent(points: Points, parameters: CloudParameters) -> BoolMask | None:
+def find_inliers(points: Points, parameters: CloudParameters) -> BoolMask | None:
     """Return an (N,) mask of the points on one compact surface, or None if there is none."""
     if len(points) < parameters.min_points:
         return None
-    middle = np.median(points, axis=0)
-    near = np.linalg.norm(points - middle, axis=1) <= parameters.max_from_median_mm
+    median = np.median(points, axis=0)
+    near = np.linalg.norm(points - median, axis=1) <= parameters.max_from_median_mm
     if near.sum() < parameters.min_points:
         return None
     quartiles = np.percentile(points[:, 2], [25, 75])
     if quartiles[1] - quartiles[0] > parameters.max_range_iqr_mm:
         return None
-    view = middle / np.linalg.norm(middle)
+    view = median / np.linalg.norm(median)
     _, axes = np.linalg.eigh(np.cov(points[near].T))
     smeared = abs(float(axes[:, -1] @ view)) > parameters.max_view_axis
     return None if smeared else np.asarray(near, dtype=np.bool_)
 
 
-def thinned(points: Points, grid_mm: float) -> Points:
+def downsample(points: Points, grid_mm: float) -> Points:
     """Return the (M, 3) means of the occupied cells of a voxel grid in the camera frame."""
     if len(points) == 0:
         return NO_POINTS

@@ -39,24 +39,24 @@ class ClusterParameters:
 PAPER_CLUSTERS = ClusterParameters(merge_mm=50.0)
 
 
-def clusters(
+def find_clusters(
     centroids_mm: Floats, parameters: ClusterParameters | None = None
 ) -> tuple[Community, ...]:
     """Group fruitlets by their (N, 3) centroids. Each joins at most one community."""
     parameters = parameters or ClusterParameters()
     order = np.lexsort(centroids_mm.T[::-1])
     points = centroids_mm[order]
-    everyone = list(range(len(points)))
-    groups = _communities(points, everyone, parameters.tau1_mm, parameters.seed)
+    indices = list(range(len(points)))
+    groups = _find_communities(points, indices, parameters.tau1_mm, parameters.seed)
     groups = _merge_pairs(points, groups, parameters.merge_mm)
-    left = _unassigned(everyone, groups)
-    groups += _communities(points, left, parameters.tau2_mm, parameters.seed)
+    left = _unassigned(indices, groups)
+    groups += _find_communities(points, left, parameters.tau2_mm, parameters.seed)
     groups = _merge_pairs(points, groups, parameters.merge_mm)
-    groups = _merge_singles(points, groups, everyone, parameters.single_mm)
+    groups = _merge_singles(points, groups, indices, parameters.single_mm)
     return tuple(sorted(tuple(sorted(int(order[i]) for i in group)) for group in groups))
 
 
-def target_cluster(
+def find_target_cluster(
     communities: Sequence[Community], centroids_mm: Floats, tag_mm: Sequence[float]
 ) -> int | None:
     """Return the index of the community nearest the tag, or None if it is too far away.
@@ -70,7 +70,9 @@ def target_cluster(
     return best if distances[best] <= TARGET_CAP_MM else None
 
 
-def with_singles(communities: Sequence[Community], certain: Sequence[int]) -> tuple[Community, ...]:
+def add_singletons(
+    communities: Sequence[Community], certain: Sequence[int]
+) -> tuple[Community, ...]:
     """Add each unassigned fruitlet in `certain` as a community of its own.
 
     Otherwise a cluster with only one fruitlet left would lose its tag to the next community.
@@ -79,7 +81,7 @@ def with_singles(communities: Sequence[Community], certain: Sequence[int]) -> tu
     return tuple(sorted([*communities, *((i,) for i in _unassigned(certain, communities))]))
 
 
-def rejoined(
+def merge_split_clusters(
     communities: Sequence[Community], centroids_mm: Floats, merge_mm: float
 ) -> tuple[Community, ...]:
     """Merge communities of any size, nearest first, while their union fits one bud.
@@ -98,11 +100,11 @@ def rejoined(
             (float(np.linalg.norm(centers[i] - centers[j])), i, j)
             for j in range(len(groups))
             for i in range(j)
-            if _compact(centroids_mm, groups[i] + groups[j], merge_mm)
+            if _is_compact(centroids_mm, groups[i] + groups[j], merge_mm)
         ]
         if not candidates:
             return tuple(tuple(g) for g in groups)
-        groups = _joined(groups, min(candidates)[1:])
+        groups = _merge_groups(groups, min(candidates)[1:])
 
 
 def tag_distance_mm(members: Floats, tag: Floats) -> float:
@@ -115,7 +117,9 @@ def tag_distance_mm(members: Floats, tag: Floats) -> float:
     return float(nearest + np.linalg.norm(members.mean(axis=0) - tag)) / 2
 
 
-def _communities(points: Floats, nodes: Sequence[int], tau_mm: float, seed: int) -> list[list[int]]:
+def _find_communities(
+    points: Floats, nodes: Sequence[int], tau_mm: float, seed: int
+) -> list[list[int]]:
     """Find Louvain communities of two or more, weighting closer pairs more heavily."""
     graph: nx.Graph[int] = nx.Graph()
     for position, i in enumerate(nodes):
@@ -133,11 +137,11 @@ def _merge_pairs(points: Floats, groups: Sequence[list[int]], limit_mm: float) -
     """Merge communities of two into their nearest neighbors, closest first (MergeCommunities)."""
     groups = list(groups)
     while (pair := _closest_pair(points, groups, limit_mm)) is not None:
-        groups = _joined(groups, pair)
+        groups = _merge_groups(groups, pair)
     return groups
 
 
-def _joined(groups: Sequence[list[int]], pair: tuple[int, int]) -> list[list[int]]:
+def _merge_groups(groups: Sequence[list[int]], pair: tuple[int, int]) -> list[list[int]]:
     """Return the groups with the two at the given indices merged."""
     one, other = (groups[k] for k in pair)
     return sorted([*(g for k, g in enumerate(groups) if k not in pair), sorted(one + other)])
@@ -154,13 +158,13 @@ def _closest_pair(
         if len(group) > 2 or not others:
             continue
         near = min(others, key=lambda k: float(np.linalg.norm(centers[k] - centers[small])))
-        if _compact(points, group + groups[near], limit_mm):
+        if _is_compact(points, group + groups[near], limit_mm):
             candidates.append((float(np.linalg.norm(centers[near] - centers[small])), small, near))
     return min(candidates)[1:] if candidates else None
 
 
 def _merge_singles(
-    points: Floats, groups: Sequence[list[int]], everyone: Sequence[int], limit_mm: float
+    points: Floats, groups: Sequence[list[int]], indices: Sequence[int], limit_mm: float
 ) -> list[list[int]]:
     """Add unassigned fruitlets to communities, nearest first (MergeUnassigned)."""
     groups = [list(g) for g in groups]
@@ -168,9 +172,9 @@ def _merge_singles(
         centers = [points[g].mean(axis=0) for g in groups]
         candidates = [
             (float(np.linalg.norm(points[i] - center)), i, k)
-            for i in _unassigned(everyone, groups)
+            for i in _unassigned(indices, groups)
             for k, center in enumerate(centers)
-            if _compact(points, [*groups[k], i], limit_mm)
+            if _is_compact(points, [*groups[k], i], limit_mm)
         ]
         if not candidates:
             return groups
@@ -178,12 +182,12 @@ def _merge_singles(
         groups[group] = sorted([*groups[group], single])
 
 
-def _compact(points: Floats, members: Sequence[int], limit_mm: float) -> bool:
+def _is_compact(points: Floats, members: Sequence[int], limit_mm: float) -> bool:
     """Return whether all members are within a limit of their centroid."""
     chosen = points[list(members)]
     return bool((np.linalg.norm(chosen - chosen.mean(axis=0), axis=1) < limit_mm).all())
 
 
-def _unassigned(everyone: Sequence[int], groups: Sequence[Sequence[int]]) -> list[int]:
+def _unassigned(indices: Sequence[int], groups: Sequence[Sequence[int]]) -> list[int]:
     taken = {i for group in groups for i in group}
-    return [i for i in everyone if i not in taken]
+    return [i for i in indices if i not in taken]

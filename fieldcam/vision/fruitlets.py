@@ -8,7 +8,7 @@ from fieldcam.vision.clouds import FruitletCloud
 from fieldcam.vision.clustering import Community
 from fieldcam.vision.sizing.diameters import SizedOutline
 
-UNRELATED_EYES = {ReasonCode.SWAPPED_EYES, ReasonCode.MISPAIRED}
+INVALID_STEREO_REASONS = {ReasonCode.SWAPPED_CAMERAS, ReasonCode.MISPAIRED}
 """Verdict reasons that make the disparity meaningless."""
 
 
@@ -44,14 +44,16 @@ def make_fruitlet(
     )
 
 
-def as_trusted(fruitlets: tuple[Fruitlet, ...], verdict: Verdict) -> tuple[Fruitlet, ...]:
+def discard_invalid_depth(
+    fruitlets: tuple[Fruitlet, ...], verdict: Verdict
+) -> tuple[Fruitlet, ...]:
     """Remove all depth-based values if the left and right images do not belong together."""
-    if UNRELATED_EYES.isdisjoint(reason.code for reason in verdict.reasons):
+    if INVALID_STEREO_REASONS.isdisjoint(reason.code for reason in verdict.reasons):
         return fruitlets
-    return tuple(_as_one_eye_sees(fruitlet) for fruitlet in fruitlets)
+    return tuple(_strip_depth(fruitlet) for fruitlet in fruitlets)
 
 
-def _as_one_eye_sees(fruitlet: Fruitlet) -> Fruitlet:
+def _strip_depth(fruitlet: Fruitlet) -> Fruitlet:
     return replace(
         fruitlet, in_target=False, diameter_mm=None, sd_mm=None, disparity_px=None, range_mm=None,
         flags=(Flag.NO_DEPTH,), cluster=None, centroid_mm=None, cloud_mm=fruitlet.cloud_mm[:0],

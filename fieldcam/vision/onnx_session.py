@@ -21,7 +21,7 @@ from onnxruntime.capi.onnxruntime_pybind11_state import (
     NotImplemented as OperatorMissing,
 )
 
-from fieldcam.errors import ModelMissing
+from fieldcam.errors import ModelError
 from fieldcam.images.pixels import as_rgb
 from fieldcam.values import ImageU8
 
@@ -38,21 +38,24 @@ class Signature:
 
     inputs: frozenset[str]
     outputs: frozenset[str]
-    channels_at: int
+    channel_axis: int
     """The index of each input's channel axis, which is followed by two spatial axes."""
 
-    def objection(self, session: onnxruntime.InferenceSession) -> str:
+    def find_mismatch(self, session: onnxruntime.InferenceSession) -> str:
         """Describe how a network differs from this signature, or return "" if it matches."""
         inputs = {each.name for each in session.get_inputs()}
         outputs = {each.name for each in session.get_outputs()}
         if self.inputs != inputs or not self.outputs <= outputs:
-            return f"it must take {_listed(self.inputs)} and return {_listed(self.outputs)}"
-        wanted = (*["1"] * self.channels_at, "3", "h", "w")
+            return (
+                f"it must take {_format_names(self.inputs)} and return"
+                f" {_format_names(self.outputs)}"
+            )
+        wanted = (*["1"] * self.channel_axis, "3", "h", "w")
         for each in session.get_inputs():
             shape = [str(side) for side in each.shape]
             # A symbolic or unknown dimension matches any size.
             fits = len(shape) == len(wanted) and (
-                shape[self.channels_at] == "3" or not shape[self.channels_at].isdecimal()
+                shape[self.channel_axis] == "3" or not shape[self.channel_axis].isdecimal()
             )
             if each.type != FLOAT32 or not fits:
                 return (
@@ -85,7 +88,7 @@ class OnnxModel:
         try:
             given = session.run(names, dict(inputs))
         except (Fail, InvalidArgument, RuntimeException) as error:
-            raise ModelMissing(
+            raise ModelError(
                 f"{self.path.name} cannot process an image of this size.",
                 "Export it with dynamic input sizes.",
             ) from error
@@ -94,14 +97,14 @@ class OnnxModel:
     @functools.cached_property
     def _session(self) -> onnxruntime.InferenceSession:
         if not self.path.is_file():
-            raise ModelMissing(
+            raise ModelError(
                 f"The network {self.path.name} is missing from {self.path.parent}.",
                 "Run `fieldcam models verify` to see which files are missing.",
             )
         session = self._open()
-        if objection := self._signature.objection(session):
-            raise ModelMissing(
-                f"{self.path.name} is the wrong kind of network: {objection}.",
+        if mismatch := self._signature.find_mismatch(session):
+            raise ModelError(
+                f"{self.path.name} is the wrong kind of network: {mismatch}.",
                 "Add the right file with `fieldcam models add`.",
             )
         return session
@@ -109,24 +112,26 @@ class OnnxModel:
     def _open(self) -> onnxruntime.InferenceSession:
         try:
             return onnxruntime.InferenceSession(
-                str(self.path), _options(self._threads), providers=["CPUExecutionProvider"]
+                str(self.path),
+                _make_session_options(self._threads),
+                providers=["CPUExecutionProvider"],
             )
         except InvalidProtobuf as error:
-            raise ModelMissing(
+            raise ModelError(
                 f"{self.path.name} is not an ONNX file or is truncated.", "Copy it again."
             ) from error
         except (Fail, InvalidArgument, InvalidGraph, NoSuchFile, OperatorMissing) as error:
-            raise ModelMissing(
+            raise ModelError(
                 f"{self.path.name} needs operators or external data files that are not available.",
                 "Export it as a single file with standard ONNX operators.",
             ) from error
 
 
-def _listed(names: frozenset[str]) -> str:
+def _format_names(names: frozenset[str]) -> str:
     return ", ".join(sorted(names))
 
 
-def _options(threads: int) -> onnxruntime.SessionOptions:
+def _make_session_options(threads: int) -> onnxruntime.SessionOptions:
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = threads
     options.inter_op_num_threads = 1
@@ -136,7 +141,7 @@ def _options(threads: int) -> onnxruntime.SessionOptions:
     return options
 
 
-def network_image(image: ImageU8) -> npt.NDArray[np.float32]:
+def to_network_input(image: ImageU8) -> npt.NDArray[np.float32]:
     """Convert an (H, W, 3) or (H, W) uint8 image to (3, H, W) float32 from 0 to 255."""
     rgb = as_rgb(image)
     return np.ascontiguousarray(rgb.transpose(2, 0, 1), dtype=np.float32)

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Self
 import numpy as np
 
 from fieldcam import __version__
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.errors import CalibrationError
 from fieldcam.images.pixels import check_size
-from fieldcam.processor import processor_class
+from fieldcam.processor import detect_cpu_class
 from fieldcam.values import (
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     DisparityWindow,
     Expectation,
     Fruitlet,
@@ -28,32 +28,32 @@ from fieldcam.values import (
     StereoPair,
     TagPose,
 )
-from fieldcam.vision.clouds import PAPER_CLOUDS, CloudParameters, FruitletCloud, fruitlet_cloud
+from fieldcam.vision.clouds import PAPER_CLOUDS, CloudParameters, FruitletCloud, compute_cloud
 from fieldcam.vision.clustering import (
     PAPER_CLUSTERS,
     ClusterParameters,
     Community,
-    clusters,
-    rejoined,
-    target_cluster,
-    with_singles,
+    add_singletons,
+    find_clusters,
+    find_target_cluster,
+    merge_split_clusters,
 )
-from fieldcam.vision.fruitlets import as_trusted, make_fruitlet
-from fieldcam.vision.judging.doubt import unsure_places
+from fieldcam.vision.fruitlets import discard_invalid_depth, make_fruitlet
+from fieldcam.vision.judging.doubt import find_uncertain_spots
 from fieldcam.vision.judging.evidence import Evidence
 from fieldcam.vision.judging.quality import measure_quality
 from fieldcam.vision.judging.verdicts import judge
 from fieldcam.vision.segmentation import Segmentation, Segmenter
 from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
-from fieldcam.vision.sizing.observations import Observation, observations
+from fieldcam.vision.sizing.observations import Observation, build_observations
 from fieldcam.vision.sizing.parameters import SizingParameters
 from fieldcam.vision.stereo.matching import StereoMatcher
 from fieldcam.vision.stereo.raft import RaftMatcher
 from fieldcam.vision.stereo.sgbm import SgbmMatcher
 from fieldcam.vision.tags.detection import choose_tag, detect_tags
-from fieldcam.vision.tags.other_families import other_family
+from fieldcam.vision.tags.other_families import detect_other_family
 from fieldcam.vision.tags.right_eye import TagReader, find_in_right
-from fieldcam.vision.task import Task
+from fieldcam.vision.task import AnalysisTask
 
 if TYPE_CHECKING:
     from fieldcam.models import Models
@@ -106,53 +106,55 @@ class Pipeline:
             Parameters(sizing=sizing, max_width_sd=masks.max_width_sd),
         )
 
-    def analyse(
+    def analyze(
         self,
         pair: StereoPair,
         calibration: Calibration,
         expectation: Expectation | None = None,
         settings: Settings | None = None,
-    ) -> ClusterReading:
+    ) -> AnalysisResult:
         """Size the fruitlets of the target cluster in a rectified pair, and judge the capture.
 
         Raises:
-            PairMismatch: If either image does not have the calibration's size.
-            CalibrationInvalid: If the calibration cannot describe a stereo camera.
+            PairMismatchError: If either image does not have the calibration's size.
+            CalibrationError: If the calibration cannot describe a stereo camera.
         """
         _check_calibration(pair, calibration)
-        task = Task(pair, calibration, expectation or Expectation(), settings or Settings())
-        clock = _Clock()
-        with clock.stage("total"):
-            first = self._analyse(task, clock)
-            again = task.after(first)
-            return first if again is None else self._analyse(again, clock)
+        task = AnalysisTask(pair, calibration, expectation or Expectation(), settings or Settings())
+        timer = _StageTimer()
+        with timer.stage("total"):
+            first = self._run_stages(task, timer)
+            retry = task.plan_second_pass(first)
+            return first if retry is None else self._run_stages(retry, timer)
 
-    def _analyse(self, task: Task, clock: _Clock) -> ClusterReading:
+    def _run_stages(self, task: AnalysisTask, timer: _StageTimer) -> AnalysisResult:
         pair, calibration, settings = task.pair, task.calibration, task.settings
         untagged = task.expectation.untagged
-        with clock.stage("tags"):
+        with timer.stage("tags"):
             tags = () if untagged else self._read_tags(pair.left, calibration, settings.tag_size_mm)
             tag = choose_tag(tags, task.expectation.tag_id, pair.size_px)
             right_tag = find_in_right(self._read_tags, pair.right, tag, calibration)
-        region = task.region(tag)
-        with clock.stage("segmentation"):
+        region = task.select_region(tag)
+        with timer.stage("segmentation"):
             segmented = self._segmenter.segment(pair.left, region)
-        with clock.stage("stereo"):
-            window = task.matched(self._matchers[settings.stereo], tag, segmented.instances)
-        fruitlets = self._fruitlets(task, tag, segmented.instances, window, clock)
-        with clock.stage("judge"):
+        with timer.stage("stereo"):
+            window = task.compute_disparity(
+                self._matchers[settings.stereo], tag, segmented.instances
+            )
+        fruitlets = self._measure_fruitlets(task, tag, segmented.instances, window, timer)
+        with timer.stage("judge"):
             quality = measure_quality(pair, region, tag, window, fruitlets)
             evidence = Evidence(
                 tag, right_tag, tags, task.expectation, fruitlets, segmented.faint_px, window,
                 calibration, quality, settings.tag_size_mm, pair.torn,
-                "" if tags or untagged else other_family(pair.left), pair.other_camera,
+                "" if tags or untagged else detect_other_family(pair.left), pair.other_camera,
             )  # fmt: skip
-            unsure_px = unsure_places(evidence)
+            unsure_px = find_uncertain_spots(evidence)
             verdict = judge(evidence, unsure_px)
-        return ClusterReading(
+        return AnalysisResult(
             tag=tag,
             tags_seen=tuple(t.id for t in tags),
-            fruitlets=as_trusted(fruitlets, verdict),
+            fruitlets=discard_invalid_depth(fruitlets, verdict),
             verdict=verdict,
             window=window,
             faint_px=segmented.faint_px,
@@ -161,38 +163,40 @@ class Pipeline:
             calibration=calibration,
             settings=settings,
             expectation=task.expectation,
-            timing_ms=clock.timing_ms,
+            timing_ms=timer.timing_ms,
             models=self._models,
             software_version=__version__,
-            processor=processor_class(),
+            processor=detect_cpu_class(),
         )
 
-    def _fruitlets(
+    def _measure_fruitlets(
         self,
-        task: Task,
+        task: AnalysisTask,
         tag: TagPose | None,
         instances: Sequence[Instance],
         window: DisparityWindow,
-        clock: _Clock,
+        timer: _StageTimer,
     ) -> tuple[Fruitlet, ...]:
         """Compute point clouds, clusters and sizes from the two networks' outputs."""
         calibration, method = task.calibration, task.settings.method
         parameters = PAPER if method is Method.PAPER else self.parameters
-        with clock.stage("clouds"):
+        with timer.stage("clouds"):
             clouds = [
-                fruitlet_cloud(each.visible, window, calibration, parameters.clouds)
+                compute_cloud(each.visible, window, calibration, parameters.clouds)
                 for each in instances
             ]
-        with clock.stage("clustering"):
-            groups, target = _clustered(task, tag, instances, clouds, parameters)
-        with clock.stage("sizing"):
-            sizes = self.sizes(observations(instances, clouds, window, calibration), method)
+        with timer.stage("clustering"):
+            groups, target = _cluster_fruitlets(task, tag, instances, clouds, parameters)
+        with timer.stage("sizing"):
+            sizes = self.compute_sizes(
+                build_observations(instances, clouds, window, calibration), method
+            )
         return tuple(
             make_fruitlet(k, instance, cloud, size, calibration, groups, target)
             for k, (instance, cloud, size) in enumerate(zip(instances, clouds, sizes, strict=True))
         )
 
-    def sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
+    def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
         """Size all fruitlets of one capture, preserving their order."""
         if method is Method.PAPER:
             return [size_by_paper(each) for each in observed]
@@ -207,14 +211,14 @@ def _check_calibration(pair: StereoPair, calibration: Calibration) -> None:
         not all(map(math.isfinite, (*scales, calibration.cx_px, calibration.cy_px)))
         or min(scales) <= 0
     ):
-        raise CalibrationInvalid(
+        raise CalibrationError(
             f"{calibration} does not describe a stereo camera.",
             "Use finite values, with a positive focal length and baseline.",
         )
 
 
-def _clustered(
-    task: Task,
+def _cluster_fruitlets(
+    task: AnalysisTask,
     tag: TagPose | None,
     instances: Sequence[Instance],
     clouds: Sequence[FruitletCloud],
@@ -228,21 +232,25 @@ def _clustered(
         and (instances[k].width_sd or 0.0) <= parameters.max_width_sd
     ]
     centroids = np.array([c for _, c in placed], dtype=np.float64).reshape(-1, 3)
-    found = clusters(centroids, parameters.clustering)
+    found = find_clusters(centroids, parameters.clustering)
     if task.settings.method is not Method.PAPER:
         certain = parameters.sizing.min_score
         sure = [n for n, (k, _) in enumerate(placed) if instances[k].score >= certain]
-        found = rejoined(with_singles(found, sure), centroids, parameters.clustering.merge_mm)
+        found = merge_split_clusters(
+            add_singletons(found, sure), centroids, parameters.clustering.merge_mm
+        )
     groups = tuple(tuple(placed[i][0] for i in group) for group in found)
     if task.expectation.untagged and groups:
-        return groups, min(groups, key=lambda g: task.off_middle_px([instances[k] for k in g]))
+        return groups, min(
+            groups, key=lambda g: task.distance_from_center_px([instances[k] for k in g])
+        )
     if tag is None or tag.translation_mm is None:
         return groups, ()
-    best = target_cluster(found, centroids, tag.translation_mm)
+    best = find_target_cluster(found, centroids, tag.translation_mm)
     return groups, () if best is None else groups[best]
 
 
-class _Clock:
+class _StageTimer:
     """A wall-clock timer for the pipeline's stages."""
 
     def __init__(self) -> None:

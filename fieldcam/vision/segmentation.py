@@ -15,14 +15,14 @@ import numpy.typing as npt
 
 from fieldcam.models import SegmentationModel
 from fieldcam.values import FloatMap, ImageU8, Instance, Mask, Region
-from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, network_image
+from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
 
 SIGNATURE = Signature(
     frozenset({"image"}),
     frozenset({"boxes", "scores", "mask_boxes", "mask_logits"}),
-    channels_at=0,
+    channel_axis=0,
 )
-FAINT_FROM = 0.2
+MIN_FAINT_SCORE = 0.2
 """The minimum score of a faint detection, which is noted but not counted as a fruitlet."""
 MIN_AREA_PX = 30
 """Smaller visible masks are specks, about 1.4 mm across at working distance."""
@@ -31,7 +31,7 @@ MAX_COVERED = 0.6
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Segmented:
+class Detections:
     """The detections in an image, in image coordinates."""
 
     instances: tuple[Instance, ...]
@@ -43,7 +43,7 @@ class Segmented:
 class Segmentation(Protocol):
     """A fruitlet detector."""
 
-    def segment(self, image: ImageU8, region: Region | None = None) -> Segmented:
+    def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
         """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         ...
 
@@ -59,7 +59,7 @@ class Segmenter:
         """Create a segmenter from a model file and its manifest entry."""
         return cls(OnnxModel(model.path, SIGNATURE), model.score_threshold, model.scale)
 
-    def segment(self, image: ImageU8, region: Region | None = None) -> Segmented:
+    def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
         """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         height, width = image.shape[:2]
         region = region or Region.whole(width, height)
@@ -67,7 +67,7 @@ class Segmenter:
         if self._scale != 1.0:
             size = (round(region.width * self._scale), round(region.height * self._scale))
             crop = np.asarray(cv2.resize(crop, size, interpolation=cv2.INTER_AREA), np.uint8)
-        output = self._network.run({"image": network_image(crop)})
+        output = self._network.run({"image": to_network_input(crop)})
         grow = np.array([region.width / crop.shape[1], region.height / crop.shape[0]] * 2)
         shift = np.array([region.x0, region.y0] * 2)
         raw = RawInstances(
@@ -78,8 +78,8 @@ class Segmenter:
             seen_fractions=output.get("visible_fractions"),
             width_sds=output.get("width_sds"),
         )
-        found = instances(raw, region, self._score_threshold)
-        return Segmented(found, faint(raw, found, self._score_threshold))
+        found = decode_instances(raw, region, self._score_threshold)
+        return Detections(found, find_faint_centers(raw, found, self._score_threshold))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -100,33 +100,35 @@ class RawInstances:
     """(N,) relative standard deviations of the amodal width, or None if they are not predicted."""
 
 
-def instances(raw: RawInstances, region: Region, score_threshold: float) -> tuple[Instance, ...]:
+def decode_instances(
+    raw: RawInstances, region: Region, score_threshold: float
+) -> tuple[Instance, ...]:
     """Turn the graph's outputs into instances with disjoint visible masks."""
     keep = np.flatnonzero(raw.scores >= score_threshold)
     order = keep[np.argsort(-raw.scores[keep], kind="stable")]
-    found = [_instance(raw, int(i), region) for i in order]
-    single = _without_doubles([f for f in found if f is not None])
-    return tuple(f for f in disjoint(single) if f.visible.area_px >= MIN_AREA_PX)
+    found = [_decode_instance(raw, int(i), region) for i in order]
+    single = _remove_duplicates([f for f in found if f is not None])
+    return tuple(f for f in resolve_overlaps(single) if f.visible.area_px >= MIN_AREA_PX)
 
 
-def faint(
+def find_faint_centers(
     raw: RawInstances, found: Sequence[Instance], score_threshold: float
 ) -> tuple[tuple[float, float], ...]:
     """Return the centers of low-scoring boxes, except those inside a fruitlet's box."""
-    low = (raw.scores >= FAINT_FROM) & (raw.scores < score_threshold)
-    middles = (raw.boxes_px[low, :2] + raw.boxes_px[low, 2:]) / 2
-    return tuple((float(x), float(y)) for x, y in middles if not _within(x, y, found))
+    low = (raw.scores >= MIN_FAINT_SCORE) & (raw.scores < score_threshold)
+    centers = (raw.boxes_px[low, :2] + raw.boxes_px[low, 2:]) / 2
+    return tuple((float(x), float(y)) for x, y in centers if not _is_inside_any(x, y, found))
 
 
-def _within(x: float, y: float, found: Sequence[Instance]) -> bool:
+def _is_inside_any(x: float, y: float, found: Sequence[Instance]) -> bool:
     boxes = (instance.box_px for instance in found)
     return any(x0 <= x <= x1 and y0 <= y <= y1 for x0, y0, x1, y1 in boxes)
 
 
-def _instance(raw: RawInstances, index: int, region: Region) -> Instance | None:
+def _decode_instance(raw: RawInstances, index: int, region: Region) -> Instance | None:
     box = tuple(float(v) for v in raw.mask_boxes_px[index])
     (left, top), (right, bottom) = map(math.floor, box[:2]), map(math.ceil, box[2:])
-    window = Region(left, top, right, bottom).overlap(region)
+    window = Region(left, top, right, bottom).intersect(region)
     if min(window.width, window.height) < 2:
         return None
     logits = [resample(cells, box, window) for cells in raw.mask_logits[index]]
@@ -148,12 +150,14 @@ def resample(cells: npt.NDArray[np.floating], box: Sequence[float], window: Regi
     `cells` is (M, M). As in RoIAlign, cell k is centered at (k + 1/2) / M of the box's width and
     pixel i at i + 1/2. Values are clamped beyond the outermost cell centers.
     """
-    rows = _weights(cells.shape[0], box[1], box[3], window.y0, window.y1)
-    columns = _weights(cells.shape[1], box[0], box[2], window.x0, window.x1)
+    rows = _interpolation_weights(cells.shape[0], box[1], box[3], window.y0, window.y1)
+    columns = _interpolation_weights(cells.shape[1], box[0], box[2], window.x0, window.x1)
     return np.asarray(rows @ cells.astype(np.float64) @ columns.T, dtype=np.float32)
 
 
-def _weights(cells: int, low: float, high: float, first: int, last: int) -> npt.NDArray[np.float64]:
+def _interpolation_weights(
+    cells: int, low: float, high: float, first: int, last: int
+) -> npt.NDArray[np.float64]:
     """Return the (pixels, cells) linear interpolation weights along one axis."""
     position = (np.arange(first, last) + 0.5 - low) / (high - low) * cells - 0.5
     position = np.clip(position, 0, cells - 1)
@@ -165,7 +169,7 @@ def _weights(cells: int, low: float, high: float, first: int, last: int) -> npt.
     return weights
 
 
-def disjoint(found: Sequence[Instance]) -> list[Instance]:
+def resolve_overlaps(found: Sequence[Instance]) -> list[Instance]:
     """Assign each pixel to the instance with the highest probability there.
 
     Each logit is capped at its lead over the other instances, which preserves the boundary between
@@ -176,7 +180,7 @@ def disjoint(found: Sequence[Instance]) -> list[Instance]:
     for i, first in enumerate(found):
         for j in range(i):
             second = found[j]
-            shared = first.visible.region.overlap(second.visible.region)
+            shared = first.visible.region.intersect(second.visible.region)
             at_first = shared.slices_in(first.visible.region)
             at_second = shared.slices_in(second.visible.region)
             margin = first.visible_logits[at_first] - second.visible_logits[at_second]
@@ -188,14 +192,14 @@ def disjoint(found: Sequence[Instance]) -> list[Instance]:
 def is_cut(instance: Instance, region: Region) -> bool:
     """Return whether the visible mask touches the border of the searched region."""
     seen = instance.visible.tight
-    return seen.area_px > 0 and seen.region.overlap(region.grown(-1)) != seen.region
+    return seen.area_px > 0 and seen.region.intersect(region.expand(-1)) != seen.region
 
 
-def _without_doubles(found: Sequence[Instance]) -> list[Instance]:
+def _remove_duplicates(found: Sequence[Instance]) -> list[Instance]:
     kept: list[Instance] = []
     for candidate in found:
         area = max(candidate.visible.area_px, 1)
-        covered = (candidate.visible.shared_px(other.visible) for other in kept)
+        covered = (candidate.visible.count_overlap_px(other.visible) for other in kept)
         if all(shared_px <= MAX_COVERED * area for shared_px in covered):
             kept.append(candidate)
     return kept

@@ -10,11 +10,11 @@ from fieldcam.values import TAG_SIZE_MM, Calibration, StereoPair
 TAG_ID = 17
 RANGE_MM = 440.0
 CAMERA = Calibration(1440, 1080, 1716.0, 720.0, 540.0, 60.0)
-_QUIET_SHARE = 0.25
+_MARGIN_FRACTION = 0.25
 """The width of the tag's white margin, as a fraction of its side."""
 
 
-def drawn_pair() -> StereoPair:
+def make_synthetic_pair() -> StereoPair:
     """Render a stereo pair of a tag in front of a noisy wall, both at `RANGE_MM`."""
     shift = round(CAMERA.disparity_px(RANGE_MM))
     width, height = CAMERA.width_px, CAMERA.height_px
@@ -22,7 +22,7 @@ def drawn_pair() -> StereoPair:
     noise = rng.normal(110, 60, (height // 4, (width + shift) // 4))
     wall = cv2.resize(noise, (width + shift, height), interpolation=cv2.INTER_CUBIC)
     scene = np.clip(wall, 0, 255).astype(np.uint8)
-    card = _card(round(CAMERA.px_per_mm(RANGE_MM) * TAG_SIZE_MM))
+    card = _draw_card(round(CAMERA.px_per_mm(RANGE_MM) * TAG_SIZE_MM))
     x, y = width // 2, height // 2
     scene[y : y + len(card), x : x + len(card)] = card
     rgb = as_rgb(scene)
@@ -30,8 +30,8 @@ def drawn_pair() -> StereoPair:
     return StereoPair(rgb[:, :width].copy(), rgb[:, shift:].copy())
 
 
-def _card(side_px: int) -> npt.NDArray[np.uint8]:
+def _draw_card(side_px: int) -> npt.NDArray[np.uint8]:
     family = cv2.aruco.getPredefinedDictionary(cv2.aruco.DICT_APRILTAG_36h11)
     tag = cv2.aruco.generateImageMarker(family, TAG_ID, side_px)
-    margin = round(_QUIET_SHARE * side_px)
+    margin = round(_MARGIN_FRACTION * side_px)
     return np.pad(np.asarray(tag, np.uint8), margin, constant_values=235)

@@ -5,11 +5,11 @@ from collections.abc import Mapping
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.errors import ModelMissing
+from fieldcam.errors import ModelError
 from fieldcam.models import ModelFile, NetworkRole, StereoModel
 from fieldcam.values import ImageU8, StereoPair
 from fieldcam.vision import segmentation
-from fieldcam.vision.onnx_session import OnnxModel, network_image
+from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 from fieldcam.vision.stereo import raft
 
 ANY = None
@@ -24,10 +24,10 @@ def try_network(model: ModelFile, pair: StereoPair) -> None:
     """
     height, width = pair.left.shape[:2]
     for rows, columns in ((height // 2, width // 2), (height // 3, width // 2 - 37)):
-        _try(model, pair.left[:rows, :columns], pair.right[:rows, :columns])
+        _try_crop(model, pair.left[:rows, :columns], pair.right[:rows, :columns])
 
 
-def _try(model: ModelFile, left: ImageU8, right: ImageU8) -> None:
+def _try_crop(model: ModelFile, left: ImageU8, right: ImageU8) -> None:
     if model.role is NetworkRole.SEGMENTATION:
         _try_segmentation(model, left)
     elif isinstance(model, StereoModel):
@@ -36,9 +36,9 @@ def _try(model: ModelFile, left: ImageU8, right: ImageU8) -> None:
 
 def _try_segmentation(model: ModelFile, image: ImageU8) -> None:
     network = OnnxModel(model.path, segmentation.SIGNATURE)
-    output = network.run({"image": network_image(image)})
+    output = network.run({"image": to_network_input(image)})
     found = len(output["boxes"]) if output["boxes"].ndim else 0
-    _check(
+    _check_outputs(
         model,
         output,
         {
@@ -50,24 +50,26 @@ def _try_segmentation(model: ModelFile, image: ImageU8) -> None:
     )
     scores = output["scores"]
     if found and not (scores.min() >= 0 and scores.max() <= 1):
-        raise _refused(
+        raise _make_trial_error(
             model, f"its scores range from {scores.min():g} to {scores.max():g}, outside 0 to 1"
         )
     channels, *cells = output["mask_logits"].shape[1:]
     if channels < 1 or min(cells) < 2:
-        raise _refused(model, f"its masks have {channels} channels of {cells} cells")
+        raise _make_trial_error(model, f"its masks have {channels} channels of {cells} cells")
 
 
 def _try_stereo(model: StereoModel, left: ImageU8, right: ImageU8) -> None:
     network = OnnxModel(model.path, raft.SIGNATURE)
     rows, columns = (side // model.multiple * model.multiple for side in left.shape[:2])
-    eyes = {"left": left, "right": right}
-    inputs = {name: network_image(eye[:rows, :columns])[None] for name, eye in eyes.items()}
+    images = {"left": left, "right": right}
+    inputs = {
+        name: to_network_input(image[:rows, :columns])[None] for name, image in images.items()
+    }
     output = network.run(inputs)
-    _check(model, output, dict.fromkeys(("disparity", "confidence"), (1, 1, rows, columns)))
+    _check_outputs(model, output, dict.fromkeys(("disparity", "confidence"), (1, 1, rows, columns)))
 
 
-def _check(
+def _check_outputs(
     model: ModelFile, output: Mapping[str, npt.NDArray[np.generic]], shapes: Mapping[str, _Shape]
 ) -> None:
     for name, wanted in shapes.items():
@@ -76,15 +78,17 @@ def _check(
             each in (ANY, side) for each, side in zip(wanted, values.shape, strict=True)
         )
         if not fits:
-            due = " x ".join("any" if each is ANY else str(each) for each in wanted)
+            expected = " x ".join("any" if each is ANY else str(each) for each in wanted)
             given = " x ".join(map(str, values.shape)) or "scalar"
-            raise _refused(model, f"its output {name} has shape {given} instead of {due}")
+            raise _make_trial_error(
+                model, f"its output {name} has shape {given} instead of {expected}"
+            )
         if not np.isfinite(values).all():
-            raise _refused(model, f"its output {name} has values that are not finite")
+            raise _make_trial_error(model, f"its output {name} has values that are not finite")
 
 
-def _refused(model: ModelFile, what: str) -> ModelMissing:
-    return ModelMissing(
-        f"{model.path.name} failed a test on a synthetic image: {what}.",
+def _make_trial_error(model: ModelFile, problem: str) -> ModelError:
+    return ModelError(
+        f"{model.path.name} failed a test on a synthetic image: {problem}.",
         "Export it again. The current network remains in use.",
     )

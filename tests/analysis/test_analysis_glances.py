@@ -11,19 +11,19 @@ from watched_analysis import LONG_S, Watch, pair
 
 from fieldcam.analysis.messages import (
     FindTags,
-    Frames,
-    MessageInvalid,
+    FrameDecoder,
+    ProtocolError,
     decode_reply,
+    encode_frame,
     encode_reply,
-    frame,
 )
 from fieldcam.analysis.process import Wakeup
 from fieldcam.analysis.queue import PreviewJob, WorkQueue
-from fieldcam.analysis.work import VisionWork
+from fieldcam.analysis.work import VisionBackend
 from fieldcam.disk.raw_images import encode_raw
-from fieldcam.errors import AnalysisFailed, AnalysisOff, ImageUnreadable
+from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError
 from fieldcam.values import Calibration, Expectation
-from fieldcam.values.status import AnalysisState, AnalysisStatus, Setup
+from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig
 from fieldcam.vision.tags.detection import detect_tags
 
 RANGE_MM = 440.0
@@ -34,7 +34,7 @@ def test_a_preview_is_looked_at_before_the_pairs_that_wait(watch: Watch, gate: P
     order: list[str] = []
     future = watched.submit(pair("nothing"), Expectation())
     future.add_done_callback(lambda _: order.append("pair"))
-    glance = watched.supervisor.look(Path("nothing.pnm"), 7)
+    glance = watched.supervisor.find_tags(Path("nothing.pnm"), 7)
     glance.add_done_callback(lambda _: order.append("preview"))
     gate.write_bytes(b"go")
     future.result(LONG_S)
@@ -46,45 +46,45 @@ def test_previews_leave_the_status_as_it_is(watch: Watch) -> None:
     watched = watch()
     watched.wait_for(AnalysisState.READY)
     for number in range(5):
-        assert watched.supervisor.look(Path("nothing.pnm"), number).result(LONG_S)
+        assert watched.supervisor.find_tags(Path("nothing.pnm"), number).result(LONG_S)
     assert watched.heard == [AnalysisStatus(AnalysisState.READY)]
 
 
 def test_a_preview_that_ends_the_process_costs_no_pair(watch: Watch) -> None:
     watched = watch()
-    error = watched.supervisor.look(Path("segfault.pnm"), 1).exception(LONG_S)
-    assert type(error) is AnalysisFailed
+    error = watched.supervisor.find_tags(Path("segfault.pnm"), 1).exception(LONG_S)
+    assert type(error) is AnalysisError
     assert watched.reads()
     assert watched.settled().restarts == 1
 
 
 def test_a_preview_that_cannot_be_read_is_said(watch: Watch) -> None:
     watched = watch()
-    error = watched.supervisor.look(Path("refuse.pnm"), 1).exception(LONG_S)
-    assert isinstance(error, ImageUnreadable)
+    error = watched.supervisor.find_tags(Path("refuse.pnm"), 1).exception(LONG_S)
+    assert isinstance(error, ImageReadError)
     assert watched.reads()
 
 
 def test_a_closed_analysis_looks_at_nothing(watch: Watch) -> None:
     watched = watch()
     watched.supervisor.close()
-    error = watched.supervisor.look(Path("nothing.pnm"), 1).exception(LONG_S)
-    assert isinstance(error, AnalysisOff)
+    error = watched.supervisor.find_tags(Path("nothing.pnm"), 1).exception(LONG_S)
+    assert isinstance(error, WorkerStoppedError)
 
 
 def test_a_newer_preview_takes_the_place_of_the_one_that_waits() -> None:
     queue = WorkQueue(Wakeup(), lambda status: None, tries=2)
     first, second, third, fourth = (PreviewJob(FindTags(Path("p"), n)) for n in range(4))
-    queue.look(first)
-    queue.look(second)
+    queue.submit_preview(first)
+    queue.submit_preview(second)
     assert first.future.cancelled()
     assert queue.take_preview() is second
     assert queue.take_preview() is None
-    queue.look(third)
-    queue.shut(AnalysisOff("The analysis is off."))
-    assert isinstance(third.future.exception(0), AnalysisOff)
+    queue.submit_preview(third)
+    queue.shut(WorkerStoppedError("The analysis is off."))
+    assert isinstance(third.future.exception(0), WorkerStoppedError)
     queue.open()
-    queue.look(fourth)
+    queue.submit_preview(fourth)
     assert not fourth.future.done()
 
 
@@ -100,7 +100,7 @@ def preview(tmp_path: Path) -> Path:
 
 
 def test_a_shrunk_picture_gives_the_whole_cameras_range(preview: Path) -> None:
-    (tag,) = VisionWork(Setup(CAMERA)).look(preview, 3)
+    (tag,) = VisionBackend(WorkerConfig(CAMERA)).find_tags(preview, 3)
     assert tag.id == 17
     assert tag.range_mm == pytest.approx(RANGE_MM, rel=0.02)
     assert tag.translation_mm is not None
@@ -113,8 +113,8 @@ def test_a_file_may_describe_the_camera(preview: Path, tmp_path: Path) -> None:
         "image_width: 640\nimage_height: 480\n"
         "P: [760.0, 0, 320.0, -45.6, 0, 760.0, 240.0, 0, 0, 0, 1, 0]\n"
     )
-    work = VisionWork(Setup(path))
-    (tag,) = work.look(preview, 3)
+    work = VisionBackend(WorkerConfig(path))
+    (tag,) = work.find_tags(preview, 3)
     assert tag.range_mm == pytest.approx(RANGE_MM, rel=0.02)
 
 
@@ -126,29 +126,29 @@ def test_a_previews_own_calibration_goes_first(preview: Path, tmp_path: Path) ->
         "P: [1520.0, 0, 320.0, -91.2, 0, 1520.0, 240.0, 0, 0, 0, 1, 0]\n"
     )
     for camera in (None, CAMERA):
-        (tag,) = VisionWork(Setup(camera)).look(preview, 3, path)
+        (tag,) = VisionBackend(WorkerConfig(camera)).find_tags(preview, 3, path)
         assert tag.range_mm == pytest.approx(2 * RANGE_MM, rel=0.02)
 
 
 def test_without_a_camera_the_tag_is_read_all_the_same(preview: Path) -> None:
-    (tag,) = VisionWork(Setup(None)).look(preview, 3)
+    (tag,) = VisionBackend(WorkerConfig(None)).find_tags(preview, 3)
     assert (tag.id, tag.range_mm) == (17, None)
 
 
 def test_a_preview_that_is_gone_is_said(tmp_path: Path) -> None:
-    with pytest.raises(ImageUnreadable):
-        VisionWork(Setup(CAMERA)).look(tmp_path / "gone.pnm", 3)
+    with pytest.raises(ImageReadError):
+        VisionBackend(WorkerConfig(CAMERA)).find_tags(tmp_path / "gone.pnm", 3)
 
 
 @pytest.mark.parametrize("camera", [CAMERA, None])
 def test_tags_arrive_as_they_were_seen(camera: Calibration | None) -> None:
     corners = IMAGE_CORNERS * 20 + 60
     tags = detect_tags(draw_tag(corners, (120, 120)), camera)
-    (document,) = Frames().feed(frame(encode_reply(tags)))
+    (document,) = FrameDecoder().feed(encode_frame(encode_reply(tags)))
     assert tags and decode_reply(document) == tags
 
 
 @pytest.mark.parametrize("tags", [None, 1, [1], [{}], [{"id": 1, "center_px": [1]}]])
 def test_tags_that_are_none_are_refused(tags: object) -> None:
-    with pytest.raises(MessageInvalid):
+    with pytest.raises(ProtocolError):
         decode_reply(json.dumps({"is": "tags", "tags": tags}).encode())

@@ -16,24 +16,24 @@ from made.readings import TAG, made_fruitlet, made_reading
 from fieldcam import errors
 from fieldcam.analysis.messages import (
     MAX_BYTES,
-    Analyse,
+    Analyze,
     FindTags,
-    Frames,
-    MessageInvalid,
+    FrameDecoder,
     Ping,
+    ProtocolError,
     Request,
     WarmUp,
     decode_reply,
+    encode_frame,
     encode_reply,
     encode_request,
-    frame,
-    requests_in,
+    read_requests,
 )
 from fieldcam.analysis.supervisor import RestartWindow
-from fieldcam.codec.readings import EncodedReading, dump_reading
-from fieldcam.errors import AnalysisFailed, FieldcamError, ImageUnreadable
+from fieldcam.codec.readings import EncodedResult, dump_result
+from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
 from fieldcam.values import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 
 lengths = st.floats(0.1, 1e5)
 counts = st.none() | st.integers(0, 10_000)
@@ -53,10 +53,11 @@ settings = st.builds(
 )
 requests = st.one_of(
     st.builds(
-        WarmUp, st.builds(Setup, st.none() | calibrations | paths, settings, st.none() | paths)
+        WarmUp,
+        st.builds(WorkerConfig, st.none() | calibrations | paths, settings, st.none() | paths),
     ),
     st.builds(
-        Analyse,
+        Analyze,
         st.builds(SavedCapture, st.text(), paths, paths, paths, st.none() | paths),
         st.builds(Expectation, counts, counts),
     ),
@@ -74,8 +75,8 @@ json_values = st.recursive(
 @given(st.lists(requests, max_size=3))
 def test_requests_arrive_as_they_were_sent(sent: list[Request]) -> None:
     stream = b"".join(map(encode_request, sent))
-    assert list(requests_in(BytesIO(stream))) == sent
-    assert list(requests_in(BytesIO(stream[:-1]))) == sent[:-1]
+    assert list(read_requests(BytesIO(stream))) == sent
+    assert list(read_requests(BytesIO(stream[:-1]))) == sent[:-1]
 
 
 @given(
@@ -83,9 +84,9 @@ def test_requests_arrive_as_they_were_sent(sent: list[Request]) -> None:
     st.lists(st.integers(0, 200), max_size=20),
 )
 def test_documents_come_whole_out_of_any_pieces(documents: list[bytes], cuts: list[int]) -> None:
-    stream = b"".join(frame(document) for document in documents)
+    stream = b"".join(encode_frame(document) for document in documents)
     edges = [0, *sorted(cut for cut in cuts if cut < len(stream)), len(stream)]
-    frames = Frames()
+    frames = FrameDecoder()
     arrived = []
     for start, end in pairwise(edges):
         arrived += list(frames.feed(stream[start:end]))
@@ -95,28 +96,28 @@ def test_documents_come_whole_out_of_any_pieces(documents: list[bytes], cuts: li
 @given(st.binary(max_size=300))
 def test_fuzz_any_bytes_are_waited_for_or_refused(data: bytes) -> None:
     try:
-        for document in Frames().feed(data):
+        for document in FrameDecoder().feed(data):
             decode_reply(document)
-    except MessageInvalid:
+    except ProtocolError:
         pass
 
 
 @given(json_values.map(lambda value: json.dumps(value).encode()) | st.binary(max_size=50))
 def test_a_document_that_is_no_reply_is_refused(document: bytes) -> None:
-    with pytest.raises(MessageInvalid):
+    with pytest.raises(ProtocolError):
         decode_reply(document)
 
 
 @pytest.mark.parametrize("reading", [None, 1, [], {}, {"schema": 1}, {"schema": 99}])
 def test_a_reading_that_is_none_is_refused(reading: object) -> None:
-    with pytest.raises(MessageInvalid):
+    with pytest.raises(ProtocolError):
         decode_reply(json.dumps({"is": "reading", "reading": reading}).encode())
 
 
 @pytest.mark.parametrize("length", [0, MAX_BYTES + 1, 2**32 - 1])
 def test_a_length_that_no_reading_has_is_refused_at_once(length: int) -> None:
-    with pytest.raises(MessageInvalid):
-        list(Frames().feed(struct.pack(">I", length)))
+    with pytest.raises(ProtocolError):
+        list(FrameDecoder().feed(struct.pack(">I", length)))
 
 
 def test_not_a_number_does_not_travel() -> None:
@@ -131,10 +132,10 @@ def test_not_a_number_does_not_travel() -> None:
 
 def test_a_reading_arrives_as_the_text_that_is_stored() -> None:
     reading = made_reading([made_fruitlet(0, (100.0, 100.0))], expectation=Expectation(17, 5))
-    (document,) = Frames().feed(frame(encode_reply(reading)))
+    (document,) = FrameDecoder().feed(encode_frame(encode_reply(reading)))
     reply = decode_reply(document)
-    assert isinstance(reply, EncodedReading)
-    assert reply.text == dump_reading(reading) == dump_reading(reply.decode())
+    assert isinstance(reply, EncodedResult)
+    assert reply.text == dump_result(reading) == dump_result(reply.decode())
 
 
 def leaves(kind: type[FieldcamError]) -> list[type[FieldcamError]]:
@@ -153,13 +154,13 @@ def test_each_error_of_ours_arrives_as_itself(kind: type[FieldcamError]) -> None
 @pytest.mark.parametrize("name", ["SystemExit", "ExitCode", "IntEnum", "no such thing"])
 def test_an_error_of_nobodys_arrives_as_a_failed_analysis(name: str) -> None:
     document = {"is": "error", "error": name, "message": "m", "hint": "h"}
-    assert type(decode_reply(json.dumps(document).encode())) is AnalysisFailed
+    assert type(decode_reply(json.dumps(document).encode())) is AnalysisError
 
 
 @pytest.mark.parametrize("name", [os.fsdecode(b"caf\xe9.yml"), "caf\ud800.yml"])
 def test_an_error_may_name_what_is_no_text(name: str) -> None:
-    error = decode_reply(encode_reply(ImageUnreadable(f"{name} is damaged.")))
-    assert isinstance(error, ImageUnreadable)
+    error = decode_reply(encode_reply(ImageReadError(f"{name} is damaged.")))
+    assert isinstance(error, ImageReadError)
     assert error.message == "caf?.yml is damaged."
 
 

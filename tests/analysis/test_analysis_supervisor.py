@@ -24,21 +24,21 @@ from watched_analysis import HASTY, HERE, LONG_S, PATIENT, Watch, pair, scripted
 
 from fieldcam.analysis import supervisor as supervising
 from fieldcam.analysis.messages import Ping, Reply, Request, WarmUp
-from fieldcam.analysis.process import AnalysisProcess
+from fieldcam.analysis.process import WorkerProcess
 from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.codec.readings import EncodedReading
+from fieldcam.codec.readings import EncodedResult
 from fieldcam.errors import (
-    AnalysisFailed,
-    AnalysisOff,
-    AnalysisTimeout,
-    ImageUnreadable,
-    ModelMissing,
+    AnalysisError,
+    AnalysisTimeoutError,
+    ImageReadError,
+    ModelError,
+    WorkerStoppedError,
 )
 from fieldcam.exchange.capture_folder import read_capture_folder
 from fieldcam.session.importing import import_pairs
 from fieldcam.store.rows.orchard import Block
 from fieldcam.values import Expectation, SavedCapture
-from fieldcam.values.status import AnalysisState, AnalysisStatus, Limits, Setup
+from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 
 
 def ends_within(pid: int, seconds: float) -> float | None:
@@ -74,7 +74,7 @@ def test_pairs_are_read_in_their_order_but_urgent_ones_first(watch: Watch, gate:
 
 
 def test_the_limits_are_those_of_the_design() -> None:
-    limits = Limits()
+    limits = WorkerLimits()
     assert (limits.pair_s, limits.restarts, limits.span_s, limits.tries) == (10, 5, 60, 2)
 
 
@@ -89,7 +89,7 @@ LOSSES = {
 
 
 def test_a_lost_process_costs_only_its_own_pair(watch: Watch) -> None:
-    watched = watch(limits=Limits(pair_s=LONG_S, restarts=100, tries=1))
+    watched = watch(limits=WorkerLimits(pair_s=LONG_S, restarts=100, tries=1))
     good = [watched.submit(pair("nothing"), Expectation())]
     bad = {}
     for key in LOSSES:
@@ -97,7 +97,7 @@ def test_a_lost_process_costs_only_its_own_pair(watch: Watch) -> None:
         good.append(watched.submit(pair("nothing"), Expectation()))
     for key, sentence in LOSSES.items():
         error = bad[key].exception(LONG_S)
-        assert type(error) is AnalysisFailed
+        assert type(error) is AnalysisError
         assert sentence in error.message
         assert error.hint == "The picture is kept."
     assert all(future.result(LONG_S) for future in good)
@@ -122,7 +122,7 @@ def test_a_pair_that_takes_too_long_is_ended(watch: Watch) -> None:
     for key in ("hang", "hang_with_interpreter"):
         assert watched.reads()  # the first one may take longer
         started = perf_counter()
-        assert type(watched.error(key)) is AnalysisTimeout
+        assert type(watched.error(key)) is AnalysisTimeoutError
         assert perf_counter() - started >= HASTY.pair_s
     assert watched.wait_for(AnalysisState.RESTARTING, 2).restarts == 2
 
@@ -130,7 +130,7 @@ def test_a_pair_that_takes_too_long_is_ended(watch: Watch) -> None:
 def test_errors_of_ours_come_back_as_themselves_from_a_process_that_goes_on(watch: Watch) -> None:
     watched = watch()
     error = watched.error("refuse")
-    assert type(error) is ImageUnreadable
+    assert type(error) is ImageReadError
     assert (error.message, error.hint) == ("The left image is empty.", "Take it again.")
     assert "ZeroDivisionError: of all things" in watched.error("stumble").message
     assert "MemoryError" in watched.error("gorge").message
@@ -151,20 +151,20 @@ def test_what_libraries_print_goes_to_the_log(
 
 def test_missing_networks_are_said_and_do_not_stop_the_process(watch: Watch) -> None:
     watched = watch("Untouched")
-    assert type(watched.error("nothing")) is ModelMissing
+    assert type(watched.error("nothing")) is ModelError
     status = watched.supervisor.status
     assert status.last_error == "No stereo network is installed."
     assert status.restarts == 0
 
 
 def test_after_too_many_restarts_it_is_off_until_it_is_started_again(watch: Watch) -> None:
-    watched = watch("Falling", Limits(restarts=1))
+    watched = watch("Falling", WorkerLimits(restarts=1))
     waiting = watched.submit(pair("nothing"), Expectation())
     status = watched.wait_for(AnalysisState.STOPPED)
     assert (status.restarts, status.pending) == (1, 0)
     assert "ended 2 times within 60 s" in status.last_error
-    assert type(waiting.exception(LONG_S)) is AnalysisOff
-    assert type(watched.error("nothing")) is AnalysisOff
+    assert type(waiting.exception(LONG_S)) is WorkerStoppedError
+    assert type(watched.error("nothing")) is WorkerStoppedError
     watched.supervisor.restart()
     assert watched.wait_for(AnalysisState.STOPPED, 2).restarts == 2
 
@@ -194,7 +194,7 @@ def test_an_idle_process_that_dies_is_replaced_before_the_next_pair(
 
 
 def test_an_idle_process_that_answers_no_more_is_replaced(watch: Watch) -> None:
-    watched = watch("Deaf", Limits(pair_s=0.3, ping_every_s=0.3))
+    watched = watch("Deaf", WorkerLimits(pair_s=0.3, ping_every_s=0.3))
     assert "longer than 0.3 s" in watched.wait_for(AnalysisState.RESTARTING).last_error
 
 
@@ -202,14 +202,14 @@ def test_an_idle_process_is_asked_whether_it_lives_and_nobody_is_told(
     watch: Watch, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked: SimpleQueue[Request] = SimpleQueue()
-    ask = AnalysisProcess.ask
+    ask = WorkerProcess.ask
 
-    def noted(process: AnalysisProcess, request: Request, deadline_s: float) -> Reply:
+    def noted(process: WorkerProcess, request: Request, deadline_s: float) -> Reply:
         asked.put(request)
         return ask(process, request, deadline_s)
 
-    monkeypatch.setattr(AnalysisProcess, "ask", noted)
-    watched = watch(limits=Limits(ping_every_s=0.02))
+    monkeypatch.setattr(WorkerProcess, "ask", noted)
+    watched = watch(limits=WorkerLimits(ping_every_s=0.02))
     kinds = [type(asked.get(timeout=LONG_S)) for _ in range(4)]
     assert kinds == [WarmUp, Ping, Ping, Ping]
     assert watched.heard == [AnalysisStatus(AnalysisState.READY)]
@@ -222,11 +222,11 @@ def test_an_idle_process_is_asked_whether_it_lives_and_nobody_is_told(
 def test_it_answers_until_nothing_was_heard_for_too_long_or_it_is_known_to_be_off(
     watch: Watch, monkeypatch: pytest.MonkeyPatch, work: str, state: AnalysisState, answers: bool
 ) -> None:
-    watched = watch(work, Limits(restarts=1))
+    watched = watch(work, WorkerLimits(restarts=1))
     watched.wait_for(state)
-    assert watched.supervisor.answers
+    assert watched.supervisor.is_responsive
     monkeypatch.setattr(supervising, "monotonic", lambda: perf_counter() + 1e6)
-    assert watched.supervisor.answers is answers
+    assert watched.supervisor.is_responsive is answers
 
 
 @pytest.mark.parametrize("key", ["hang", "hang_with_interpreter"])
@@ -239,7 +239,7 @@ def test_closing_does_not_wait_for_a_hung_analysis(watch: Watch, gate: Path, key
     watched.supervisor.close()
     assert ends_within(pid, LONG_S) is not None
     for future in (busy, waiting, watched.submit(pair("nothing"), Expectation())):
-        assert type(future.exception(LONG_S)) is AnalysisOff
+        assert type(future.exception(LONG_S)) is WorkerStoppedError
     watched.supervisor.restart()
     assert watched.supervisor.status.state is AnalysisState.STOPPED
 
@@ -273,7 +273,7 @@ def test_a_log_that_cannot_be_written_stops_nothing(
 ) -> None:
     monkeypatch.setenv("PYTHONPATH", f"{HERE}{os.pathsep}{HERE.parent}")
     log = Path("/proc/nowhere/analysis.log")
-    with Supervisor(Setup(CAMERA), log, child=scripted("Scripted")) as supervisor:
+    with Supervisor(WorkerConfig(CAMERA), log, command=scripted("Scripted")) as supervisor:
         assert supervisor.submit(pair("chatter"), Expectation()).result(LONG_S)
 
 
@@ -299,7 +299,7 @@ def test_an_import_goes_on_over_a_crash(watch: Watch, tmp_path: Path) -> None:
             *,
             urgent: bool = False,
             again: bool = False,
-        ) -> Future[EncodedReading]:
+        ) -> Future[EncodedResult]:
             assert expectation.tag_id is not None
             return watched.submit(pair(tags[expectation.tag_id]), expectation)
 
@@ -307,7 +307,7 @@ def test_an_import_goes_on_over_a_crash(watch: Watch, tmp_path: Path) -> None:
     captures = read_capture_folder(folder).captures
     with small_store(tmp_path / "data") as store:
         outcomes = [*import_pairs(store, Block("North"), Keyed(), captures)]
-    assert [(each.file.tag_id, each.unread) for each in outcomes] == [
+    assert [(each.file.tag_id, each.analysis_failed) for each in outcomes] == [
         (17, False),
         (19, False),
         (18, True),
@@ -317,15 +317,15 @@ def test_an_import_goes_on_over_a_crash(watch: Watch, tmp_path: Path) -> None:
 PARENT = """
 import sys
 from pathlib import Path
-from fieldcam.analysis.messages import Setup
+from fieldcam.analysis.messages import WorkerConfig
 from fieldcam.analysis.supervisor import Supervisor
 from fieldcam.safe_path import PYTHON
 from fieldcam.store.captures import SavedCapture
 from fieldcam.values import Calibration, Expectation
 
 camera = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
-supervisor = Supervisor(Setup(camera), child=(*PYTHON, "-m", "scripted_analysis", "Scripted"))
-gate = Path(sys.argv[2])
+supervisor = Supervisor(WorkerConfig(camera), child=(*PYTHON, "-m", "scripted_analysis",
+"Scripted")) gate = Path(sys.argv[2])
 supervisor.submit(SavedCapture(sys.argv[1], gate, gate, gate), Expectation())
 sys.stdin.read()
 """
@@ -376,7 +376,7 @@ def test_the_apps_side_loads_no_vision_library() -> None:
 
 @pytest.mark.slow
 def test_every_pair_is_answered_over_two_hundred_kills(watch: Watch, gate: Path) -> None:
-    watched = watch(limits=Limits(pair_s=LONG_S, restarts=10_000, tries=1))
+    watched = watch(limits=WorkerLimits(pair_s=LONG_S, restarts=10_000, tries=1))
     random = Random(1)
     reader = os.open(gate, os.O_RDONLY | os.O_NONBLOCK)
     for number in range(200):
@@ -389,7 +389,7 @@ def test_every_pair_is_answered_over_two_hundred_kills(watch: Watch, gate: Path)
             with suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGKILL)
         error = future.exception(LONG_S)
-        assert error is None or type(error) is AnalysisFailed
+        assert error is None or type(error) is AnalysisError
     os.close(reader)
     assert watched.supervisor.status.state is not AnalysisState.STOPPED
 

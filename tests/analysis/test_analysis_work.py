@@ -13,19 +13,19 @@ from recorded_pairs import save
 from walks.stored import raw_pair, small_store
 
 from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.analysis.work import DirectAnalyst, VisionWork
-from fieldcam.codec.readings import dump_reading
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.analysis.work import CaptureAnalyzer, VisionBackend
+from fieldcam.codec.readings import dump_result
+from fieldcam.errors import CalibrationError
 from fieldcam.models import find_models
 from fieldcam.values import Expectation, Settings, StereoPair
 from fieldcam.values.pictures import REPLAY_SERIALS
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 from fieldcam.vision import self_test
 from fieldcam.vision.pipeline import Pipeline
 
 
 def test_the_warm_up_costs_less_than_a_pair(pipeline: FakePipeline) -> None:
-    VisionWork(Setup(CAMERA)).warm_up()
+    VisionBackend(WorkerConfig(CAMERA)).warm_up()
     ((pair, camera, *_),) = pipeline.asked
     assert pair.size_px == (camera.width_px, camera.height_px) == (320, 240)
 
@@ -41,7 +41,7 @@ def test_a_folder_as_camera_rectifies(tmp_path: Path, pipeline: FakePipeline) ->
         (tmp_path / f"{name}.yml").write_text(json.dumps(eye))
     image = np.full((48, 64, 3), 90, np.uint8)
     saved = save(tmp_path / "data", StereoPair(image, image))
-    reading = VisionWork(Setup(tmp_path)).analyse(saved, Expectation(17))
+    reading = VisionBackend(WorkerConfig(tmp_path)).analyze(saved, Expectation(17))
     assert reading.expectation == Expectation(17)
     ((pair, rectified, *_),) = pipeline.asked
     assert rectified.baseline_mm == pytest.approx(60)
@@ -51,19 +51,19 @@ def test_a_folder_as_camera_rectifies(tmp_path: Path, pipeline: FakePipeline) ->
 def test_a_calibration_that_is_none_is_said_at_the_warm_up(
     tmp_path: Path, pipeline: FakePipeline
 ) -> None:
-    with pytest.raises(CalibrationInvalid):
-        VisionWork(Setup(tmp_path)).warm_up()
+    with pytest.raises(CalibrationError):
+        VisionBackend(WorkerConfig(tmp_path)).warm_up()
 
 
 @pytest.mark.slow
 def test_a_process_of_its_own_reads_the_same(tmp_path: Path) -> None:
-    saved = save(tmp_path, self_test.drawn_pair())
+    saved = save(tmp_path, self_test.make_synthetic_pair())
     expectation = Expectation(self_test.TAG_ID, 3)
     pipeline = Pipeline.from_models(find_models())
-    direct = DirectAnalyst(pipeline, self_test.CAMERA, Settings()).analyse(saved, expectation)
-    with Supervisor(Setup(self_test.CAMERA), tmp_path / "analysis.log") as supervisor:
+    direct = CaptureAnalyzer(pipeline, self_test.CAMERA, Settings()).analyze(saved, expectation)
+    with Supervisor(WorkerConfig(self_test.CAMERA), tmp_path / "analysis.log") as supervisor:
         apart = supervisor.submit(saved, expectation).result()
-    assert dump_reading(replace(apart.decode(), timing_ms={})) == dump_reading(
+    assert dump_result(replace(apart.decode(), timing_ms={})) == dump_result(
         replace(direct, timing_ms={})
     )
 
@@ -93,5 +93,5 @@ def test_serial_numbers_are_compared_with_the_calibration(
     raw = replace(raw_pair(shape=(48, 64)), left_serial=captured[0], right_serial=captured[1])
     with small_store(tmp_path / "data") as store:
         saved = store.save(raw)
-    VisionWork(Setup(file)).analyse(saved, Expectation(17))
+    VisionBackend(WorkerConfig(file)).analyze(saved, Expectation(17))
     assert pipeline.asked[0].pair.other_camera is differs

@@ -18,17 +18,23 @@ from scripted_analysis import read_scripted
 
 from fieldcam.analysis.batch import dask_workers
 from fieldcam.analysis.batch import pool as pools
-from fieldcam.analysis.batch.dask_workers import cluster
-from fieldcam.analysis.batch.parcels import HUNG, Kit, Parcel, read_here, read_there
+from fieldcam.analysis.batch.dask_workers import dask_pool
+from fieldcam.analysis.batch.parcels import (
+    TIMEOUT_EXIT_STATUS,
+    PackedCapture,
+    WorkerBundle,
+    analyze_locally,
+    analyze_remotely,
+)
 from fieldcam.analysis.batch.pool import Pool, local_pool
-from fieldcam.analysis.work import VisionWork
-from fieldcam.codec.readings import EncodedReading, dump_reading, parse_reading
+from fieldcam.analysis.work import VisionBackend
+from fieldcam.codec.readings import EncodedResult, dump_result, parse_result
 from fieldcam.errors import (
-    AnalysisFailed,
-    AnalysisTimeout,
-    ImageUnreadable,
+    AnalysisError,
+    AnalysisTimeoutError,
+    ImageReadError,
     RemoteError,
-    RemoteUnreachable,
+    RemoteUnreachableError,
     StorageError,
 )
 from fieldcam.store.rows.orchard import Block, BlockSetting
@@ -42,7 +48,7 @@ from fieldcam.values import (
     Setting,
     StereoPair,
 )
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 from fieldcam.vision import self_test
 
 CARD_MM = 30.0
@@ -72,36 +78,36 @@ def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCaptur
     taken_at = datetime(2026, 5, 21, tzinfo=UTC)
     raw = RawPair(pair.left, pair.right, PixelFormat.RGB8, taken_at, 0, 0, "L", "R", 1)
     with open_store(folder / "data", DataKind.FIELD) as store:
-        block = store.block(Block("North"))
+        block = store.ensure_block(Block("North"))
         store.append(BlockSetting(block, Setting.TAG_SIZE_MM, CARD_MM))
         calibration = None
         if own_calibration:
             file = write_calibration(folder / "calibration.yml")
-            calibration = store.keep_calibration(file.read_bytes())
-        visit = store.visit(block, date(2026, 5, 21))
+            calibration = store.save_calibration(file.read_bytes())
+        visit = store.ensure_visit(block, date(2026, 5, 21))
         return store.save(raw, visit=visit, calibration=calibration)
 
 
 def test_a_pair_that_ends_its_process_costs_only_itself(tmp_path: Path) -> None:
     deeds = ("nothing 1", "segfault", "refuse", "stumble", "nothing 2")
-    with local_pool(Setup(None), 2, tmp_path / "logs/pool.log") as pool:
-        scripts = replace(pool, read=read_scripted)
+    with local_pool(WorkerConfig(None), 2, tmp_path / "logs/pool.log") as pool:
+        scripts = replace(pool, task=read_scripted)
         promised = {deed: scripts.submit(scripted(deed), EXPECTED) for deed in deeds}
         for deed in ("nothing 1", "nothing 2"):
-            assert scripts.outcome(promised[deed]).form.expectation.fruitlets == 4
-        with pytest.raises(AnalysisFailed, match="segmentation fault"):
+            assert scripts.outcome(promised[deed]).parsed.expectation.fruitlets == 4
+        with pytest.raises(AnalysisError, match="segmentation fault"):
             scripts.outcome(promised["segfault"])
-        with pytest.raises(ImageUnreadable, match="The left image is empty"):
+        with pytest.raises(ImageReadError, match="The left image is empty"):
             scripts.outcome(promised["refuse"])
-        with pytest.raises(AnalysisFailed, match="ZeroDivisionError"):
+        with pytest.raises(AnalysisError, match="ZeroDivisionError"):
             scripts.outcome(promised["stumble"])
 
 
 def test_a_pair_that_hangs_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pools, "PAIR_S", 0.5)
-    with local_pool(Setup(None), 1, tmp_path / "pool.log") as pool:
-        scripts = replace(pool, read=read_scripted)
-        with pytest.raises(AnalysisTimeout):
+    monkeypatch.setattr(pools, "PAIR_TIMEOUT_S", 0.5)
+    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
+        scripts = replace(pool, task=read_scripted)
+        with pytest.raises(AnalysisTimeoutError):
             scripts.outcome(scripts.submit(scripted("hang"), EXPECTED))
 
 
@@ -111,13 +117,13 @@ def test_a_cluster_is_given_all_that_a_reading_takes(
     noise = np.random.default_rng(1).integers(0, 256, (48, 64, 3)).astype(np.uint8)
     noisy = StereoPair(noise, noise[::-1].copy())
     pairs = [stored(tmp_path / str(own), noisy, own_calibration=own) for own in (True, False)]
-    setup = Setup(replace(CAMERA, width_px=64, height_px=48))
-    here = [dump_reading(VisionWork(setup).analyse(saved, EXPECTED)) for saved in pairs]
-    with loopback() as address, cluster(setup, address) as pool:
+    setup = WorkerConfig(replace(CAMERA, width_px=64, height_px=48))
+    here = [dump_result(VisionBackend(setup).analyze(saved, EXPECTED)) for saved in pairs]
+    with loopback() as address, dask_pool(setup, address) as pool:
         there = [pool.outcome(pool.submit(saved, EXPECTED)).text for saved in pairs]
         given_up = pool.submit(pairs[0], EXPECTED)
         assert given_up.cancel()
-        with pytest.raises(RemoteUnreachable, match="The cluster was lost"):
+        with pytest.raises(RemoteUnreachableError, match="The cluster was lost"):
             pool.outcome(given_up)
         pairs[0].left.unlink()
         with pytest.raises(StorageError, match="cannot be read back"):
@@ -132,38 +138,40 @@ def test_a_cluster_is_given_all_that_a_reading_takes(
 
 def test_a_worker_of_another_version_is_refused(tmp_path: Path) -> None:
     noise = np.random.default_rng(1).integers(0, 256, (48, 64, 3)).astype(np.uint8)
-    parcel = Parcel.of(stored(tmp_path, StereoPair(noise, noise), own_calibration=False))
-    kit = replace(Kit.of(Setup(None)), version="0.0.1")
+    parcel = PackedCapture.from_saved(
+        stored(tmp_path, StereoPair(noise, noise), own_calibration=False)
+    )
+    kit = replace(WorkerBundle.from_config(WorkerConfig(None)), version="0.0.1")
     with pytest.raises(RemoteError, match=r"and this machine 0\.0\.1"):
-        read_there(kit, parcel, EXPECTED)
+        analyze_remotely(kit, parcel, EXPECTED)
 
 
 def test_a_cluster_that_is_not_there_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(dask_workers, "ANSWER_S", 0.3)
+    monkeypatch.setattr(dask_workers, "CONNECT_TIMEOUT_S", 0.3)
     with (
-        pytest.raises(RemoteUnreachable, match="No Dask scheduler answers at"),
-        cluster(Setup(None), "tcp://127.0.0.1:9"),
+        pytest.raises(RemoteUnreachableError, match="No Dask scheduler answers at"),
+        dask_pool(WorkerConfig(None), "tcp://127.0.0.1:9"),
     ):
         pass
 
 
 @pytest.mark.slow
 def test_a_pair_is_read_the_same_everywhere(tmp_path: Path) -> None:
-    saved = stored(tmp_path, self_test.drawn_pair(), own_calibration=False)
-    setup = Setup(self_test.CAMERA)
+    saved = stored(tmp_path, self_test.make_synthetic_pair(), own_calibration=False)
+    setup = WorkerConfig(self_test.CAMERA)
 
     expected = Expectation(self_test.TAG_ID, 3)
 
-    def untimed(reading: EncodedReading) -> str:
-        return dump_reading(replace(reading.decode(), timing_ms={}))
+    def untimed(reading: EncodedResult) -> str:
+        return dump_result(replace(reading.decode(), timing_ms={}))
 
     def read(pool: Pool) -> str:
         return untimed(pool.outcome(pool.submit(saved, expected)))
 
-    here = untimed(parse_reading(read_here(setup, saved, expected)))
+    here = untimed(parse_result(analyze_locally(setup, saved, expected)))
     with local_pool(setup, 1, tmp_path / "pool.log") as pool:
         assert read(pool) == here
-    with loopback() as address, cluster(setup, address) as pool:
+    with loopback() as address, dask_pool(setup, address) as pool:
         assert read(pool) == here
 
 
@@ -174,4 +182,4 @@ def test_a_pair_that_hangs_ends_its_worker_and_not_the_cluster() -> None:
         "parcels.PAIR_S = 0.05; parcels._workplace = lambda kit: sleep(60);"
         "parcels.read_there(None, None, None)"
     )
-    assert subprocess.run([sys.executable, "-c", hang]).returncode == HUNG
+    assert subprocess.run([sys.executable, "-c", hang]).returncode == TIMEOUT_EXIT_STATUS

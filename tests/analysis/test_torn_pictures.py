@@ -8,10 +8,10 @@ from fake_pipeline import FakePipeline
 from made.evidence import codes, evidence
 from recorded_pairs import save
 
-from fieldcam.analysis.work import VisionWork
-from fieldcam.exchange.holes import has_hole, is_cut_short, torn_eyes
+from fieldcam.analysis.work import VisionBackend
+from fieldcam.exchange.holes import find_incomplete_sides, has_hole, is_truncated
 from fieldcam.values import Calibration, Expectation, ImageU8, StereoPair
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 
 HEIGHT, WIDTH = 540, 720
 CAMERA = Calibration(WIDTH, HEIGHT, 858.0, 360.0, 270.0, 60.0)
@@ -61,7 +61,7 @@ def read_again(values: ImageU8, image: ImageU8) -> ImageU8:
 @pytest.mark.parametrize("image", NIGHTS.values(), ids=NIGHTS)
 def test_a_good_night_picture_is_whole(image: ImageU8) -> None:
     assert not has_hole(image)
-    assert not is_cut_short(image)
+    assert not is_truncated(image)
 
 
 def test_nights_are_as_black_as_real_ones() -> None:
@@ -85,7 +85,7 @@ def test_a_lost_end_is_seen_by_night(image: ImageU8, share: float, from_end: boo
     flat = torn.reshape(-1)
     at = int(flat.size * share) // 512 * 512 + 15
     flat[slice(at, None) if from_end else slice(None, at)] = 0
-    assert is_cut_short(read_again(torn, image))
+    assert is_truncated(read_again(torn, image))
 
 
 @pytest.mark.parametrize("kib", [4, 64])
@@ -116,7 +116,7 @@ def edged(rows: int, slope: float, value: int) -> ImageU8:
 @pytest.mark.parametrize("value", [0, 255])
 @pytest.mark.parametrize("slope", [1 / 200, 1 / 20, -1 / 200, 1 / 3])
 def test_what_ends_aslant_is_no_hole(value: int, slope: float) -> None:
-    assert not is_cut_short(edged(200, slope, value))
+    assert not is_truncated(edged(200, slope, value))
     assert not has_hole(edged(200, slope, value)[::-1])
 
 
@@ -126,7 +126,7 @@ def test_a_sensors_margin_by_night_is_none(image: ImageU8) -> None:
         margin = image[100:440].copy()
         margin[rows] = 0
         eyes = {"left": (Path("a.ppm"), margin)}
-        assert torn_eyes(eyes) == ()
+        assert find_incomplete_sides(eyes) == ()
 
 
 @pytest.mark.parametrize(("channels", "kib"), [(1, 4), (1, 64), (3, 4), (3, 64), (3, 256)])
@@ -147,7 +147,7 @@ def test_a_raw_image_without_its_beginning_or_end_is_cut_short(
     flat = torn.reshape(-1)
     middle = flat.size // 2 // 512 * 512 + 15
     flat[slice(middle, None) if from_end else slice(None, middle)] = 0
-    assert is_cut_short(torn)
+    assert is_truncated(torn)
 
 
 @pytest.mark.parametrize("bayer", [False, True])
@@ -181,27 +181,30 @@ def drawn() -> ImageU8:
 )
 def test_a_whole_picture_has_no_hole(whole: ImageU8) -> None:
     assert not has_hole(whole)
-    assert not is_cut_short(whole)
+    assert not is_truncated(whole)
 
 
 def test_the_black_margin_of_a_rectified_picture_is_none() -> None:
     margin = night()
     margin[:30] = 0
     eyes = {"left": (Path("a.png"), margin), "right": (Path("a.JPG"), margin)}
-    assert torn_eyes(eyes) == ()
-    assert torn_eyes({eye: (Path("a.ppm"), image) for eye, (_, image) in eyes.items()}) == ()
-    margin.reshape(-1)[700_000:] = 0
-    assert torn_eyes(eyes) == ()
-    assert torn_eyes({"left": (Path("a.ppm"), night()), "right": (Path("b.PPM"), margin)}) == (
-        "right",
+    assert find_incomplete_sides(eyes) == ()
+    assert (
+        find_incomplete_sides({eye: (Path("a.ppm"), image) for eye, (_, image) in eyes.items()})
+        == ()
     )
+    margin.reshape(-1)[700_000:] = 0
+    assert find_incomplete_sides(eyes) == ()
+    assert find_incomplete_sides(
+        {"left": (Path("a.ppm"), night()), "right": (Path("b.PPM"), margin)}
+    ) == ("right",)
 
 
 def test_a_stored_pair_says_which_eye_is_torn(tmp_path: Path, pipeline: FakePipeline) -> None:
     left = night()
     left.reshape(-1)[400_000 : 400_000 + 262_144] = 0
     saved = save(tmp_path, StereoPair(left, night()))
-    VisionWork(Setup(CAMERA)).analyse(saved, Expectation(17))
+    VisionBackend(WorkerConfig(CAMERA)).analyze(saved, Expectation(17))
     assert pipeline.asked[0].pair.torn == ("left",)
 
 

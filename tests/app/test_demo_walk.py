@@ -16,25 +16,25 @@ from fake_pipeline import FakePipeline
 from made.readings import CAMERA, TAG, disc_mask, made_fruitlet, made_reading
 from recorded_pairs import AtOnce, Encoding
 
-from fieldcam.analysis.work import DirectAnalyst
+from fieldcam.analysis.work import CaptureAnalyzer
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit
 from fieldcam.cli import main
 from fieldcam.errors import (
-    AnalysisOff,
-    AnalysisTimeout,
-    CameraUnplugged,
-    CaptureTimeout,
+    AnalysisTimeoutError,
+    CameraUnpluggedError,
+    CaptureTimeoutError,
     ExitCode,
-    StorageFull,
+    StorageFullError,
+    WorkerStoppedError,
 )
 from fieldcam.simulator import BlockPlan, Faults
-from fieldcam.store.connection import connect_read_only, rows
+from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.objects import Objects
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.values import (
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     Expectation,
     PixelFormat,
     RawPair,
@@ -42,7 +42,7 @@ from fieldcam.values import (
     StereoPair,
     TagPose,
 )
-from fieldcam.values.status import AnalysisState, AnalysisStatus, Limits, Setup
+from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
 
 
@@ -68,7 +68,7 @@ def fake_capture(
     return SimpleNamespace(raw=raw, calibration=CAMERA, truth=truth)
 
 
-def first_fruitlet(expectation: Expectation | None) -> ClusterReading:
+def first_fruitlet(expectation: Expectation | None) -> AnalysisResult:
     """Of the two, always at 9.1 mm."""
     assert expectation is not None and expectation.tag_id is not None
     fruitlets = [made_fruitlet(0, (100.0, 100.0), 9.1)]
@@ -89,12 +89,12 @@ class Unsteady(FakePipeline):
         calibration: Calibration,
         expectation: Expectation | None = None,
         settings: Settings | None = None,
-    ) -> ClusterReading:
+    ) -> AnalysisResult:
         if self.off:
-            raise AnalysisOff("The analysis is off.")
+            raise WorkerStoppedError("The analysis is off.")
         reading = super().analyse(pair, calibration, expectation, settings)
         if len(self.asked) - 1 in self.too_slow:
-            raise AnalysisTimeout("The analysis took longer than 10 s.")
+            raise AnalysisTimeoutError("The analysis took longer than 10 s.")
         return reading
 
 
@@ -136,9 +136,12 @@ def pipeline(
     fake = Unsteady(first_fruitlet)
 
     def start(
-        setup: Setup, data: Path, changed: Callable[[AnalysisState], None], limits: Limits
+        setup: WorkerConfig,
+        data: Path,
+        changed: Callable[[AnalysisState], None],
+        limits: WorkerLimits,
     ) -> AnalysisAtOnce:
-        direct = DirectAnalyst(cast(Pipeline, fake), setup.camera, Settings())
+        direct = CaptureAnalyzer(cast(Pipeline, fake), setup.camera, Settings())
         return AnalysisAtOnce(Encoding(direct), fake)
 
     monkeypatch.setattr("fieldcam.app.rig.start_analysis", start)
@@ -204,7 +207,9 @@ def test_what_was_not_read_is_tried_again(
     out, err = capsys.readouterr()
     assert f"captures 4 stored, {read} read, sizes" in out
     assert err.count("took longer than 10 s.") == told
-    kept = rows(connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture")
+    kept = fetch_rows(
+        connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture"
+    )
     assert sum(row["action"] == "accept" for row in kept) == read
 
 
@@ -228,24 +233,26 @@ def test_a_camera_that_goes_ends_the_walk_after_what_it_gave(
 
     def once(camera: SimulatedCamera, deadline_s: float) -> RawPair:
         if pipeline.asked:
-            raise CaptureTimeout("No pair came.")
+            raise CaptureTimeoutError("No pair came.")
         return capture(camera, deadline_s)
 
     monkeypatch.setattr(SimulatedCamera, "capture", once)
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.DEVICE
     out, err = capsys.readouterr()
     assert "day 0: ACCEPT" in out and "No pair came." in err
-    kept = rows(connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture")
+    kept = fetch_rows(
+        connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture"
+    )
     assert [row["action"] for row in kept] == ["accept"]
 
 
 def test_a_full_disk_ends_the_walk_before_any_picture(
     tmp_path: Path, pipeline: Unsteady, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def full(space: Space) -> None:
-        raise StorageFull("Only 3 MB are free.")
+    def full(space: DiskSpace) -> None:
+        raise StorageFullError("Only 3 MB are free.")
 
-    monkeypatch.setattr(Space, "check", full)
+    monkeypatch.setattr(DiskSpace, "check", full)
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.STORAGE
     assert pipeline.asked == []
 
@@ -258,8 +265,8 @@ def test_a_row_that_was_walked_is_walked_again(
         assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
         assert "captures 4 stored, 4 read" in capsys.readouterr().out
         database = connect_read_only(tmp_path / DATABASE_NAME)
-        assert len(rows(database, "SELECT id FROM result")) == 4 * times
-        assert len(rows(database, "SELECT id FROM current_route")) == 1
+        assert len(fetch_rows(database, "SELECT id FROM result")) == 4 * times
+        assert len(fetch_rows(database, "SELECT id FROM current_route")) == 1
 
 
 def test_people_are_told_that_nothing_here_is_real(
@@ -275,7 +282,7 @@ def test_people_are_told_that_nothing_here_is_real(
 def test_every_picture_is_kept_and_marked_as_simulated(tmp_path: Path, pipeline: Unsteady) -> None:
     main([*WALK, "--data", str(tmp_path)])
     database = connect_read_only(tmp_path / DATABASE_NAME)
-    kept = rows(
+    kept = fetch_rows(
         database,
         "SELECT simulated, left_file, status FROM capture JOIN result"
         " ON result.capture = capture.id",
@@ -296,9 +303,9 @@ def test_a_folder_of_real_captures_takes_no_demo(
 def test_the_simulated_camera_is_unplugged_after_its_walk(pipeline: Unsteady) -> None:
     block = BlockPlan.plan(seed=1, clusters=1)
     with SimulatedCamera(block, [SimulatedVisit(0, 2)]) as camera:
-        with pytest.raises(CameraUnplugged):
+        with pytest.raises(CameraUnpluggedError):
             _ = camera.last
         assert camera.capture(10).simulated
         assert camera.last.truth.tag_id == block.clusters[0].tag_id
-        with pytest.raises(CameraUnplugged):
+        with pytest.raises(CameraUnpluggedError):
             camera.capture(10)

@@ -11,14 +11,14 @@ import pytest
 from fieldcam.app import season
 from fieldcam.app.season_rows import BLOCK, write_season
 from fieldcam.cli import main
-from fieldcam.errors import BadInput, ExitCode
-from fieldcam.growth.crop import crop_forecast
-from fieldcam.growth.outlook import Outlook
+from fieldcam.errors import ExitCode, InputError
+from fieldcam.growth.crop import compute_crop_forecast
+from fieldcam.growth.outlook import GrowthReport
 from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.session.over_days.block_growth import Grown, grown_block
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.store.queries.blocks import block_named, visits
-from fieldcam.store.queries.resuming import resume
+from fieldcam.session.over_days.block_growth import ForecastOutcome, forecast_block
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.store.queries.blocks import find_block, list_visits
+from fieldcam.store.queries.resuming import load_resume_state
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.store import open_store
 from fieldcam.values import DataKind, Setting
@@ -37,19 +37,19 @@ def test_nothing_is_wrong_with_its_rows_and_files(folder: Path) -> None:
 
 def test_it_is_left_before_a_cluster_that_asks(folder: Path) -> None:
     with closing(open_read_only(folder)) as store:
-        here = resume(store.database)
+        here = load_resume_state(store.database)
         assert here is not None
         assert (here.tag_id, len(here.undecided)) == (57, 1)
 
 
 def test_the_frost_does_what_a_second_spray_would_have(folder: Path) -> None:
     with closing(open_read_only(folder)) as store:
-        block = block_named(store.database, BLOCK.name)
+        block = find_block(store.database, BLOCK.name)
         assert block is not None
-        assert len(visits(store.database, block.id)) == 3
-        grown: Grown = grown_block(store.database, block.id, {}, None, lambda *_: True)
-    assert isinstance(grown.growth, Outlook) and grown.growth.crop is not None
-    before_frost = crop_forecast(grown.growth.trend[0], grown.growth.crop.plan)
+        assert len(list_visits(store.database, block.id)) == 3
+        grown: ForecastOutcome = forecast_block(store.database, block.id, {}, None, lambda *_: True)
+    assert isinstance(grown.growth, GrowthReport) and grown.growth.crop is not None
+    before_frost = compute_crop_forecast(grown.growth.trend[0], grown.growth.crop.plan)
     assert before_frost and before_frost.interval90_fruit and before_frost.interval90_fruit[0] > 100
     assert grown.growth.recommendation.code is RecommendationCode.ON_TARGET
     codes = {each.code for each in grown.growth.warnings}
@@ -60,14 +60,14 @@ def test_the_frost_does_what_a_second_spray_would_have(folder: Path) -> None:
 def test_set_up_undoes_what_the_operator_said_alone(folder: Path, tmp_path: Path) -> None:
     copy = copytree(folder, tmp_path / "season")
     with open_store(copy, DataKind.SIMULATED) as store:
-        setup = SetUp(store)
+        setup = WalkSetup(store)
         setup.resume()
-        before = replace(setup.state(), free_bytes=0)
-        setup.set_number(Setting.TARGET_FRUIT_PER_TREE, 40)
+        before = replace(setup.get_state(), free_bytes=0)
+        setup.set_setting(Setting.TARGET_FRUIT_PER_TREE, 40)
         assert setup.undo() == "Undone: the number."
-        with pytest.raises(BadInput, match="nothing to undo"):
+        with pytest.raises(InputError, match="nothing to undo"):
             setup.undo()
-        assert replace(setup.state(), free_bytes=0) == before
+        assert replace(setup.get_state(), free_bytes=0) == before
 
 
 def test_it_is_made_whole_or_not_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -75,9 +75,9 @@ def test_it_is_made_whole_or_not_at_all(tmp_path: Path, monkeypatch: pytest.Monk
         (path / "objects").mkdir(parents=True)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(season, "_write_beside", cut_off)
+    monkeypatch.setattr(season, "_write_in_subprocess", cut_off)
     with pytest.raises(KeyboardInterrupt):
-        season.keep_season(tmp_path / "new")
+        season.ensure_season(tmp_path / "new")
     assert not list(tmp_path.iterdir())
 
 

@@ -12,16 +12,16 @@ from made.states import AIM
 from walks.stored import raw_pair
 
 from fieldcam.app import simulated
-from fieldcam.app.rendered import kept_row
-from fieldcam.app.simulated import due_visit
-from fieldcam.camera.aimed import AimedCamera
+from fieldcam.app.rendered import ensure_tagged_block
+from fieldcam.app.simulated import find_due_visit
+from fieldcam.camera.aimed import VirtualCamera
 from fieldcam.camera.simulated import SimulatedRow
 from fieldcam.cli import demo, main
 from fieldcam.errors import ExitCode
-from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.judgements import Skip
 from fieldcam.store.store import Store, open_store
-from fieldcam.tui.text.telling import banner
+from fieldcam.tui.text.telling import build_banner
 from fieldcam.values import DataKind
 from fieldcam.values.events import Changed, Listener, LiveEvent
 from fieldcam.values.state import CameraState
@@ -36,25 +36,25 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 def test_the_next_day_comes_when_the_first_one_is_done(store: Store) -> None:
-    block = kept_row(store, 1, ROW, "by hand")
-    assert kept_row(store, 1, ROW, "by hand") == block
-    day, visit = due_visit(store, block, ROW.first_day, (0, 2, 4))
-    stops = walk_route(store.database, visit).stops
+    block = ensure_tagged_block(store, 1, ROW, "by hand")
+    assert ensure_tagged_block(store, 1, ROW, "by hand") == block
+    day, visit = find_due_visit(store, block, ROW.first_day, (0, 2, 4))
+    stops = load_route(store.database, visit).stops
     assert (day, [(stop.tag_id, stop.tree_label) for stop in stops]) == (
         0,
         [(8, "1"), (9, "1"), (10, "2")],
     )
     store.append(*(Skip(visit, tag_id) for tag_id in ROW.tag_ids))
-    assert due_visit(store, block, ROW.first_day, (0, 2, 4))[0] == 2
+    assert find_due_visit(store, block, ROW.first_day, (0, 2, 4))[0] == 2
 
 
 def test_a_day_with_an_undecided_picture_is_gone_on_with(store: Store) -> None:
-    block = kept_row(store, 1, ROW, "by hand")
-    _, visit = due_visit(store, block, ROW.first_day, (0, 2))
+    block = ensure_tagged_block(store, 1, ROW, "by hand")
+    _, visit = find_due_visit(store, block, ROW.first_day, (0, 2))
     store.append(*(Skip(visit, tag_id) for tag_id in ROW.tag_ids[1:]))
     store.save(raw_pair(simulated=True), visit=visit, tag_expected=ROW.tag_ids[0])
-    assert walk_route(store.database, visit).next_tag() is None
-    assert due_visit(store, block, ROW.first_day, (0, 2)) == (0, visit)
+    assert load_route(store.database, visit).next_tag() is None
+    assert find_due_visit(store, block, ROW.first_day, (0, 2)) == (0, visit)
 
 
 class NoRenderer:
@@ -81,7 +81,9 @@ def test_the_demo_says_what_comes_after_the_day(
     """With so many of two days walked before."""
     with open_store(tmp_path, DataKind.SIMULATED) as store:
         for _ in range(walked):
-            _, visit = due_visit(store, kept_row(store, 1, ROW, "by hand"), ROW.first_day, (0, 2))
+            _, visit = find_due_visit(
+                store, ensure_tagged_block(store, 1, ROW, "by hand"), ROW.first_day, (0, 2)
+            )
             store.append(*(Skip(visit, tag_id) for tag_id in ROW.tag_ids))
         if walked == 2:
             for seed in range(2):
@@ -92,9 +94,9 @@ def test_the_demo_says_what_comes_after_the_day(
 
     cameras: list[dict[int, int]] = []
 
-    def camera(pictures: object, taken: dict[int, int]) -> AimedCamera:
+    def camera(pictures: object, taken: dict[int, int]) -> VirtualCamera:
         cameras.append(taken)
-        return cast(AimedCamera, Unseeing())
+        return cast(VirtualCamera, Unseeing())
 
     def run(start: Callable[[Listener], None], found: Sequence[str], *_: object) -> None:
         lines.extend(found)
@@ -104,14 +106,14 @@ def test_the_demo_says_what_comes_after_the_day(
         cast(Listener, given[-1])(Changed(AIM))
 
     monkeypatch.setattr(simulated, "OrchardProcess", NoRenderer)
-    monkeypatch.setattr(simulated, "AimedCamera", camera)
-    monkeypatch.setattr(simulated, "tricks", lambda *_: ())
-    monkeypatch.setattr(simulated, "run", run)
-    monkeypatch.setattr(simulated, "start_walk", start_walk)
-    simulated.walk_simulated_row(tmp_path, 1, 3, (0, 2))
+    monkeypatch.setattr(simulated, "VirtualCamera", camera)
+    monkeypatch.setattr(simulated, "build_camera_commands", lambda *_: ())
+    monkeypatch.setattr(simulated, "run_app", run)
+    monkeypatch.setattr(simulated, "start_virtual_walk", start_walk)
+    simulated.run_simulated_row(tmp_path, 1, 3, (0, 2))
     (event,) = told
     assert isinstance(event, Changed)
-    sentence = banner(replace(event.state, tag_id=None, shown=None)).sentence
+    sentence = build_banner(replace(event.state, tag_id=None, shown=None)).message
     assert ("next day" in sentence) == (walked == 0)
     assert (f"after 2 days: to begin anew remove {tmp_path}" in sentence) == (walked > 0)
     assert cameras == [{8: 0, 9: 2 if walked == 2 else 0, 10: 0}]
@@ -120,10 +122,10 @@ def test_the_demo_says_what_comes_after_the_day(
 
 def test_at_a_terminal_the_demo_is_the_app(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[tuple[object, ...]] = []
-    monkeypatch.setattr(demo, "at_a_terminal", lambda: True)
-    monkeypatch.setattr(demo, "checked_models", lambda data: None)
+    monkeypatch.setattr(demo, "is_terminal", lambda: True)
+    monkeypatch.setattr(demo, "load_verified_models", lambda data: None)
     monkeypatch.setattr(
-        "fieldcam.app.simulated.walk_simulated_row", lambda *arguments: asked.append(arguments)
+        "fieldcam.app.simulated.run_simulated_row", lambda *arguments: asked.append(arguments)
     )
     command = ["--data", str(tmp_path), "demo", "--clusters", "3", "--days", "0,3"]
     assert main(command) == ExitCode.OK
@@ -131,5 +133,5 @@ def test_at_a_terminal_the_demo_is_the_app(tmp_path: Path, monkeypatch: pytest.M
 
 
 def test_who_waits_for_a_rendered_picture_is_told_why() -> None:
-    taking = replace(AIM, camera=CameraState.EXPOSING, patience=simulated.PATIENCE)
-    assert "The demo is rendering it" in banner(taking).sentence
+    taking = replace(AIM, camera=CameraState.EXPOSING, delay_notice=simulated.DELAY_NOTICE)
+    assert "The demo is rendering it" in build_banner(taking).message

@@ -14,16 +14,29 @@ from rendered_boards import (
     random_head,
 )
 
-from fieldcam.calibration.boards import LOOKS, Board, Corners, Kind, find_corners, match_eyes
-from fieldcam.calibration.calibrating import BoardPair, UnseenBoard, calibrate, look, see
-from fieldcam.errors import BadInput, CalibrationInvalid
-from fieldcam.report.board_sheets import board_sheet
-from fieldcam.report.pdf import pdf_document
+from fieldcam.calibration.boards import (
+    DETECTION_FLAGS,
+    Board,
+    BoardKind,
+    Corners,
+    find_corners,
+    match_corners,
+)
+from fieldcam.calibration.calibrating import (
+    BoardPair,
+    FailedDetection,
+    calibrate,
+    detect_board,
+    detect_boards,
+)
+from fieldcam.errors import CalibrationError, InputError
+from fieldcam.report.board_sheets import make_board_sheet
+from fieldcam.report.pdf import encode_pdf
 from fieldcam.report.tag_sheets import MARGIN_MM, Paper, Rectangle
 from fieldcam.values import ImageU8
 
-CHECKERBOARD = Board(Kind.CHECKERBOARD, 9, 6, 20.0)
-CHARUCO = Board(Kind.CHARUCO, 9, 6, 20.0)
+CHECKERBOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
+CHARUCO = Board(BoardKind.CHARUCO, 9, 6, 20.0)
 PRINTED = {CHECKERBOARD: printed_checkerboard(9, 6, 20.0), CHARUCO: printed_charuco(9, 6, 20.0)}
 RECTANGLE = re.compile(rb"([\d.]+) ([\d.]+) ([\d.]+) ([\d.]+) re\n")
 PX_PER_MM = 4
@@ -53,8 +66,8 @@ def pictures(head: Head) -> Pictures:
 
 @pytest.mark.parametrize("board", [CHECKERBOARD, CHARUCO], ids=lambda board: str(board.kind))
 def test_corners_lie_where_they_are(head: Head, pictures: Pictures, board: Board) -> None:
-    view = see(board, BoardPair("1", *pictures[board]))
-    assert not isinstance(view, UnseenBoard) and len(view.board_mm) == 40
+    view = detect_board(board, BoardPair("1", *pictures[board]))
+    assert not isinstance(view, FailedDetection) and len(view.board_mm) == 40
     pose, right = held(), head.right_pose(held())
     # Nothing says from which side OpenCV counts the corners of a checkerboard.
     counted = (view.board_mm, view.board_mm[::-1])
@@ -73,27 +86,29 @@ def test_corners_lie_where_they_are(head: Head, pictures: Pictures, board: Board
 
 def test_a_part_of_a_charuco_board_is_enough(head: Head) -> None:
     left, right = photograph(head, PRINTED[CHARUCO], held(x_mm=-190.0), np.random.default_rng(1))
-    view = see(CHARUCO, BoardPair("1", left, right))
-    assert not isinstance(view, UnseenBoard) and 9 <= len(view.board_mm) < 40
+    view = detect_board(CHARUCO, BoardPair("1", left, right))
+    assert not isinstance(view, FailedDetection) and 9 <= len(view.board_mm) < 40
 
 
 def test_a_charuco_board_as_it_was_drawn_before_opencv_4_6(head: Head, pictures: Pictures) -> None:
     older = printed_charuco(9, 6, 20.0, older=True)
-    view = see(CHARUCO, BoardPair("1", *photograph(head, older, held(), np.random.default_rng(1))))
-    now = see(CHARUCO, BoardPair("1", *pictures[CHARUCO]))
-    assert not isinstance(view, UnseenBoard) and not isinstance(now, UnseenBoard)
+    view = detect_board(
+        CHARUCO, BoardPair("1", *photograph(head, older, held(), np.random.default_rng(1)))
+    )
+    now = detect_board(CHARUCO, BoardPair("1", *pictures[CHARUCO]))
+    assert not isinstance(view, FailedDetection) and not isinstance(now, FailedDetection)
     assert np.abs(view.left_px - now.left_px).max() < 0.3
 
 
 def test_a_board_with_markers_of_another_family_is_named(head: Head) -> None:
     other = printed_charuco(9, 6, 20.0, cv2.aruco.DICT_ARUCO_ORIGINAL)
     pair = BoardPair("1", *photograph(head, other, held(), np.random.default_rng(1)))
-    with pytest.raises(CalibrationInvalid) as refused:
-        calibrate(CHARUCO, look(CHARUCO, [pair]))
+    with pytest.raises(CalibrationError) as refused:
+        calibrate(CHARUCO, detect_boards(CHARUCO, [pair]))
     assert "Its markers are of ArUco original, where ArUco 5x5 is read" in refused.value.hint
 
 
-@pytest.mark.parametrize("blind_to", LOOKS)
+@pytest.mark.parametrize("blind_to", DETECTION_FLAGS)
 def test_a_checkerboard_is_looked_for_in_more_than_one_way(
     pictures: Pictures, monkeypatch: pytest.MonkeyPatch, blind_to: int
 ) -> None:
@@ -110,9 +125,9 @@ def test_a_checkerboard_is_looked_for_in_more_than_one_way(
 def test_a_checkerboard_seen_from_the_other_side_is_turned_back(pictures: Pictures) -> None:
     left, right = pictures[CHECKERBOARD]
     found = find_corners(CHECKERBOARD, left), find_corners(CHECKERBOARD, right)
-    turned = Corners(found[1].ids, found[1].places_px[::-1].copy())
-    straight = match_eyes(CHECKERBOARD, "1", *found)
-    back = match_eyes(CHECKERBOARD, "1", found[0], turned)
+    turned = Corners(found[1].ids, found[1].positions_px[::-1].copy())
+    straight = match_corners(CHECKERBOARD, "1", *found)
+    back = match_corners(CHECKERBOARD, "1", found[0], turned)
     assert straight is not None and back is not None
     assert np.array_equal(straight.right_px, back.right_px)
 
@@ -132,28 +147,28 @@ def test_what_an_eye_does_not_see_is_said(
     eyes = list(pictures[CHARUCO])
     for eye in blind:
         eyes[eye] = np.full_like(eyes[eye], 90)
-    found = see(CHARUCO, BoardPair("1", *eyes))
-    assert (found.why if isinstance(found, UnseenBoard) else "") == why
+    found = detect_board(CHARUCO, BoardPair("1", *eyes))
+    assert (found.reason if isinstance(found, FailedDetection) else "") == why
 
 
 @pytest.mark.parametrize(
     ("kind", "columns", "rows", "words"),
     [
-        (Kind.CHECKERBOARD, 7, 7, "looks the same from all sides"),
-        (Kind.CHECKERBOARD, 3, 6, "cannot be used"),
-        (Kind.CHARUCO, 9, 41, "cannot be used"),
+        (BoardKind.CHECKERBOARD, 7, 7, "looks the same from all sides"),
+        (BoardKind.CHECKERBOARD, 3, 6, "cannot be used"),
+        (BoardKind.CHARUCO, 9, 41, "cannot be used"),
     ],
 )
 def test_a_board_that_cannot_work_is_refused(
-    kind: Kind, columns: int, rows: int, words: str
+    kind: BoardKind, columns: int, rows: int, words: str
 ) -> None:
-    with pytest.raises(BadInput, match=words):
+    with pytest.raises(InputError, match=words):
         Board(kind, columns, rows, 20.0)
 
 
 def printed(board: Board, paper: Paper) -> ImageU8:
     """What a printer of PX_PER_MM makes of the file."""
-    document = pdf_document([board_sheet(board, paper)], paper)
+    document = encode_pdf([make_board_sheet(board, paper)], paper)
     width, height = (round(side * PX_PER_MM) for side in paper.value)
     image = np.full((height, width), 255, np.uint8)
     for found in RECTANGLE.findall(document):
@@ -171,15 +186,15 @@ def printed(board: Board, paper: Paper) -> ImageU8:
     [
         (CHECKERBOARD, Paper.A4),
         (CHARUCO, Paper.LETTER),
-        (Board(Kind.CHARUCO, 12, 8, 20.0), Paper.A4),  # fits only when turned
-        (Board(Kind.CHARUCO, 5, 8, 30.0), Paper.A4),
+        (Board(BoardKind.CHARUCO, 12, 8, 20.0), Paper.A4),  # fits only when turned
+        (Board(BoardKind.CHARUCO, 5, 8, 30.0), Paper.A4),
     ],
     ids=["checkerboard", "charuco", "turned", "upright"],
 )
 def test_a_printed_board_is_found_at_its_size(board: Board, paper: Paper) -> None:
     corners = find_corners(board, printed(board, paper))
     assert len(corners.ids) == len(board.corners_mm)
-    spots, expected_mm = corners.places_px / PX_PER_MM, board.corners_mm[corners.ids]
+    spots, expected_mm = corners.positions_px / PX_PER_MM, board.corners_mm[corners.ids]
     for other in (1, len(spots) // 2, len(spots) - 1):
         found_mm = np.linalg.norm(spots[other] - spots[0])
         assert found_mm == pytest.approx(
@@ -188,5 +203,5 @@ def test_a_printed_board_is_found_at_its_size(board: Board, paper: Paper) -> Non
 
 
 def test_a_board_larger_than_the_paper_is_refused() -> None:
-    with pytest.raises(BadInput, match="does not fit on a4"):
-        board_sheet(Board(Kind.CHARUCO, 12, 9, 30.0), Paper.A4)
+    with pytest.raises(InputError, match="does not fit on a4"):
+        make_board_sheet(Board(BoardKind.CHARUCO, 12, 9, 30.0), Paper.A4)

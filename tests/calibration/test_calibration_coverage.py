@@ -4,12 +4,12 @@ import numpy as np
 import pytest
 from rendered_boards import Head, Lens, Pose
 
-from fieldcam.calibration.boards import Board, BoardView, Kind
-from fieldcam.calibration.coverage import COLUMN_WORDS, ROW_WORDS, SeenBoard, coverage
+from fieldcam.calibration.boards import Board, BoardKind, BoardView
+from fieldcam.calibration.coverage import COLUMN_NAMES, ROW_NAMES, PosedView, compute_coverage
 from fieldcam.calibration.guide import Guide
-from fieldcam.calibration.poses import Tilt, usual_pose
+from fieldcam.calibration.poses import Tilt, estimate_rough_pose
 
-BOARD = Board(Kind.CHECKERBOARD, 9, 6, 20.0)
+BOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
 SIZE = (1440, 1080)
 MIDDLE_MM = np.array([90.0, 60.0, 0.0])
 LENS = Lens(1728.0, 1728.0, 719.5, 539.5, (0.0, 0.0, 0.0, 0.0, 0.0))
@@ -47,28 +47,28 @@ def held(tilt: Tilt, range_mm: float, left_x_px: float, y_px: float) -> BoardVie
 @pytest.mark.parametrize("range_mm", [320.0, 450.0, 600.0])
 def test_tilt_and_range_are_told_before_the_camera_is_known(tilt: Tilt, range_mm: float) -> None:
     view = held(tilt, range_mm, 800.0, 540.0)
-    pose = usual_pose(view.board_mm, view.left_px, SIZE)
+    pose = estimate_rough_pose(view.board_mm, view.left_px, SIZE)
     assert pose is not None and pose.tilt is tilt
     assert pose.range_mm == pytest.approx(range_mm, rel=0.01)
     assert pose.tilt_deg == pytest.approx(0 if tilt is Tilt.FLAT else TILTED_DEG, abs=0.5)
 
 
 def test_nothing_is_covered_before_the_first_view() -> None:
-    found = coverage([], SIZE)
-    shared = 2 * (len(COLUMN_WORDS) - 1) * len(ROW_WORDS)
+    found = compute_coverage([], SIZE)
+    shared = 2 * (len(COLUMN_NAMES) - 1) * len(ROW_NAMES)
     assert len(found.missing_cells) == shared
-    assert len(found.missing_words) == shared + 2 + 4
-    assert len(found.next_words) == 3
+    assert len(found.missing_hints) == shared + 2 + 4
+    assert len(found.next_hints) == 3
 
 
 def test_one_view_covers_where_it_is() -> None:
     view = held(Tilt.LEFT, 420.0, 900.0, 540.0)
-    pose = usual_pose(view.board_mm, view.left_px, SIZE)
+    pose = estimate_rough_pose(view.board_mm, view.left_px, SIZE)
     assert pose is not None
-    found = coverage([SeenBoard(view.left_px, view.right_px, pose)], SIZE)
+    found = compute_coverage([PosedView(view.left_px, view.right_px, pose)], SIZE)
     assert found.left.sum() == found.right.sum() == 40
     assert found.left[:, 0].sum() == 0, "the board is right of the middle"
-    missing = {cell[1:] for cell in found.missing_cells if cell.eye == "left"}
+    missing = {cell[1:] for cell in found.missing_cells if cell.side == "left"}
     assert (1, 2) not in missing and (0, 3) in missing
     assert set(found.missing_tilts) == set(AXES) - {Tilt.LEFT, Tilt.FLAT}
     assert len(found.missing_distances) == 2
@@ -89,7 +89,7 @@ def test_whoever_follows_the_guide_comes_to_an_end() -> None:
     rng = np.random.default_rng(5)
     tilts = {tilt.value: tilt for tilt in AXES}
     for _ in range(60):
-        wish = guide.wish
+        wish = guide.instruction
         if guide.done:
             break
         tilt = next((t for word, t in tilts.items() if word in wish), Tilt.FLAT)
@@ -114,5 +114,5 @@ def test_whoever_follows_the_guide_comes_to_an_end() -> None:
             float(np.clip(y_px, reach_px[1], SIZE[1] - reach_px[1])),
         )
         guide.consider(view)
-    assert guide.done, guide.wish
-    assert guide.wish == "That is enough."
+    assert guide.done, guide.instruction
+    assert guide.instruction == "That is enough."

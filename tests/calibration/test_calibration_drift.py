@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from fieldcam.calibration.drift import (
+    compute_tag_size_error,
     row_disagreement_px,
     tag_disparity_px,
-    tag_size_error,
 )
 from fieldcam.values import TAG_SIZE_MM, Calibration, TagPose
 
@@ -40,20 +40,20 @@ GOOD = (seen(17, 5.0), seen(17, -55.0))
 
 
 def test_a_good_calibration_measures_the_printed_size() -> None:
-    assert tag_size_error(GOOD, CAMERA) == pytest.approx(0.0, abs=1e-6)
+    assert compute_tag_size_error(GOOD, CAMERA) == pytest.approx(0.0, abs=1e-6)
     assert tag_disparity_px(GOOD) == pytest.approx(CAMERA.disparity_px(440.0), rel=0.01)
 
 
 @pytest.mark.parametrize("factor", [0.97, 1.02])
 def test_a_wrong_baseline_shows_as_a_wrong_size(factor: float) -> None:
     camera = replace(CAMERA, baseline_mm=60.0 * factor)
-    assert tag_size_error(GOOD, camera) == pytest.approx(factor - 1, abs=1e-6)
+    assert compute_tag_size_error(GOOD, camera) == pytest.approx(factor - 1, abs=1e-6)
 
 
 def test_swapped_eyes_have_a_negative_disparity_and_no_size() -> None:
     swapped = (GOOD[1], GOOD[0])
     assert tag_disparity_px(swapped) < 0
-    assert tag_size_error(swapped, CAMERA) is None
+    assert compute_tag_size_error(swapped, CAMERA) is None
 
 
 @pytest.mark.parametrize("shift_px", [-1.5, 0.0, 0.8])

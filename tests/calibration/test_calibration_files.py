@@ -14,7 +14,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from fieldcam.calibration.formats.readers import load_rectified, load_stereo_rig
-from fieldcam.errors import CalibrationInvalid, FieldcamError
+from fieldcam.errors import CalibrationError, FieldcamError
 from fieldcam.values import Calibration
 
 Entry = npt.NDArray[Any] | str | int
@@ -121,7 +121,7 @@ def test_the_real_cameras_files_are_read(
 def test_an_impossible_rectified_camera_is_refused(
     tmp_path: Path, entries: dict[str, object], words: str
 ) -> None:
-    with pytest.raises(CalibrationInvalid) as refused:
+    with pytest.raises(CalibrationError) as refused:
         load_rectified(write(tmp_path / "right.yml", entries))
     assert words in str(refused.value)
 
@@ -143,18 +143,18 @@ def test_what_is_no_calibration_file_is_refused(tmp_path: Path, content: bytes, 
     path = tmp_path / "right.yml"
     path.write_bytes(content)
     for load in (load_rectified, load_stereo_rig):
-        with pytest.raises(CalibrationInvalid) as refused:
+        with pytest.raises(CalibrationError) as refused:
             load(path)
         assert words in str(refused.value)
 
 
 def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
     for load in (load_rectified, load_stereo_rig):
-        with pytest.raises(CalibrationInvalid, match="There is no calibration file"):
+        with pytest.raises(CalibrationError, match="There is no calibration file"):
             load(tmp_path / "absent.yml")
-    with pytest.raises(CalibrationInvalid, match="is a folder"):
+    with pytest.raises(CalibrationError, match="is a folder"):
         load_rectified(tmp_path)
-    with pytest.raises(CalibrationInvalid, match="holds no stereo calibration"):
+    with pytest.raises(CalibrationError, match="holds no stereo calibration"):
         load_stereo_rig(tmp_path)
 
 
@@ -195,7 +195,7 @@ def test_opencvs_folder_needs_the_image_size_from_the_caller(tmp_path: Path) -> 
     )
     assert np.allclose(rig.left.rotation, np.asarray(extrinsics["R1"]))
     assert np.allclose(rig.right.distortion, [-0.28, 0.18, 0.002, 0.0008, 0.0])
-    with pytest.raises(CalibrationInvalid, match="image size"):
+    with pytest.raises(CalibrationError, match="image size"):
         load_stereo_rig(tmp_path)
 
 
@@ -244,7 +244,7 @@ def test_an_impossible_raw_camera_is_refused(
     intrinsics, extrinsics = opencv_parts()
     size: dict[str, Entry] = {"image_width": 1440, "image_height": 1080}
     path = write_opencv(tmp_path / "s.yml", {**intrinsics, **extrinsics, **size, **changes})
-    with pytest.raises(CalibrationInvalid) as refused:
+    with pytest.raises(CalibrationError) as refused:
         load_stereo_rig(path)
     assert words in str(refused.value)
 
@@ -262,7 +262,7 @@ def test_a_folder_with_both_eyes_files(tmp_path: Path) -> None:
 def test_swapped_files_of_the_eyes_are_refused(tmp_path: Path) -> None:
     write(tmp_path / "left.yml", LAYOUT_A)
     write(tmp_path / "right.yml", with_projection(p3=0.0))
-    with pytest.raises(CalibrationInvalid, match="eyes swapped"):
+    with pytest.raises(CalibrationError, match="eyes swapped"):
         load_stereo_rig(tmp_path)
 
 

@@ -13,10 +13,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.calibration.formats.camera_info import Window
+from fieldcam.calibration.formats.camera_info import SensorWindow
 from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.errors import CalibrationError
 from fieldcam.values import Calibration
 
 SAMPLES = Path(__file__).parents[1] / "foreign_samples"
@@ -49,7 +49,7 @@ def test_an_echo_is_read_in_whatever_code_it_was_redirected(tmp_path: Path, code
 
 def test_one_eye_alone_is_no_raw_pair() -> None:
     for name in ("ros1_echo.yml", "ost.txt"):
-        with pytest.raises(CalibrationInvalid, match="describes one eye, and --rectify needs both"):
+        with pytest.raises(CalibrationError, match="describes one eye, and --rectify needs both"):
             load_stereo_rig(CASES / name)
 
 
@@ -60,7 +60,7 @@ def test_an_echo_that_goes_on_or_was_cut_is_one_camera(tmp_path: Path) -> None:
     assert_right_eye(load_rectified(path))
     for other in (text.replace("1440", "1920"), text.replace("x_offset: 0", "x_offset: 4")):
         path.write_text(text + other)
-        with pytest.raises(CalibrationInvalid, match="several cameras, one behind the other"):
+        with pytest.raises(CalibrationError, match="several cameras, one behind the other"):
             load_rectified(path)
 
 
@@ -89,7 +89,7 @@ def test_kalibrs_camchain_is_a_raw_pair(tmp_path: Path) -> None:
     assert rig.size_px == (1440, 1080)
     assert np.allclose(rig.left.distortion, [-0.29, 0.18, 0.001, 0.0005])
     assert rig.left.camera_matrix[0, 2] == 732.9
-    with pytest.raises(CalibrationInvalid, match="--rectify"):
+    with pytest.raises(CalibrationError, match="--rectify"):
         load_rectified(CASES / "kalibr_camchain.yaml")
 
 
@@ -107,7 +107,7 @@ def test_kalibrs_other_cameras_are_named(
 ) -> None:
     path = tmp_path / "camchain.yaml"
     path.write_text((CASES / "kalibr_camchain.yaml").read_text().replace(before, after))
-    with pytest.raises(CalibrationInvalid) as refused:
+    with pytest.raises(CalibrationError) as refused:
         load_stereo_rig(path)
     assert words in str(refused.value)
 
@@ -169,7 +169,7 @@ def test_rectified_eyes_have_one_centre_and_one_focal_length(
     if not words:
         assert_right_eye(load_rectified(path))
         return
-    with pytest.raises(CalibrationInvalid) as refused:
+    with pytest.raises(CalibrationError) as refused:
         load_rectified(path)
     assert words in str(refused.value)
     assert "--rectify" in refused.value.hint
@@ -205,13 +205,13 @@ def test_binning_and_a_cut_out_are_applied(tmp_path: Path) -> None:
     path.write_text(text.replace("x_offset: 0, y_offset: 0, height: 0, width: 0", cut))
     assert_right_eye(load_rectified(path), Calibration(1200, 800, 1716.03, 632.9, 468.7, 60.18))
     path.write_text(text.replace("x_offset: 0", "x_offset: 2000"))
-    with pytest.raises(CalibrationInvalid, match=r"cuts .* out of a picture of 1440 x 1080"):
+    with pytest.raises(CalibrationError, match=r"cuts .* out of a picture of 1440 x 1080"):
         load_rectified(path)
     path.write_text(text.replace("binning_x: 1", "binning_x: 2"))
-    with pytest.raises(CalibrationInvalid, match="two focal lengths"):
+    with pytest.raises(CalibrationError, match="two focal lengths"):
         load_rectified(path)
     path.write_text(text.replace("binning_x: 1", "binning_x: 1.5"))
-    with pytest.raises(CalibrationInvalid, match=r"1.5 under binning_x"):
+    with pytest.raises(CalibrationError, match=r"1.5 under binning_x"):
         load_rectified(path)
 
 
@@ -229,7 +229,7 @@ def test_a_picture_that_is_binned_already_names_the_binning(tmp_path: Path) -> N
     path.write_text(text.replace("1080", "540").replace("1440", "720"))
     (tmp_path / "left.yml").write_text(path.read_text().replace("-103.2706854", "0.0"))
     for load, file in ((load_rectified, path), (load_camera, path), (load_stereo_rig, tmp_path)):
-        with pytest.raises(CalibrationInvalid, match="bins 2 x 2 pixels") as refused:
+        with pytest.raises(CalibrationError, match="bins 2 x 2 pixels") as refused:
             load(file, (720, 540))
         assert "remove binning_x" in refused.value.hint
     assert_right_eye(
@@ -266,7 +266,7 @@ def test_two_raw_eyes_by_other_names_are_told(tmp_path: Path, names: str) -> Non
     path = tmp_path / "stereo.yml"
     path.write_text(opencv(names))
     for load in (load_rectified, load_stereo_rig):
-        with pytest.raises(CalibrationInvalid) as refused:
+        with pytest.raises(CalibrationError) as refused:
             load(path, (1440, 1080))
         left, right, *_ = names.split()
         assert f"two raw eyes ({left} and {right})" in str(refused.value)
@@ -283,7 +283,7 @@ def test_two_raw_eyes_by_other_names_are_told(tmp_path: Path, names: str) -> Non
 def test_another_lens_is_told_under_any_name(tmp_path: Path, entry: str) -> None:
     path = tmp_path / "stereo.yml"
     path.write_text(opencv(KNOWN_NAMES, f"{entry}\n"))
-    with pytest.raises(CalibrationInvalid, match="another lens than a pinhole"):
+    with pytest.raises(CalibrationError, match="another lens than a pinhole"):
         load_stereo_rig(path, (1440, 1080))
 
 
@@ -308,7 +308,7 @@ def test_lengths_are_what_the_file_says(
     path = tmp_path / "stereo.yml"
     path.write_text(opencv(KNOWN_NAMES, f"units: {units}\n" if units else "", shift))
     if baseline_mm is None:
-        with pytest.raises(CalibrationInvalid, match="units"):
+        with pytest.raises(CalibrationError, match="units"):
             load_stereo_rig(path, (1440, 1080))
     else:
         rig = load_stereo_rig(path, (1440, 1080))
@@ -333,15 +333,15 @@ def test_a_raw_pair_is_binned_too(tmp_path: Path) -> None:
 def test_a_window_moves_a_pixel_to_the_middle_of_what_was_binned(
     x: int, y: int, binning: int, at: tuple[int, int]
 ) -> None:
-    seen = Window(x, y, 800, 800, binning, binning)
+    seen = SensorWindow(x, y, 800, 800, binning, binning)
     inner = (binning - 1) / 2
     on_sensor = np.array([x + at[0] * binning + inner, y + at[1] * binning + inner, 1.0])
-    assert seen.applied(np.eye(3)) @ on_sensor == pytest.approx([*at, 1.0])
+    assert seen.apply(np.eye(3)) @ on_sensor == pytest.approx([*at, 1.0])
 
 
 def test_a_fisheye_lens_is_refused_by_name() -> None:
     for load in (load_stereo_rig, load_camera):
-        with pytest.raises(CalibrationInvalid, match=r"fisheye lens \(camera_model: fisheye\)"):
+        with pytest.raises(CalibrationError, match=r"fisheye lens \(camera_model: fisheye\)"):
             load(CASES / "fisheye")
 
 
@@ -350,7 +350,7 @@ def test_lengths_in_board_squares_are_told_without_a_circle(tmp_path: Path, unit
     for name in ("intrinsics.yml", "extrinsics.yml"):
         text = (CASES / "opencv_board_squares" / name).read_text()
         (tmp_path / name).write_text(text + (units if name == "extrinsics.yml" else ""))
-    with pytest.raises(CalibrationInvalid) as refused:
+    with pytest.raises(CalibrationError) as refused:
         load_stereo_rig(tmp_path, (640, 480))
     assert refused.value.hint.startswith("If 3.343 counts squares of the calibration board")
     assert "`units: mm`" not in refused.value.hint
@@ -379,7 +379,7 @@ def test_what_is_no_camera_of_this_kind_is_named(
 ) -> None:
     path = tmp_path / "calibration.yml"
     path.write_bytes(content)
-    with pytest.raises(CalibrationInvalid) as refused:
+    with pytest.raises(CalibrationError) as refused:
         load_rectified(path)
     assert words in str(refused.value)
 
@@ -401,7 +401,7 @@ def test_bombs_are_refused_at_once(tmp_path: Path, name: str) -> None:
     path = tmp_path / "calibration.yml"
     path.write_bytes(BOMBS[name])
     began_s = time.process_time()
-    with pytest.raises(CalibrationInvalid) as refused:
+    with pytest.raises(CalibrationError) as refused:
         open_documents(path)
     assert time.process_time() - began_s < 2
     assert len(str(refused.value)) < 400

@@ -10,9 +10,9 @@ import numpy.typing as npt
 import pytest
 
 from fieldcam.calibration.formats.documents import CalibrationDocument
-from fieldcam.calibration.rectification import Rectifier, demosaic, develop
-from fieldcam.calibration.rig import EyeLens, StereoRig, assemble_rig
-from fieldcam.errors import PairMismatch
+from fieldcam.calibration.rectification import Rectifier, demosaic, demosaic_pair
+from fieldcam.calibration.rig import RigLens, StereoRig, assemble_rig
+from fieldcam.errors import PairMismatchError
 from fieldcam.values import ImageU8, PixelFormat, RawPair, StereoPair
 
 Array = npt.NDArray[np.float64]
@@ -28,7 +28,7 @@ def make_rig(path: Path, flags: int = cv2.CALIB_ZERO_DISPARITY) -> StereoRig:
     r1, r2, p1, p2, *_ = cv2.stereoRectify(
         MATRIX, DISTORTION, MATRIX, DISTORTION, SIZE, ROTATION, TRANSLATION, flags=flags, alpha=0
     )
-    eyes = [EyeLens(MATRIX, DISTORTION, np.asarray(rotation, np.float64)) for rotation in (r1, r2)]
+    eyes = [RigLens(MATRIX, DISTORTION, np.asarray(rotation, np.float64)) for rotation in (r1, r2)]
     projections = np.asarray(p1, np.float64), np.asarray(p2, np.float64)
     return assemble_rig(CalibrationDocument(path, {}), eyes[0], eyes[1], projections, SIZE)
 
@@ -76,7 +76,7 @@ def test_points_land_where_the_rectified_camera_sees_them(tmp_path: Path, flags:
 
 def test_images_of_another_size_are_refused(tmp_path: Path) -> None:
     image = np.zeros((10, 10, 3), np.uint8)
-    with pytest.raises(PairMismatch, match="10 x 10"):
+    with pytest.raises(PairMismatchError, match="10 x 10"):
         Rectifier(make_rig(tmp_path)).rectify(StereoPair(image, image))
 
 
@@ -106,7 +106,7 @@ def test_bayer_patterns_keep_their_colours(pixel_format: PixelFormat) -> None:
 def test_develop_gives_three_channels_whatever_the_format() -> None:
     grey = np.full((20, 20), 70, np.uint8)
     raw = RawPair(grey, grey, PixelFormat.MONO8, datetime.now(UTC), 0, 0, "L", "R", 1)
-    assert (develop(raw).left == np.full((20, 20, 3), 70)).all()
+    assert (demosaic_pair(raw).left == np.full((20, 20, 3), 70)).all()
     coloured = np.zeros((20, 20, 3), np.uint8)
     raw = replace(raw, left=coloured, right=coloured, pixel_format=PixelFormat.RGB8)
-    assert develop(raw).right is coloured
+    assert demosaic_pair(raw).right is coloured

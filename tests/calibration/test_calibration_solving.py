@@ -15,11 +15,11 @@ from rendered_boards import (
     random_poses,
 )
 
-from fieldcam.calibration.boards import Board, BoardView, Kind, Pixels
-from fieldcam.calibration.calibrating import Calibrated, Looked, calibrate
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.calibration.boards import Board, BoardKind, BoardView, Pixels
+from fieldcam.calibration.calibrating import BoardDetections, CalibrationResult, calibrate
+from fieldcam.errors import CalibrationError
 
-BOARD = Board(Kind.CHECKERBOARD, 9, 6, 20.0)
+BOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
 NOISE_PX = 0.05
 STEP_MM = np.array([3.0, 0.0, 8.0])
 
@@ -46,11 +46,11 @@ def views(rng: np.random.Generator, head: Head, count: int = 16) -> Iterator[Boa
     yield from (view(rng, head, pose, str(i)) for i, pose in enumerate(poses, 1))
 
 
-def solved(found: Iterator[BoardView] | list[BoardView]) -> Calibrated:
-    return calibrate(BOARD, Looked(tuple(found), (), (1440, 1080)))
+def solved(found: Iterator[BoardView] | list[BoardView]) -> CalibrationResult:
+    return calibrate(BOARD, BoardDetections(tuple(found), (), (1440, 1080)))
 
 
-def assert_is(result: Calibrated, head: Head) -> None:
+def assert_is(result: CalibrationResult, head: Head) -> None:
     for lens, true in ((result.camera.left, head.left), (result.camera.right, head.right)):
         assert lens.camera_matrix[0, 0] == pytest.approx(true.fx, rel=2e-3)
         assert lens.camera_matrix[1, 1] == pytest.approx(true.fy, rel=2e-3)
@@ -89,9 +89,7 @@ def test_what_the_others_contradict_does_not_count() -> None:
     result = solved([*good[:5], moved, *good[5:9], smeared, turned, *good[9:]])
     assert_is(result, head)
     dropped = {
-        each.judged.view.name: each.judged.why_dropped
-        for each in result.views
-        if each.judged.why_dropped
+        each.fit.view.name: each.fit.drop_reason for each in result.views if each.fit.drop_reason
     }
     assert dropped.keys() == {"moved", "smeared", "turned"}
     assert "not of one moment" in dropped["moved"] and "not of one moment" in dropped["turned"]
@@ -99,7 +97,7 @@ def test_what_the_others_contradict_does_not_count() -> None:
 
 
 def refused(found: list[BoardView]) -> str:
-    with pytest.raises(CalibrationInvalid) as refusal:
+    with pytest.raises(CalibrationError) as refusal:
         solved(found)
     assert refusal.value.hint
     return str(refusal.value)
@@ -180,6 +178,6 @@ def fisheye_views(
 
 @pytest.mark.parametrize("focal_px", [450.0, 600.0])
 def test_a_fisheye_lens_is_told_and_no_more_pictures_asked_for(focal_px: float) -> None:
-    with pytest.raises(CalibrationInvalid, match="bends its picture as a fisheye does") as caught:
+    with pytest.raises(CalibrationError, match="bends its picture as a fisheye does") as caught:
         solved(fisheye_views(np.random.default_rng(2), focal_px))
     assert caught.value.hint.startswith("More pictures do not help")

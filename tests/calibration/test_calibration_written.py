@@ -16,13 +16,13 @@ from rendered_boards import Head, random_head
 
 from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
-from fieldcam.calibration.rectifying import rectified_rig
-from fieldcam.calibration.rig import EyeLens, StereoRig
+from fieldcam.calibration.rectifying import compute_rectified_rig
+from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.calibration.solving import Lens, RawStereo
-from fieldcam.calibration.written import calibration_files
+from fieldcam.calibration.written import format_calibration_files
 from fieldcam.disk.durable import write_folder_durably
 from fieldcam.errors import StorageError
-from fieldcam.store.calibrations import calibration_in_use, next_calibration
+from fieldcam.store.calibrations import find_current_calibration, get_next_calibration_path
 from fieldcam.values import Calibration
 
 
@@ -41,13 +41,13 @@ def camera_of(head: Head) -> RawStereo:
 
 def write(folder: Path, seed: int) -> StereoRig:
     camera = camera_of(random_head(np.random.default_rng(seed)))
-    rig = rectified_rig(camera)
-    for name, content in calibration_files(camera, rig).items():
+    rig = compute_rectified_rig(camera)
+    for name, content in format_calibration_files(camera, rig).items():
         (folder / name).write_bytes(content)
     return rig
 
 
-def assert_same_eye(found: EyeLens, expected: EyeLens) -> None:
+def assert_same_eye(found: RigLens, expected: RigLens) -> None:
     assert np.allclose(found.camera_matrix, expected.camera_matrix, rtol=1e-12)
     assert np.allclose(found.distortion, expected.distortion, rtol=1e-12)
     assert np.allclose(found.rotation, expected.rotation, atol=1e-12)
@@ -68,7 +68,7 @@ def test_the_heads_serial_numbers_are_read_back(
 ) -> None:
     camera = camera_of(random_head(np.random.default_rng(1)))
     path = tmp_path_factory.mktemp("calibration") / "calibration.yml"
-    files = calibration_files(camera, rectified_rig(camera), (left, right))
+    files = format_calibration_files(camera, compute_rectified_rig(camera), (left, right))
     path.write_bytes(files["calibration.yml"])
     assert open_documents(path)[WHOLE].serials() == (left, right)
     assert isinstance(load_camera(path), StereoRig)
@@ -138,12 +138,12 @@ def test_a_folder_is_whole_or_absent(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 
 def test_the_highest_number_is_in_use_whatever_the_clock_said(tmp_path: Path) -> None:
-    assert calibration_in_use(tmp_path) is None
+    assert find_current_calibration(tmp_path) is None
     for number, day in ((1, "2026-05-01"), (2, "2026-05-09"), (10, "2019-01-01")):
         write_calibration(tmp_path / "calibrations" / f"{number:04d}-{day}" / "calibration.yml")
     (tmp_path / "calibrations" / "0010-2026-05-11").mkdir()
     (tmp_path / "calibrations" / ".0011-2026-05-10.abc.part").mkdir()
     (tmp_path / "calibrations" / "notes").mkdir()
     newest = tmp_path / "calibrations" / "0010-2019-01-01"
-    assert calibration_in_use(tmp_path) == newest / "calibration.yml"
-    assert next_calibration(tmp_path, date(2026, 5, 10)).name.startswith("0011-")
+    assert find_current_calibration(tmp_path) == newest / "calibration.yml"
+    assert get_next_calibration_path(tmp_path, date(2026, 5, 10)).name.startswith("0011-")

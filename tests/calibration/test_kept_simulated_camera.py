@@ -8,14 +8,14 @@ from made.readings import CAMERA
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.calibration.rectified_file import rectified_file
-from fieldcam.session.calibrating import keep_known
+from fieldcam.calibration.rectified_file import format_rectified_calibration
+from fieldcam.session.calibrating import store_fixed_calibration
 from fieldcam.values import Calibration
 
 
 def test_the_file_says_what_the_camera_is(tmp_path: Path) -> None:
     file = tmp_path / "calibration.yml"
-    file.write_bytes(rectified_file(CAMERA))
+    file.write_bytes(format_rectified_calibration(CAMERA))
     found = load_camera(file)
     assert isinstance(found, Calibration)
     assert replace(found, baseline_mm=CAMERA.baseline_mm) == CAMERA
@@ -24,13 +24,13 @@ def test_the_file_says_what_the_camera_is(tmp_path: Path) -> None:
 
 def test_it_goes_with_each_picture(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        known = keep_known(store, CAMERA)
-        assert known is not None and known.problem == "" and known.doubt(("L", "R")) == ""
+        known = store_fixed_calibration(store, CAMERA)
+        assert known is not None and known.problem == "" and known.check_serials(("L", "R")) == ""
         walk = MadeWalk(store)
-        completed = known.completed(walk.take(walk.visit(), 11))
+        completed = known.attach_to(walk.take(walk.visit(), 11))
         assert completed.calibration == store.objects.path(known.name)
-        assert known.completed(completed) is completed
-        assert keep_known(store, CAMERA) == known
-        assert keep_known(store, known.file) == known
-        assert keep_known(store, tmp_path) is None
-        assert keep_known(store, None) is None
+        assert known.attach_to(completed) is completed
+        assert store_fixed_calibration(store, CAMERA) == known
+        assert store_fixed_calibration(store, known.file) == known
+        assert store_fixed_calibration(store, tmp_path) is None
+        assert store_fixed_calibration(store, None) is None

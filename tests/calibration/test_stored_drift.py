@@ -7,12 +7,12 @@ from made.evidence import codes, evidence, in_right, make_tag
 from made.readings import made_reading
 
 from fieldcam.calibration.drift import TAG_SIZE_BIAS
-from fieldcam.calibration.stored_drift import TagSizes, tag_sizes
-from fieldcam.codec.readings import dump_reading, load_reading
-from fieldcam.values import TAG_SIZE_MM, ClusterReading, Settings
+from fieldcam.calibration.stored_drift import TagSizes, collect_tag_sizes
+from fieldcam.codec.readings import dump_result, load_result
+from fieldcam.values import TAG_SIZE_MM, AnalysisResult, Settings
 
 
-def reading(error: float | None, printed_mm: float = TAG_SIZE_MM) -> ClusterReading:
+def reading(error: float | None, printed_mm: float = TAG_SIZE_MM) -> AnalysisResult:
     return replace(made_reading(), tag_size_error=error, settings=Settings(tag_size_mm=printed_mm))
 
 
@@ -22,22 +22,22 @@ def reading(error: float | None, printed_mm: float = TAG_SIZE_MM) -> ClusterRead
 def test_device_and_verdict_agree(wider: float) -> None:
     found = evidence(right_tag=in_right(make_tag(), wider=wider))
     assert found.tag_size_error == pytest.approx(wider, abs=1e-6)
-    drifted = tag_sizes([reading(found.tag_size_error)] * 3).drifted
+    drifted = collect_tag_sizes([reading(found.tag_size_error)] * 3).drifted
     assert drifted == bool(codes(found) & {"calibration_drift", "mispaired"})
 
 
 def test_a_reading_keeps_what_its_tag_measured() -> None:
     for error in (None, -0.0123):
-        assert load_reading(dump_reading(reading(error))).tag_size_error == error
+        assert load_result(dump_result(reading(error))).tag_size_error == error
 
 
 def test_readings_that_do_not_tell_are_left_out() -> None:
-    assert tag_sizes([reading(None), reading(None)]) == TagSizes(())
+    assert collect_tag_sizes([reading(None), reading(None)]) == TagSizes(())
     assert TagSizes(()).measured_mm is None and TagSizes(()).drift is None
 
 
 def test_cards_of_another_size_are_not_mixed_with_these() -> None:
-    found = tag_sizes([reading(0.01, 30.0), reading(0.07), reading(0.03, 30.0)])
+    found = collect_tag_sizes([reading(0.01, 30.0), reading(0.07), reading(0.03, 30.0)])
     assert found == TagSizes((0.01, 0.03), 30.0)
     assert found.measured_mm == pytest.approx(30.6)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.camera.finding import HeadFinder
+from fieldcam.camera.finding import RigFinder
 
 RATE_HZ = 30
 DEADLINE_S = 2.0
@@ -19,7 +19,7 @@ DEADLINE_S = 2.0
 def main(data: Path, seconds: float) -> None:
     """Pairs at RATE_HZ, each by a trigger of its own."""
     took_ms = []
-    with HeadFinder(data).open() as head:
+    with RigFinder(data).open() as head:
         exposure_ms = 0.3
         head.capture(DEADLINE_S)
         started_s = time.monotonic()

@@ -15,11 +15,11 @@ import numpy as np
 
 from fieldcam.camera.usb3vision.transport import (
     Bytes,
-    EndpointStalled,
-    LinkFault,
-    TransferFault,
-    TransferOverflow,
-    TransferTimeout,
+    EndpointStalledError,
+    LinkError,
+    TransferError,
+    TransferOverflowError,
+    TransferTimeoutError,
 )
 from fieldcam.errors import DeviceError
 
@@ -43,9 +43,9 @@ class Mishap(Enum):
 
 
 FAULTS = {
-    Mishap.STALLED: EndpointStalled("stalled"),
-    Mishap.BABBLE: TransferOverflow("overflow"),
-    Mishap.BROKEN_LINK: LinkFault("link"),
+    Mishap.STALLED: EndpointStalledError("stalled"),
+    Mishap.BABBLE: TransferOverflowError("overflow"),
+    Mishap.BROKEN_LINK: LinkError("link"),
 }
 
 
@@ -67,7 +67,7 @@ class ScriptedControl:
 
     def __post_init__(self) -> None:
         self._mishaps = deque(self.mishaps)
-        self._answers: deque[bytes | TransferFault] = deque()
+        self._answers: deque[bytes | TransferError] = deque()
         self._late: list[bytes] = []
 
     def put(self, address: int, data: bytes) -> None:
@@ -88,15 +88,15 @@ class ScriptedControl:
         assert timeout_s > 0
         self._check_gone()
         if self.halted:
-            raise EndpointStalled("stalled")
+            raise EndpointStalledError("stalled")
         if not self._answers:
-            raise TransferTimeout("nothing")
+            raise TransferTimeoutError("nothing")
         answer = self._answers.popleft()
-        if isinstance(answer, TransferFault):
-            self.halted = isinstance(answer, EndpointStalled)
+        if isinstance(answer, TransferError):
+            self.halted = isinstance(answer, EndpointStalledError)
             raise answer
         if len(answer) > len(into):
-            raise TransferOverflow("overflow")
+            raise TransferOverflowError("overflow")
         assert len(answer) % 512 or len(answer) in (0, len(into)), "the read would not end"
         into[: len(answer)] = np.frombuffer(answer, np.uint8)
         return len(answer)
@@ -114,7 +114,7 @@ class ScriptedControl:
 
     def _spoil(
         self, mishap: Mishap | None, answer: bytes, request_id: int
-    ) -> list[bytes | TransferFault]:
+    ) -> list[bytes | TransferError]:
         if mishap in (Mishap.LOST, Mishap.LATE):
             return []
         if mishap is Mishap.PENDING:
@@ -160,14 +160,14 @@ class ScriptedStream:
     the rest; nothing else parts one transfer from the next.
     """
 
-    def __init__(self, transfers: Iterable[bytes | TransferFault] = ()) -> None:
-        self.packets: deque[bytes | TransferFault] = deque()
+    def __init__(self, transfers: Iterable[bytes | TransferError] = ()) -> None:
+        self.packets: deque[bytes | TransferError] = deque()
         self.acts: list[str] = []
         self.send(*transfers)
 
-    def send(self, *transfers: bytes | TransferFault) -> None:
+    def send(self, *transfers: bytes | TransferError) -> None:
         for transfer in transfers:
-            if isinstance(transfer, TransferFault):
+            if isinstance(transfer, TransferError):
                 self.packets.append(transfer)
             else:
                 starts = range(0, max(1, len(transfer)), PACKET_BYTES)
@@ -177,11 +177,11 @@ class ScriptedStream:
         assert timeout_s > 0
         assert len(into) % PACKET_BYTES == 0
         if not self.packets:
-            raise TransferTimeout("nothing")
+            raise TransferTimeoutError("nothing")
         count = 0
         while count < len(into) and self.packets:
             packet = self.packets[0]
-            if isinstance(packet, TransferFault):
+            if isinstance(packet, TransferError):
                 if count:
                     break
                 self.packets.popleft()

@@ -21,7 +21,7 @@ from fieldcam.camera.genapi import (
     present_entries,
 )
 from fieldcam.cli import main
-from fieldcam.errors import ExitCode, FeatureFileInvalid, FieldcamError
+from fieldcam.errors import ExitCode, FeatureFileError, FieldcamError
 from fieldcam.foreign.bounds import FEATURES
 
 FOREIGN = Path(__file__).parents[1] / "foreign_samples"
@@ -155,17 +155,17 @@ def test_a_feature_file_is_read(data: bytes) -> None:
         (b"<!DOCTYPE a SYSTEM 'file:///etc/passwd' [<!ATTLIST a b CDATA 'c'>]>" + SMALL, "type"),
         (HEAD.encode() + b"<Group>" * 50, "nests too deep"),
         (feature_file('<Integer Name="a"/>' * 101_000), "too many elements"),
-        (SMALL + b" " * FEATURES.most_bytes, "16 MiB"),
+        (SMALL + b" " * FEATURES.max_bytes, "16 MiB"),
         (zipped(b"read me", "read_me.txt"), "no proper XML"),
         (zipped(b"", "folder.xml/"), "holds no file"),
         (EMPTY_ZIP, "holds no file"),
-        (zipped(SMALL + b" " * FEATURES.most_bytes), "16 MiB"),
+        (zipped(SMALL + b" " * FEATURES.max_bytes), "16 MiB"),
         (zipped(method=zipfile.ZIP_BZIP2), "unusual"),
         (zipped()[:60], "damaged"),
     ],
 )
 def test_what_is_no_feature_file_is_refused(data: bytes, words: str) -> None:
-    with pytest.raises(FeatureFileInvalid, match=words):
+    with pytest.raises(FeatureFileError, match=words):
         load_feature_file(data)
 
 
@@ -173,7 +173,7 @@ def test_a_zip_that_lies_about_its_size_is_refused() -> None:
     """The bomb's size is given as 1 byte in both of its headers."""
     bomb = zipped(SMALL + b" " * (64 * 2**20))
     size = (len(SMALL) + 64 * 2**20).to_bytes(4, "little")
-    with pytest.raises(FeatureFileInvalid):
+    with pytest.raises(FeatureFileError):
         load_feature_file(bomb.replace(size, (1).to_bytes(4, "little")))
 
 

@@ -6,18 +6,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.camera.genapi.formula import REAL, WHOLE, Domain, parse_formula
-from fieldcam.errors import FeatureFileInvalid, FeatureRefused, FieldcamError
+from fieldcam.camera.genapi.formula import FLOAT_DOMAIN, INTEGER_DOMAIN, Domain, parse_formula
+from fieldcam.errors import FeatureAccessError, FeatureFileError, FieldcamError
 
 VARIABLES = {"A": 7, "B": 3, "ZERO": 0, "SEL.Max": 9}
 
 
 def whole(text: str) -> int | float:
-    return parse_formula(text, WHOLE).evaluate(VARIABLES.get)
+    return parse_formula(text, INTEGER_DOMAIN).evaluate(VARIABLES.get)
 
 
 def real(text: str) -> int | float:
-    return parse_formula(text, REAL).evaluate(VARIABLES.get)
+    return parse_formula(text, FLOAT_DOMAIN).evaluate(VARIABLES.get)
 
 
 @pytest.mark.parametrize(
@@ -102,18 +102,18 @@ def test_float_formulas(text: str, value: float) -> None:
 @pytest.mark.parametrize(
     ("domain", "text", "words"),
     [
-        (WHOLE, "1/ZERO", "division"),
-        (WHOLE, "1%ZERO", "division"),
-        (WHOLE, "ZERO**-1", "division"),
-        (REAL, "1/ZERO", "division"),
-        (REAL, "LN(0)", "not defined"),
-        (REAL, "SQRT(-1)", "not defined"),
-        (REAL, "10.0**308*10", "not finite"),
-        (REAL, "1e19 & 1", "64-bit"),
+        (INTEGER_DOMAIN, "1/ZERO", "division"),
+        (INTEGER_DOMAIN, "1%ZERO", "division"),
+        (INTEGER_DOMAIN, "ZERO**-1", "division"),
+        (FLOAT_DOMAIN, "1/ZERO", "division"),
+        (FLOAT_DOMAIN, "LN(0)", "not defined"),
+        (FLOAT_DOMAIN, "SQRT(-1)", "not defined"),
+        (FLOAT_DOMAIN, "10.0**308*10", "not finite"),
+        (FLOAT_DOMAIN, "1e19 & 1", "64-bit"),
     ],
 )
 def test_no_result_is_said(domain: Domain, text: str, words: str) -> None:
-    with pytest.raises(FeatureRefused, match=words):
+    with pytest.raises(FeatureAccessError, match=words):
         parse_formula(text, domain).evaluate(VARIABLES.get)
 
 
@@ -137,7 +137,7 @@ def test_no_result_is_said(domain: Domain, text: str, words: str) -> None:
     ],
 )
 def test_what_is_no_formula_is_refused(text: str, words: str) -> None:
-    with pytest.raises(FeatureFileInvalid, match=words):
+    with pytest.raises(FeatureFileError, match=words):
         whole(text)
 
 
@@ -153,7 +153,7 @@ PARTS = st.sampled_from(
 )
 
 
-@given(parts=st.lists(PARTS, max_size=40), domain=st.sampled_from([WHOLE, REAL]))
+@given(parts=st.lists(PARTS, max_size=40), domain=st.sampled_from([INTEGER_DOMAIN, FLOAT_DOMAIN]))
 def test_fuzz_any_formula_has_a_result_or_one_sentence(parts: list[str], domain: Domain) -> None:
     try:
         result = parse_formula("".join(parts), domain).evaluate(VARIABLES.get)
@@ -161,13 +161,13 @@ def test_fuzz_any_formula_has_a_result_or_one_sentence(parts: list[str], domain:
         assert error.message.endswith(".") and "\n" not in error.message
     else:
         assert math.isfinite(result)
-        assert isinstance(result, int if domain is WHOLE else float)
+        assert isinstance(result, int if domain is INTEGER_DOMAIN else float)
 
 
 @given(a=st.integers(-(2**63), 2**63 - 1), b=st.integers(-(2**63), 2**63 - 1))
 def test_integers_stay_within_64_bits(a: int, b: int) -> None:
     values = {"A": a, "B": b}
     for sign in ("+", "-", "*", "&", "|", "^", "<<", ">>"):
-        result = parse_formula(f"A {sign} B", WHOLE).evaluate(values.get)
+        result = parse_formula(f"A {sign} B", INTEGER_DOMAIN).evaluate(values.get)
         assert -(2**63) <= result < 2**63
-    assert parse_formula("A + B - B", WHOLE).evaluate(values.get) == a
+    assert parse_formula("A + B - B", INTEGER_DOMAIN).evaluate(values.get) == a

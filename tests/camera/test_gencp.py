@@ -12,12 +12,12 @@ from fieldcam.camera.usb3vision.channel import ATTEMPTS, ChannelLimits, ControlC
 from fieldcam.camera.usb3vision.gencp import (
     Ack,
     GencpStatus,
-    describe,
+    describe_status,
     pack_read,
     pack_write,
     parse_ack,
 )
-from fieldcam.errors import CameraRefused, CameraSilent, CameraUnplugged
+from fieldcam.errors import CameraRefusedError, CameraUnpluggedError, CameraUnresponsiveError
 
 DATA = bytes(range(256)) * 4
 BASE = 0x1_0000_0000
@@ -99,7 +99,7 @@ def test_a_stale_answer_is_never_taken_for_another(mishaps: list[Mishap | None])
     for offset in range(0, 40, 4):
         try:
             assert channel.read(BASE + offset, 4) == DATA[offset : offset + 4]
-        except CameraSilent:
+        except CameraUnresponsiveError:
             assert mishaps.count(None) < len(mishaps)
 
 
@@ -116,7 +116,7 @@ def test_a_stall_is_cleared_on_both_endpoints() -> None:
 )
 def test_a_camera_that_never_answers_is_silent(mishap: Mishap) -> None:
     camera = ScriptedControl(mishaps=[mishap] * 20)
-    with pytest.raises(CameraSilent) as caught:
+    with pytest.raises(CameraUnresponsiveError) as caught:
         opened(camera).read(BASE, 4)
     assert caught.value.__cause__ is not None
     assert len(camera.requests) == ATTEMPTS
@@ -128,7 +128,7 @@ def test_a_camera_that_fell_silent_is_tried_once_until_it_answers() -> None:
     channel = opened(camera)
     asked = []
     for _ in range(2):
-        with pytest.raises(CameraSilent):
+        with pytest.raises(CameraUnresponsiveError):
             channel.read(BASE, 4)
         asked.append(len(camera.requests))
     assert asked == [ATTEMPTS, ATTEMPTS + 1]
@@ -138,7 +138,7 @@ def test_a_camera_that_fell_silent_is_tried_once_until_it_answers() -> None:
 
 def test_a_camera_that_stays_busy_is_named_busy() -> None:
     camera = ScriptedControl(mishaps=[Mishap.BUSY] * 20)
-    with pytest.raises(CameraRefused, match="busy"):
+    with pytest.raises(CameraRefusedError, match="busy"):
         opened(camera).read(BASE, 4)
 
 
@@ -146,7 +146,10 @@ def test_a_camera_that_stays_busy_is_named_busy() -> None:
 def test_what_makes_the_camera_act_is_sent_once(mishap: Mishap) -> None:
     camera = ScriptedControl(mishaps=[mishap])
     channel = opened(camera)
-    with channel.acting(), pytest.raises(CameraSilent, match="none of 1 attempt"):
+    with (
+        channel.without_retries(),
+        pytest.raises(CameraUnresponsiveError, match="none of 1 attempt"),
+    ):
         channel.write(BASE, b"\x01\0\0\0")
     assert len(camera.requests) == 1
     assert channel.read(BASE, 4) == b"\x01\0\0\0"
@@ -155,15 +158,15 @@ def test_what_makes_the_camera_act_is_sent_once(mishap: Mishap) -> None:
 def test_what_a_busy_camera_refused_is_sent_again_and_reads_always_are() -> None:
     camera = ScriptedControl(mishaps=[Mishap.BUSY, None, Mishap.LOST])
     channel = opened(camera)
-    with channel.acting():
+    with channel.without_retries():
         channel.write(BASE, b"\x01\0\0\0")
         assert channel.read(BASE, 4) == b"\x01\0\0\0"
     assert len(camera.requests) == 4
 
 
 def test_an_unplugged_camera_is_reported_at_once() -> None:
-    camera = ScriptedControl(gone=CameraUnplugged("gone"))
-    with pytest.raises(CameraUnplugged):
+    camera = ScriptedControl(gone=CameraUnpluggedError("gone"))
+    with pytest.raises(CameraUnpluggedError):
         opened(camera).read(BASE, 4)
     assert not camera.requests
 
@@ -178,16 +181,16 @@ def test_an_unplugged_camera_is_reported_at_once() -> None:
 def test_a_refusal_says_what_was_refused(
     act: Callable[[ControlChannel], object], words: str
 ) -> None:
-    with pytest.raises(CameraRefused, match=words):
+    with pytest.raises(CameraRefusedError, match=words):
         act(opened(ScriptedControl()))
 
 
 @pytest.mark.parametrize(("address", "length"), [(-4, 4), (2**64 - 2, 4), (2**70, 4), (0, -1)])
 def test_addresses_that_no_camera_has_are_refused_unasked(address: int, length: int) -> None:
     camera = ScriptedControl()
-    with pytest.raises(CameraRefused, match="No camera has"):
+    with pytest.raises(CameraRefusedError, match="No camera has"):
         opened(camera).read(address, length)
-    with pytest.raises(CameraRefused, match="No camera has"):
+    with pytest.raises(CameraRefusedError, match="No camera has"):
         opened(camera).write(address if length > 0 else -1, bytes(4))
     assert not camera.requests
 
@@ -204,10 +207,10 @@ def test_odd_reads_work_on_a_camera_of_whole_words(offset: int, length: int) -> 
 
 def test_a_camera_that_refuses_even_whole_words_is_believed() -> None:
     channel = opened(ScriptedControl(refusal=lambda address, length: GencpStatus.BAD_ALIGNMENT))
-    with pytest.raises(CameraRefused, match="bad alignment"):
+    with pytest.raises(CameraRefusedError, match="bad alignment"):
         channel.read(BASE, 4)
 
 
 def test_a_status_of_the_makers_own_is_shown_as_a_number() -> None:
-    assert describe(0x8006) == "access denied (0x8006)"
-    assert describe(0xC123) == "a status of its own (0xC123)"
+    assert describe_status(0x8006) == "access denied (0x8006)"
+    assert describe_status(0xC123) == "a status of its own (0xC123)"

@@ -18,25 +18,25 @@ from emulated_head import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Be
 from fieldcam.camera.genapi import CommandFeature, NodeMap, Registers
 from fieldcam.camera.head import eyes
 from fieldcam.camera.head.logs import camera_log
-from fieldcam.camera.head.watching import Rest
+from fieldcam.camera.head.watching import IdleTimer
 from fieldcam.camera.usb3vision import bootstrap
 from fieldcam.camera.usb3vision.bootstrap import ClockSample
 from fieldcam.camera.usb3vision.channel import ATTEMPTS
-from fieldcam.camera.usb3vision.transport import TransferFault
+from fieldcam.camera.usb3vision.transport import TransferError
 from fieldcam.errors import (
-    CameraBusy,
-    CameraForbidden,
-    CameraPowerLost,
-    CameraRefused,
-    CameraSettingsInvalid,
-    CameraSilent,
-    CameraUnplugged,
-    CameraUnsupported,
-    CaptureTimeout,
+    CameraBusyError,
+    CameraPermissionError,
+    CameraPowerError,
+    CameraRefusedError,
+    CameraSettingsError,
+    CameraUnpluggedError,
+    CameraUnresponsiveError,
+    CaptureTimeoutError,
     DeviceError,
-    FlashMissing,
-    FrameIncomplete,
-    UsbMemoryShort,
+    FlashError,
+    IncompleteFrameError,
+    UnsupportedCameraError,
+    UsbMemoryError,
 )
 from fieldcam.values import PixelFormat, RawPair
 
@@ -98,16 +98,16 @@ DAMAGED = (
     Fault.STALL,
 )
 OUTCOMES: list[tuple[Fault, type[DeviceError]]] = [
-    *((fault, FrameIncomplete) for fault in DAMAGED),
-    (Fault.BABBLE, FrameIncomplete),
-    (Fault.LINK_ERROR, FrameIncomplete),
-    (Fault.NO_LEADER, CaptureTimeout),
-    (Fault.BLOCK_GAP, CaptureTimeout),
-    (Fault.SILENT, CaptureTimeout),
-    (Fault.UNPLUG_MID_FRAME, CameraUnplugged),
-    (Fault.DARK, FlashMissing),
-    (Fault.BROWN_OUT, CameraPowerLost),
-    (Fault.NO_MEMORY, UsbMemoryShort),
+    *((fault, IncompleteFrameError) for fault in DAMAGED),
+    (Fault.BABBLE, IncompleteFrameError),
+    (Fault.LINK_ERROR, IncompleteFrameError),
+    (Fault.NO_LEADER, CaptureTimeoutError),
+    (Fault.BLOCK_GAP, CaptureTimeoutError),
+    (Fault.SILENT, CaptureTimeoutError),
+    (Fault.UNPLUG_MID_FRAME, CameraUnpluggedError),
+    (Fault.DARK, FlashError),
+    (Fault.BROWN_OUT, CameraPowerError),
+    (Fault.NO_MEMORY, UsbMemoryError),
 ]
 
 
@@ -121,7 +121,7 @@ def test_what_spoils_a_pair_is_said_and_the_next_one_is_whole(
         with pytest.raises(leaf) as caught:
             head.capture(BRIEF_S)
         assert caught.value.message.endswith(".") and caught.value.hint
-        gone = isinstance(caught.value, CameraUnplugged)
+        gone = isinstance(caught.value, CameraUnpluggedError)
         if not gone:
             assert_pair(head.capture(DEADLINE_S))
     if gone:
@@ -156,7 +156,7 @@ def test_a_follower_that_misses_its_trigger_is_named_and_stays_in_step(bench: Be
     with bench.opened() as head:
         head.capture(DEADLINE_S)
         bench.cameras[1].faults.arm(Fault.SILENT)
-        with pytest.raises(CaptureTimeout, match="the right one none"):
+        with pytest.raises(CaptureTimeoutError, match="the right one none"):
             head.capture(BRIEF_S)
         for _ in range(3):
             assert_pair(head.capture(DEADLINE_S))
@@ -165,7 +165,7 @@ def test_a_follower_that_misses_its_trigger_is_named_and_stays_in_step(bench: Be
 def test_a_late_picture_is_never_taken_for_the_next(bench: Bench) -> None:
     with bench.opened() as head:
         head.capture(DEADLINE_S)
-        with pytest.raises(CaptureTimeout):
+        with pytest.raises(CaptureTimeoutError):
             head.capture(0.005)
         for _ in range(3):
             before = bench.emulated.head.ordinal
@@ -175,7 +175,7 @@ def test_a_late_picture_is_never_taken_for_the_next(bench: Bench) -> None:
 
 
 def refused(registers: Registers) -> ClockSample:
-    raise CameraRefused("It has no such register.")
+    raise CameraRefusedError("It has no such register.")
 
 
 @pytest.mark.parametrize("latched", [True, False], ids=["by the feature", "not at all"])
@@ -184,13 +184,13 @@ def test_cameras_without_the_register_that_latches_their_clock(
 ) -> None:
     monkeypatch.setattr(eyes, "latch_clock", refused)
     if not latched:
-        monkeypatch.setattr(eyes, "has", lambda features, name: name != "TimestampLatch")
+        monkeypatch.setattr(eyes, "has_feature", lambda features, name: name != "TimestampLatch")
     with bench.opened() as head:
         assert_pair(head.capture(DEADLINE_S))
         for camera in bench.cameras:
             assert bool(camera.settings.integer("TimestampLatchValue")) is latched
         bench.cameras[1].faults.arm(Fault.SILENT)
-        with pytest.raises(CaptureTimeout):
+        with pytest.raises(CaptureTimeoutError):
             head.capture(BRIEF_S)
         for _ in range(3):
             assert_pair(head.capture(DEADLINE_S))
@@ -227,14 +227,14 @@ def test_a_head_that_goes_before_it_answers_its_trigger_is_starved(
 
     def command(features: NodeMap, name: str) -> CommandFeature:
         if name == eyes.FIRE:
-            raise CameraUnplugged("The camera is gone.")
+            raise CameraUnpluggedError("The camera is gone.")
         return usual(features, name)
 
     # The other eye is slow to give up.
     monkeypatch.setattr(eyes, "SLICE_S", 0.1)
     with bench.opened() as head:
         monkeypatch.setattr(NodeMap, "command", command)
-        with pytest.raises(CameraPowerLost):
+        with pytest.raises(CameraPowerError):
             head.capture(DEADLINE_S)
 
 
@@ -249,9 +249,9 @@ def test_an_unplugged_head_is_found_again_by_its_serials_and_set_up_as_before(be
         head.capture(DEADLINE_S)
         before = bench.cameras[0].settings.snapshot()
         bench.emulated.unplug()
-        with pytest.raises(CameraUnplugged):
+        with pytest.raises(CameraUnpluggedError):
             head.capture(DEADLINE_S)
-    with pytest.raises(CameraUnplugged, match="No camera is plugged in"):
+    with pytest.raises(CameraUnpluggedError, match="No camera is plugged in"):
         bench.finder.open()
     # In the other order, so that the sockets change.
     for camera in reversed(bench.cameras):
@@ -267,7 +267,7 @@ def test_one_missing_eye_is_named(bench: Bench) -> None:
     with bench.opened():
         pass
     bench.bus.unplug(bench.cameras[1])
-    with pytest.raises(CameraUnplugged, match=f"right camera {RIGHT_SERIAL}"):
+    with pytest.raises(CameraUnpluggedError, match=f"right camera {RIGHT_SERIAL}"):
         bench.finder.open()
 
 
@@ -280,8 +280,8 @@ def test_a_camera_that_fell_silent_is_soon_given_back_and_works_again(
         head.capture(DEADLINE_S)
         for camera in bench.cameras:
             camera.faults.arm(Fault.NO_ACK, ALWAYS)
-        with pytest.raises(CameraSilent):
-            head.attend()
+        with pytest.raises(CameraUnresponsiveError):
+            head.check_connected()
         for camera in bench.cameras:
             camera.commands = 0
     # Each costs a second: those that find out, and one to stop it.
@@ -302,7 +302,7 @@ def test_what_a_crashed_program_left_running_is_stopped(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize(
-    ("fault", "leaf"), [(Fault.IN_USE, CameraBusy), (Fault.KERNEL_DRIVER, None)]
+    ("fault", "leaf"), [(Fault.IN_USE, CameraBusyError), (Fault.KERNEL_DRIVER, None)]
 )
 def test_a_held_camera(bench: Bench, fault: Fault, leaf: type[DeviceError] | None) -> None:
     bench.arm(fault)
@@ -318,7 +318,7 @@ def test_a_forbidden_camera_prints_the_rule(bench: Bench) -> None:
     bench.emulated.unplug()
     for camera in bench.cameras:
         bench.bus.plug(camera, permitted=False)
-    with pytest.raises(CameraForbidden) as caught:
+    with pytest.raises(CameraPermissionError) as caught:
         bench.finder.open()
     assert "ef0500" in caught.value.hint
 
@@ -364,7 +364,7 @@ def test_a_camera_that_another_program_cut_is_known_by_its_own_size(tmp_path: Pa
 def test_a_layout_of_two_devices_for_one_that_carries_both_is_named(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
     bench.write('layout = "two-devices"\n')
-    with pytest.raises(CameraUnplugged, match="Only one of the head's two cameras") as caught:
+    with pytest.raises(CameraUnpluggedError, match="Only one of the head's two cameras") as caught:
         bench.finder.open()
     assert "side by side" in caught.value.hint and "`layout`" in caught.value.hint
 
@@ -372,7 +372,7 @@ def test_a_layout_of_two_devices_for_one_that_carries_both_is_named(tmp_path: Pa
 def test_pictures_that_the_layout_waits_for_in_vain_point_to_it(tmp_path: Path) -> None:
     with (
         Bench(tmp_path).opened(QUICK + 'layout = "alternating"\n') as head,
-        pytest.raises(CaptureTimeout, match="1 of 2 pictures") as caught,
+        pytest.raises(CaptureTimeoutError, match="1 of 2 pictures") as caught,
     ):
         head.capture(0.5)
     assert "`layout`" in caught.value.hint
@@ -380,7 +380,7 @@ def test_pictures_that_the_layout_waits_for_in_vain_point_to_it(tmp_path: Path) 
 
 def test_one_eye_alone_is_no_head(bench: Bench) -> None:
     bench.bus.unplug(bench.cameras[1])
-    with pytest.raises(CameraUnsupported, match="one eye"):
+    with pytest.raises(UnsupportedCameraError, match="one eye"):
         bench.finder.open()
     assert bench.backend.open_handles == 0
 
@@ -407,7 +407,7 @@ def test_a_line_that_triggers_gives_the_picture_taken_before_it_was_asked_for(be
             taken.append(head.capture(DEADLINE_S))
         for pair in taken:
             assert_pair(pair)
-        with pytest.raises(CaptureTimeout):
+        with pytest.raises(CaptureTimeoutError):
             head.capture(BRIEF_S)
 
 
@@ -471,13 +471,13 @@ def test_a_flash_line_is_dark_while_aiming(bench: Bench) -> None:
 
 def test_settings_that_cannot_be_are_refused_before_anything_is_opened(bench: Bench) -> None:
     bench.write("exposure = 3\n")
-    with pytest.raises(CameraSettingsInvalid, match="exposure_us"):
+    with pytest.raises(CameraSettingsError, match="exposure_us"):
         bench.finder.open()
 
 
 def test_a_leader_that_is_no_eye_is_refused(bench: Bench) -> None:
     bench.write('leader = "EMU-OTHER"\n')
-    with pytest.raises(CameraSettingsInvalid, match="no camera of this head"):
+    with pytest.raises(CameraSettingsError, match="no camera of this head"):
         bench.finder.open()
     assert bench.backend.open_handles == 0
 
@@ -486,7 +486,7 @@ def test_endless_faults_of_the_link_end_in_an_error(bench: Bench) -> None:
     with bench.opened() as head:
         bench.arm(Fault.LINK_ERROR, ALWAYS)
         for _ in range(3):
-            with pytest.raises((FrameIncomplete, TransferFault, CaptureTimeout)):
+            with pytest.raises((IncompleteFrameError, TransferError, CaptureTimeoutError)):
                 head.capture(BRIEF_S)
         bench.cameras[0].faults.disarm(Fault.LINK_ERROR)
         assert_pair(head.capture(DEADLINE_S))
@@ -495,7 +495,7 @@ def test_endless_faults_of_the_link_end_in_an_error(bench: Bench) -> None:
 def test_what_was_set_and_went_wrong_is_in_a_log_of_its_own(bench: Bench) -> None:
     with camera_log(bench.folder / "logs"), bench.opened() as head:
         bench.arm(Fault.DISCARDED)
-        with pytest.raises(FrameIncomplete):
+        with pytest.raises(IncompleteFrameError):
             head.capture(DEADLINE_S)
     with bench.opened() as head:
         head.capture(DEADLINE_S)
@@ -520,7 +520,7 @@ def test_shutter_button_survives_a_device_error(
             raise errors.pop()
         return True
 
-    monkeypatch.setattr("fieldcam.camera.head.watching.by_event", lambda *_: went_down)
+    monkeypatch.setattr("fieldcam.camera.head.watching.detect_by_event", lambda *_: went_down)
     monkeypatch.setattr("fieldcam.camera.head.watching.RETRY_S", 0.0)
     with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
         head.watch_shutter(pressed.set)
@@ -530,14 +530,14 @@ def test_shutter_button_survives_a_device_error(
 def test_internal_error_in_the_button_thread_is_raised(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.camera.head.watching.by_event", lambda *_: lambda: 1 / 0)
+    monkeypatch.setattr("fieldcam.camera.head.watching.detect_by_event", lambda *_: lambda: 1 / 0)
     with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
         head.watch_shutter(lambda: None)
         for thread in threading.enumerate():
             if thread.name == "shutter":
                 thread.join(30)
         with pytest.raises(ZeroDivisionError):
-            head.attend()
+            head.check_connected()
 
 
 def test_error_in_the_rest_thread_is_passed_on() -> None:
@@ -546,6 +546,6 @@ def test_error_in_the_rest_thread_is_passed_on() -> None:
     def fail() -> None:
         raise ZeroDivisionError
 
-    rest = Rest(0.0, fail, errors.put)
+    rest = IdleTimer(0.0, fail, errors.put)
     assert isinstance(errors.get(timeout=30), ZeroDivisionError)
     rest.close()

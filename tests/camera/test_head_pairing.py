@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.camera.head.pairing import PAIRINGS, EyePair, Half, raw_pair
-from fieldcam.camera.head.settings import Carrying
+from fieldcam.camera.head.pairing import PAIRINGS, FramePair, SideFrame, to_raw_pair
+from fieldcam.camera.head.settings import StereoLayout
 from fieldcam.camera.usb3vision.bootstrap import ClockSample
 from fieldcam.camera.usb3vision.clocks import fit_clock
-from fieldcam.errors import CameraUnsupported, PairMismatch
+from fieldcam.errors import PairMismatchError, UnsupportedCameraError
 from fieldcam.values import ImageU8, PixelFormat
 
 SECOND_NS = 1_000_000_000
@@ -27,8 +27,8 @@ def half(
     *,
     shape: tuple[int, ...] = (4, 8),
     pixel_format: PixelFormat = PixelFormat.BAYER_RG8,
-) -> Half:
-    return Half(np.zeros(shape, np.uint8), pixel_format, block_id, 10 * block_id, host_time_ns)
+) -> SideFrame:
+    return SideFrame(np.zeros(shape, np.uint8), pixel_format, block_id, 10 * block_id, host_time_ns)
 
 
 class Twin:
@@ -64,12 +64,12 @@ def test_two_cameras_are_paired_by_their_clocks_whatever_they_counted(
         at_ns = twin.time_ns(HOST_EPOCH_NS + ordinal * PERIOD_NS)
         clock = fit_clock(twin.samples(20, chance))
         halves.append([half(chance.randrange(9), clock.to_host_ns(at_ns))])
-    pair = PAIRINGS[Carrying.TWO_DEVICES]().pair(halves)
+    pair = PAIRINGS[StereoLayout.TWO_DEVICES]().pair(halves)
     assert (pair is not None) == (apart == 0)
 
 
 def test_without_a_clock_the_first_blocks_after_a_loss_align_the_counts() -> None:
-    pairing = PAIRINGS[Carrying.TWO_DEVICES]()
+    pairing = PAIRINGS[StereoLayout.TWO_DEVICES]()
 
     def paired(left: int, right: int) -> bool:
         return pairing.pair([[half(left, 5)], [half(right)]]) is not None
@@ -93,7 +93,7 @@ def test_without_a_clock_the_first_blocks_after_a_loss_align_the_counts() -> Non
 def test_alternate_blocks_pair_with_their_neighbour_only(
     first: int, received: Sequence[tuple[int, int]], expected: list[int | None]
 ) -> None:
-    pairing = PAIRINGS[Carrying.ALTERNATING]()
+    pairing = PAIRINGS[StereoLayout.ALTERNATING]()
     pairs = [pairing.pair([[half(first + place) for place in places]]) for places in received]
     found = [None if pair is None else pair.left.block_id - first for pair in pairs]
     assert found == expected
@@ -132,13 +132,14 @@ def test_a_long_latch_weighs_little() -> None:
 
 
 @pytest.mark.parametrize(
-    ("layout", "axis", "shape"), [(Carrying.SIDE_BY_SIDE, 1, (6, 8)), (Carrying.STACKED, 0, (8, 6))]
+    ("layout", "axis", "shape"),
+    [(StereoLayout.SIDE_BY_SIDE, 1, (6, 8)), (StereoLayout.STACKED, 0, (8, 6))],
 )
 def test_one_image_of_both_eyes_is_split_without_a_copy(
-    layout: Carrying, axis: int, shape: tuple[int, int]
+    layout: StereoLayout, axis: int, shape: tuple[int, int]
 ) -> None:
     image: ImageU8 = np.arange(48, dtype=np.uint8).reshape(shape)
-    both = PAIRINGS[layout]().pair([[Half(image, PixelFormat.BAYER_RG8, 3, 99, None)]])
+    both = PAIRINGS[layout]().pair([[SideFrame(image, PixelFormat.BAYER_RG8, 3, 99, None)]])
     assert both is not None
     joined = np.concatenate((both.left.image, both.right.image), axis)
     np.testing.assert_array_equal(joined, image)
@@ -160,17 +161,17 @@ def test_an_image_is_split_only_where_both_halves_begin_alike(
     width: int, pixel_format: PixelFormat, fits: bool
 ) -> None:
     received = [[half(0, shape=(4, width), pixel_format=pixel_format)]]
-    pairing = PAIRINGS[Carrying.SIDE_BY_SIDE]()
+    pairing = PAIRINGS[StereoLayout.SIDE_BY_SIDE]()
     if fits:
         assert pairing.pair(received) is not None
     else:
-        with pytest.raises(CameraUnsupported, match=f"{width} pixels long"):
+        with pytest.raises(UnsupportedCameraError, match=f"{width} pixels long"):
             pairing.pair(received)
 
 
 def test_a_pair_becomes_what_the_store_takes() -> None:
-    pair = EyePair(half(1), half(2))
-    raw = raw_pair(pair, datetime.now(UTC), ("A", "B"), 4)
+    pair = FramePair(half(1), half(2))
+    raw = to_raw_pair(pair, datetime.now(UTC), ("A", "B"), 4)
     assert raw.left is pair.left.image
     assert (raw.left_timestamp_ns, raw.right_timestamp_ns) == (10, 20)
     assert (raw.left_serial, raw.right_serial, raw.trigger_ordinal) == ("A", "B", 4)
@@ -178,6 +179,6 @@ def test_a_pair_becomes_what_the_store_takes() -> None:
 
 
 @pytest.mark.parametrize("other", [half(0, shape=(4, 9)), half(0, pixel_format=PixelFormat.MONO8)])
-def test_unlike_halves_are_no_pair(other: Half) -> None:
-    with pytest.raises(PairMismatch):
-        raw_pair(EyePair(half(0), other), datetime.now(UTC), ("A", "B"), 0)
+def test_unlike_halves_are_no_pair(other: SideFrame) -> None:
+    with pytest.raises(PairMismatchError):
+        to_raw_pair(FramePair(half(0), other), datetime.now(UTC), ("A", "B"), 0)

@@ -13,27 +13,27 @@ from register_files import MemoryRegisters, enumeration, node_map, register
 from fieldcam.camera.genapi import NodeMap
 from fieldcam.camera.head import watching
 from fieldcam.camera.head.adjusting import Adjustment, Need, adjust
-from fieldcam.camera.head.eyes import EyeCamera
-from fieldcam.camera.head.opening import choose
-from fieldcam.camera.head.pairing import layout_doubt, told_by_image
+from fieldcam.camera.head.eyes import RigCamera
+from fieldcam.camera.head.opening import choose_cameras
+from fieldcam.camera.head.pairing import check_layout, guess_layout
 from fieldcam.camera.head.pictures import (
-    GREY,
     MAX_PREVIEW_US,
-    brightness,
-    flash_fired,
+    PREVIEW_TARGET_LEVEL,
+    has_flash,
+    make_preview_image,
+    measure_brightness,
     next_exposure_us,
-    shrunk,
 )
-from fieldcam.camera.head.plan import HeadPart, for_aiming, for_flash, setting_up
-from fieldcam.camera.head.settings import Carrying, HeadSettings
+from fieldcam.camera.head.plan import CameraRole, plan_flash, plan_preview, plan_setup
+from fieldcam.camera.head.settings import RigSettings, StereoLayout
 from fieldcam.camera.usb3vision.devices import AttachedCamera, CameraNames
 from fieldcam.camera.usb3vision.transport import LinkSpeed
 from fieldcam.errors import (
-    CameraForbidden,
-    CameraRefused,
-    CameraUnplugged,
-    FeatureMissing,
-    FeatureRefused,
+    CameraPermissionError,
+    CameraRefusedError,
+    CameraUnpluggedError,
+    FeatureAccessError,
+    MissingFeatureError,
 )
 from fieldcam.values import PixelFormat
 
@@ -54,7 +54,7 @@ def test_features_are_set_and_read_back() -> None:
         node_map(*MAP, registers=registers),
         [Adjustment("TriggerMode", True), Adjustment("Gain", 3.0)],
     )
-    assert (done.values, done.lacks) == ({"TriggerMode": "On", "Gain": 3}, [])
+    assert (done.values, done.warnings) == ({"TriggerMode": "On", "Gain": 3}, [])
     assert (registers.memory[0], registers.memory[4]) == (1, 3)
 
 
@@ -63,7 +63,7 @@ def test_an_automatic_that_is_a_switch_is_off_where_it_should_be() -> None:
     switch = "<Boolean Name='GainAuto'><pValue>ModeReg</pValue></Boolean>"
     nodes = (register("ModeReg", 0, Length=1), switch)
     done = adjust(node_map(*nodes, registers=registers), [Adjustment("GainAuto", "Off")])
-    assert (done.values, done.lacks, registers.memory[0]) == ({"GainAuto": False}, [], 0)
+    assert (done.values, done.warnings, registers.memory[0]) == ({"GainAuto": False}, [], 0)
 
 
 @pytest.mark.parametrize(
@@ -77,11 +77,11 @@ def test_an_automatic_that_is_a_switch_is_off_where_it_should_be() -> None:
 )
 def test_what_a_camera_lacks_is_a_sentence_or_an_error(wanted: Adjustment, words: str) -> None:
     done = adjust(node_map(*MAP), [wanted, Adjustment("Gain", 2)])
-    assert len(done.lacks) == 1 and words in done.lacks[0]
+    assert len(done.warnings) == 1 and words in done.warnings[0]
     assert done.values == {"Gain": 2}
-    quiet = Adjustment("BalanceRatio", 2.0, need=Need.IF_THERE)
-    assert adjust(node_map(*MAP), [quiet]).lacks == []
-    with pytest.raises(FeatureMissing):
+    quiet = Adjustment("BalanceRatio", 2.0, need=Need.IF_PRESENT)
+    assert adjust(node_map(*MAP), [quiet]).warnings == []
+    with pytest.raises(MissingFeatureError):
         adjust(node_map(*MAP), [Adjustment("TriggerSource", "Software", need=Need.MUST)])
 
 
@@ -94,7 +94,7 @@ class Rounding(MemoryRegisters):
 
 def test_what_the_camera_made_of_a_value_is_told() -> None:
     done = adjust(node_map(*MAP, registers=Rounding()), [Adjustment("Gain", 5)])
-    assert done.lacks == ["Gain was set to 5 and is 4."]
+    assert done.warnings == ["Gain was set to 5 and is 4."]
 
 
 def test_each_lack_is_said_once_and_names_its_line() -> None:
@@ -104,7 +104,7 @@ def test_each_lack_is_said_once_and_names_its_line() -> None:
     def lacks(line: str) -> list[str]:
         at = ("LineSelector", line)
         wanted = [Adjustment("LineMode", "Output", at), Adjustment("LineMode", True, at)]
-        return adjust(features, wanted).lacks
+        return adjust(features, wanted).warnings
 
     assert lacks("Line0") == [
         "Line0: LineMode cannot be set: it can only be read, or is locked now."
@@ -114,14 +114,14 @@ def test_each_lack_is_said_once_and_names_its_line() -> None:
 
 def test_a_camera_that_refuses_its_event_channel_is_looked_at_instead() -> None:
     def events() -> None:
-        raise CameraRefused("The camera refused to give 4 bytes.")
+        raise CameraRefusedError("The camera refused to give 4 bytes.")
 
     selector = enumeration("EventSelector", "SelectorReg", "Line1RisingEdge")
     notification = enumeration("EventNotification", "ModeReg", "Off", "On")
     registers = register("SelectorReg", 0), register("ModeReg", 4)
     features = node_map(*registers, selector, notification)
     camera = SimpleNamespace(usb=SimpleNamespace(events=events), features=features)
-    assert watching.by_event(cast(EyeCamera, camera), "Line1") is None
+    assert watching.detect_by_event(cast(RigCamera, camera), "Line1") is None
 
 
 def test_a_button_without_events_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -129,7 +129,7 @@ def test_a_button_without_events_is_looked_at(monkeypatch: pytest.MonkeyPatch) -
     registers = MemoryRegisters()
     status = "<Boolean Name='LineStatus'><pValue>StatusReg</pValue></Boolean>"
     nodes = (register("SelectorReg", 8), register("StatusReg", 12), SELECTOR, status)
-    went_down = watching.by_level(
+    went_down = watching.detect_by_polling(
         node_map(*nodes, registers=registers), "Line1", threading.RLock(), threading.Event()
     )
     told = []
@@ -166,10 +166,10 @@ def test_the_flash_is_kept_dark_by_what_the_camera_offers() -> None:
     )
     for sources, extra, left, (mode, level) in cases:
         features, registers = line_features(*sources, extra=extra)
-        adjust(features, for_aiming(features, "Line1", 5000.0))
+        adjust(features, plan_preview(features, "Line1", 5000.0))
         assert features.enumeration("LineSource").value == left
         assert (registers.memory[0], registers.memory[8], registers.memory[12]) == (1, mode, level)
-        assert adjust(features, for_flash(HeadSettings())).lacks == []
+        assert adjust(features, plan_flash(RigSettings())).warnings == []
         assert features.enumeration("LineSource").value == "ExposureActive"
         assert features.enumeration("LineMode").value == "Output"
 
@@ -178,8 +178,8 @@ def test_no_other_line_is_touched_to_keep_a_flash_dark() -> None:
     for line, words in (("Line7", "takes Line0, Line1"), ("", "fires its flash by itself")):
         features, registers = line_features("ExposureActive", "Off")
         before = bytes(registers.memory)
-        with pytest.raises(FeatureRefused, match=words):
-            for_aiming(features, line, 5000.0)
+        with pytest.raises(FeatureAccessError, match=words):
+            plan_preview(features, line, 5000.0)
         assert bytes(registers.memory) == before
 
 
@@ -187,21 +187,23 @@ def test_a_selector_without_the_usual_entry_is_set_to_what_serves_as_well() -> N
     selector = enumeration("GainSelector", "ModeReg", "Tap2", "Red", "AnalogAll")
     registers = MemoryRegisters()
     features = node_map(*MAP, selector, registers=registers)
-    gain = next(each for each in setting_up(HeadSettings(), HeadPart.ALONE) if each.name == "Gain")
-    assert adjust(features, [gain]).lacks == [] and registers.memory[0] == 2
+    gain = next(each for each in plan_setup(RigSettings(), CameraRole.ALONE) if each.name == "Gain")
+    assert adjust(features, [gain]).warnings == [] and registers.memory[0] == 2
 
 
 class Refusing(MemoryRegisters):
     def write(self, address: int, data: bytes) -> None:
-        raise CameraRefused(f"The camera refused to write at {address}: no.", why="access denied")
+        raise CameraRefusedError(
+            f"The camera refused to write at {address}: no.", reason="access denied"
+        )
 
 
 def test_a_refused_write_names_its_feature() -> None:
     features = node_map(*MAP, registers=Refusing())
-    assert adjust(features, [Adjustment("Gain", 3)]).lacks == [
+    assert adjust(features, [Adjustment("Gain", 3)]).warnings == [
         "The camera refused to set Gain: access denied."
     ]
-    with pytest.raises(CameraRefused, match="refused to set TriggerMode: access denied"):
+    with pytest.raises(CameraRefusedError, match="refused to set TriggerMode: access denied"):
         features.enumeration("TriggerMode").value = "On"
 
 
@@ -211,9 +213,13 @@ def test_the_preview_comes_to_its_brightness_and_stays_there(light: float, start
     for _ in range(6):
         exposure_us = next_exposure_us(exposure_us, min(255.0, per_us * exposure_us))
     mean = per_us * exposure_us
-    reachable = per_us * MAX_PREVIEW_US > GREY
+    reachable = per_us * MAX_PREVIEW_US > PREVIEW_TARGET_LEVEL
     assert 20 <= exposure_us <= MAX_PREVIEW_US
-    assert GREY / 1.5 < mean < GREY * 1.5 or not reachable or exposure_us <= 20
+    assert (
+        PREVIEW_TARGET_LEVEL / 1.5 < mean < PREVIEW_TARGET_LEVEL * 1.5
+        or not reachable
+        or exposure_us <= 20
+    )
 
 
 @pytest.mark.parametrize(
@@ -230,14 +236,14 @@ def test_the_preview_comes_to_its_brightness_and_stays_there(light: float, start
 def test_only_a_picture_that_is_black_is_called_unlit(
     mean: float, ambient: float | None, fired: bool
 ) -> None:
-    assert flash_fired(mean, ambient) is fired
+    assert has_flash(mean, ambient) is fired
 
 
 @given(st.integers(1, 60), st.integers(1, 60))
 def test_brightness_is_the_mean_of_any_size(height: int, width: int) -> None:
     image = np.full((height * 8, width * 8), 77, np.uint8)
-    assert brightness(image) == 77
-    assert brightness(np.dstack([image] * 3)) == 77
+    assert measure_brightness(image) == 77
+    assert measure_brightness(np.dstack([image] * 3)) == 77
 
 
 @pytest.mark.parametrize(
@@ -253,71 +259,81 @@ def test_a_mosaic_keeps_its_colours(pixel_format: PixelFormat, red: tuple[int, i
     image = np.full((1080, 1440), 50, np.uint8)
     image[red[0] :: 2, red[1] :: 2] = 200
     image[1 - red[0] :: 2, 1 - red[1] :: 2] = 10
-    small, step = shrunk(image, pixel_format)
+    small, step = make_preview_image(image, pixel_format)
     assert (small.shape, step) == ((540, 720, 3), 2)
     assert np.all(small == (200, 50, 10))
 
 
 def test_grey_and_colour_pictures_are_thinned_out() -> None:
-    small, step = shrunk(np.zeros((100, 4000), np.uint8), PixelFormat.MONO8)
+    small, step = make_preview_image(np.zeros((100, 4000), np.uint8), PixelFormat.MONO8)
     assert (small.shape, step) == ((17, 667), 6)
-    small, step = shrunk(np.zeros((100, 100, 3), np.uint8), PixelFormat.RGB8)
+    small, step = make_preview_image(np.zeros((100, 100, 3), np.uint8), PixelFormat.RGB8)
     assert (small.shape, step) == ((50, 50, 3), 2)
 
 
 @pytest.mark.parametrize(
     ("carrying", "size_px", "sources", "words"),
     [
-        (Carrying.SIDE_BY_SIDE, (1440, 1080), 1, "side by side, but look like one eye's"),
-        (Carrying.STACKED, (2880, 1080), 1, "above the other, but look like both eyes' side by"),
-        (Carrying.TWO_DEVICES, (1440, 2160), 1, "one eye's, but look like both eyes' one above"),
-        (Carrying.TWO_DEVICES, (2880, 1080), 1, "one eye's, but look like both eyes' side by"),
-        (Carrying.ALTERNATING, (1440, 1080), 1, "in turn, but look like one eye's"),
-        (Carrying.SIDE_BY_SIDE, (2880, 1080), 2, "side, but look like the left and the right"),
+        (StereoLayout.SIDE_BY_SIDE, (1440, 1080), 1, "side by side, but look like one eye's"),
+        (
+            StereoLayout.STACKED,
+            (2880, 1080),
+            1,
+            "above the other, but look like both eyes' side by",
+        ),
+        (
+            StereoLayout.TWO_DEVICES,
+            (1440, 2160),
+            1,
+            "one eye's, but look like both eyes' one above",
+        ),
+        (StereoLayout.TWO_DEVICES, (2880, 1080), 1, "one eye's, but look like both eyes' side by"),
+        (StereoLayout.ALTERNATING, (1440, 1080), 1, "in turn, but look like one eye's"),
+        (StereoLayout.SIDE_BY_SIDE, (2880, 1080), 2, "side, but look like the left and the right"),
     ],
 )
 def test_a_layout_that_the_image_does_not_look_like_is_doubted(
-    carrying: Carrying, size_px: tuple[int, int], sources: int, words: str
+    carrying: StereoLayout, size_px: tuple[int, int], sources: int, words: str
 ) -> None:
-    doubt = layout_doubt(carrying, size_px, sources)
+    doubt = check_layout(carrying, size_px, sources)
     assert doubt is not None and words in doubt and "`layout`" in doubt
     assert f"{size_px[0]} x {size_px[1]} pixels" in doubt
-    assert layout_doubt(told_by_image(size_px, sources), size_px, sources) is None
+    assert check_layout(guess_layout(size_px, sources), size_px, sources) is None
 
 
-def attached(serial: str, trouble: CameraForbidden | None = None) -> AttachedCamera:
+def attached(serial: str, trouble: CameraPermissionError | None = None) -> AttachedCamera:
     names = CameraNames("Maker", "Eye", serial)
     return AttachedCamera(names, (1, 2), 1, 5, (1,), LinkSpeed.SUPER, 112, trouble)
 
 
 def test_unknown_eyes_are_ordered_by_serial_wherever_they_are_plugged_in() -> None:
     for order in ("BA", "AB"):
-        chosen, notes = choose(HeadSettings(), [attached(serial) for serial in order])
+        chosen, notes = choose_cameras(RigSettings(), [attached(serial) for serial in order])
         assert [camera.names.serial for camera in chosen] == ["A", "B"]
         assert "A is taken for the left camera" in notes[0]
 
 
 def test_the_only_other_camera_is_the_right_one_where_left_alone_is_named() -> None:
-    chosen, notes = choose(HeadSettings(left="B"), [attached("A"), attached("B")])
+    chosen, notes = choose_cameras(RigSettings(left="B"), [attached("A"), attached("B")])
     assert [camera.names.serial for camera in chosen] == ["B", "A"]
     assert notes == ["A is taken for the right camera: camera.toml names only the left."]
-    alone = HeadSettings(left="B", layout=Carrying.SIDE_BY_SIDE)
-    assert choose(alone, [attached("A"), attached("B")]) == ([attached("B")], [])
+    alone = RigSettings(left="B", layout=StereoLayout.SIDE_BY_SIDE)
+    assert choose_cameras(alone, [attached("A"), attached("B")]) == ([attached("B")], [])
 
 
 @pytest.mark.parametrize(
     ("settings", "plugged", "words"),
     [
-        (HeadSettings(), "", "No camera is plugged in"),
-        (HeadSettings(left="A", right="B"), "A", "The right camera B is not plugged in, only A"),
-        (HeadSettings(left="A", right="B"), "BC", "The left camera A is not plugged in, only B"),
+        (RigSettings(), "", "No camera is plugged in"),
+        (RigSettings(left="A", right="B"), "A", "The right camera B is not plugged in, only A"),
+        (RigSettings(left="A", right="B"), "BC", "The left camera A is not plugged in, only B"),
     ],
 )
-def test_a_missing_eye_is_named(settings: HeadSettings, plugged: str, words: str) -> None:
-    with pytest.raises(CameraUnplugged, match=words):
-        choose(settings, [attached(serial) for serial in plugged])
+def test_a_missing_eye_is_named(settings: RigSettings, plugged: str, words: str) -> None:
+    with pytest.raises(CameraUnpluggedError, match=words):
+        choose_cameras(settings, [attached(serial) for serial in plugged])
 
 
 def test_an_eye_whose_name_may_not_be_read_is_no_missing_one() -> None:
-    with pytest.raises(CameraForbidden):
-        choose(HeadSettings(left="A"), [attached("", CameraForbidden("No.", "Rule."))])
+    with pytest.raises(CameraPermissionError):
+        choose_cameras(RigSettings(left="A"), [attached("", CameraPermissionError("No.", "Rule."))])

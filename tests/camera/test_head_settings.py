@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fieldcam.camera.head.settings import (
-    Carrying,
-    HeadSettings,
+    RigSettings,
+    StereoLayout,
     load_settings,
     parse_settings,
 )
-from fieldcam.errors import CameraSettingsInvalid
+from fieldcam.errors import CameraSettingsError
 
 PAGE = Path(__file__).parents[2] / "docs" / "camera.md"
 WHOLE = """
@@ -29,16 +29,16 @@ strobe_line = ""
 """
 
 
-def parsed(text: str) -> HeadSettings:
+def parsed(text: str) -> RigSettings:
     return parse_settings(text.encode(), "camera.toml")
 
 
 def test_all_that_is_given_is_taken() -> None:
     found = parsed(WHOLE)
-    assert (found.left, found.right, found.layout) == ("A", "B", Carrying.TWO_DEVICES)
+    assert (found.left, found.right, found.layout) == ("A", "B", StereoLayout.TWO_DEVICES)
     assert (found.leader, found.exposure_us, found.gain_db) == ("B", 250.0, 1.5)
     assert (found.trigger, found.strobe_line) == ("Line0", "")
-    assert parsed("") == HeadSettings()
+    assert parsed("") == RigSettings()
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_all_that_is_given_is_taken() -> None:
     ],
 )
 def test_what_is_wrong_is_said_in_one_sentence(text: str, words: str) -> None:
-    with pytest.raises(CameraSettingsInvalid, match=words) as caught:
+    with pytest.raises(CameraSettingsError, match=words) as caught:
         parsed(text)
     assert "\n" not in caught.value.message or "TOML" in caught.value.message
     assert caught.value.message.startswith("camera.toml ")
@@ -79,8 +79,8 @@ def test_a_flash_that_needs_no_line_leaves_all_lines_to_others() -> None:
 @given(st.binary(max_size=80))
 def test_fuzz_any_bytes_are_settings_or_refused(content: bytes) -> None:
     try:
-        assert isinstance(parse_settings(content, "camera.toml"), HeadSettings)
-    except CameraSettingsInvalid as error:
+        assert isinstance(parse_settings(content, "camera.toml"), RigSettings)
+    except CameraSettingsError as error:
         assert error.hint
 
 
@@ -90,7 +90,7 @@ def test_the_data_folders_file_goes_before_the_users(
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     data = tmp_path / "data"
     data.mkdir()
-    assert load_settings(data) == HeadSettings()
+    assert load_settings(data) == RigSettings()
     own = tmp_path / "config" / "fieldcam" / "camera.toml"
     own.parent.mkdir(parents=True)
     own.write_text("gain_db = 1")
@@ -101,7 +101,7 @@ def test_the_data_folders_file_goes_before_the_users(
 
 def test_a_file_that_cannot_be_read_is_named(tmp_path: Path) -> None:
     (tmp_path / "camera.toml").mkdir()
-    with pytest.raises(CameraSettingsInvalid, match=r"camera\.toml is a folder, not a file of"):
+    with pytest.raises(CameraSettingsError, match=r"camera\.toml is a folder, not a file of"):
         load_settings(tmp_path)
 
 
@@ -115,5 +115,5 @@ def test_the_operators_page_shows_a_whole_file_of_all_keys() -> None:
     shown = re.search(r"```toml\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
     assert shown is not None
     keys = {line.lstrip("# ").split(" ")[0] for line in shown[1].splitlines() if " = " in line}
-    assert keys == {field.name for field in fields(HeadSettings)}
+    assert keys == {field.name for field in fields(RigSettings)}
     parsed(shown[1])

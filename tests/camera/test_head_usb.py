@@ -24,10 +24,10 @@ SCRIPT = f"""
 import sys, time
 from pathlib import Path
 import numpy as np
-from fieldcam.camera.finding import HeadFinder
+from fieldcam.camera.finding import RigFinder
 from fieldcam.errors import DeviceError
 
-finder = HeadFinder(Path(sys.argv[1]))
+finder = RigFinder(Path(sys.argv[1]))
 head = None
 for _ in sys.stdin:
     try:
@@ -106,10 +106,10 @@ def test_a_head_is_found_again_though_the_system_told_nothing(
 
 LOOKS = """
 import gc, os
-from fieldcam.camera.usb3vision.devices import attached_cameras, open_attached
+from fieldcam.camera.usb3vision.devices import list_cameras, open_attached
 
 def look():
-    (camera, *_) = attached_cameras()
+    (camera, *_) = list_cameras()
     open_attached(camera).close()
     return len(os.listdir("/proc/self/fd"))
 

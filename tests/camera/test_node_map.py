@@ -10,10 +10,10 @@ from register_files import MemoryRegisters, node_map, register
 
 from fieldcam.camera.genapi import Access, NodeMap, load_feature_file
 from fieldcam.errors import (
-    CameraUnplugged,
-    FeatureFileInvalid,
-    FeatureMissing,
-    FeatureRefused,
+    CameraUnpluggedError,
+    FeatureAccessError,
+    FeatureFileError,
+    MissingFeatureError,
 )
 
 
@@ -103,7 +103,7 @@ def test_text_registers() -> None:
     features.string("Name").value = "left"
     assert bytes(registers.memory[8:16]) == b"left\0\0\0\0"
     assert features.string("Id").value == "left"
-    with pytest.raises(FeatureRefused, match="at most 8 bytes"):
+    with pytest.raises(FeatureAccessError, match="at most 8 bytes"):
         features.string("Name").value = "much too long"
 
 
@@ -150,7 +150,7 @@ WIDTH = (
 )
 def test_an_integer_outside_its_range_is_refused(value: int, words: str) -> None:
     features = node_map(*WIDTH)
-    with pytest.raises(FeatureRefused, match=words):
+    with pytest.raises(FeatureAccessError, match=words):
         features.integer("Width").value = value
     features.integer("Width").value = 20
     assert features.integer("WidthReg").value == 20
@@ -158,7 +158,7 @@ def test_an_integer_outside_its_range_is_refused(value: int, words: str) -> None
 
 def test_a_list_of_values_is_all_that_is_allowed() -> None:
     features = node_map(constant("X", 3, "<ValidValueSet>1;3;9</ValidValueSet>"))
-    with pytest.raises(FeatureRefused, match=r"1, 3, 9\."):
+    with pytest.raises(FeatureAccessError, match=r"1, 3, 9\."):
         features.integer("X").value = 4
     features.integer("X").value = 9
     assert features.integer("X").value == 9
@@ -172,7 +172,7 @@ def test_floats_are_bounded_and_not_held_to_their_increment() -> None:
     exposure.value = 5.7
     assert (exposure.value, exposure.increment) == (5.7, 0.5)
     for value in (0.5, 9.5, float("nan"), float("inf")):
-        with pytest.raises(FeatureRefused):
+        with pytest.raises(FeatureAccessError):
             exposure.value = value
 
 
@@ -231,7 +231,7 @@ def test_an_enumeration_takes_what_is_available() -> None:
     mode = features.enumeration("Mode")
     mode.value = "On"
     assert (mode.value, mode.number(), mode.symbols) == ("On", 7, ("Off", "On"))
-    with pytest.raises(FeatureRefused, match=r"Mode cannot be 'Auto': it takes Off, On\."):
+    with pytest.raises(FeatureAccessError, match=r"Mode cannot be 'Auto': it takes Off, On\."):
         mode.value = "Auto"
     features.integer("HasAuto").value = 1
     mode.value = "Auto"
@@ -245,7 +245,7 @@ def test_an_enumeration_says_what_the_camera_holds_instead() -> None:
         register("R", 0x10, Length=1),
         registers=counting(),
     )
-    with pytest.raises(FeatureRefused, match="holds 16"):
+    with pytest.raises(FeatureAccessError, match="holds 16"):
         _ = features.enumeration("Mode").value
 
 
@@ -254,7 +254,7 @@ def test_a_boolean_has_its_own_numbers() -> None:
         '<Boolean Name="On"><pValue>R</pValue><OnValue>5</OnValue><OffValue>2</OffValue></Boolean>',
         register("R", 0),
     )
-    with pytest.raises(FeatureRefused, match="neither on nor off"):
+    with pytest.raises(FeatureAccessError, match="neither on nor off"):
         _ = features.boolean("On").value
     features.boolean("On").value = True
     assert features.integer("R").value == 5
@@ -285,7 +285,7 @@ def test_a_command_is_polled_until_it_is_done() -> None:
     assert len(registers.reads) == 3
     features.command("Go").execute()
     assert registers.memory[0] == 7
-    with pytest.raises(FeatureRefused, match="not done within"):
+    with pytest.raises(FeatureAccessError, match="not done within"):
         features.command("Go").run(deadline_s=0)
 
 
@@ -325,10 +325,10 @@ def test_access_is_what_all_conditions_leave(
     assert feature.access == access
     assert feature.conditional == ("pIs" in conditions)
     if not feature.readable:
-        with pytest.raises(FeatureRefused, match="cannot be read"):
+        with pytest.raises(FeatureAccessError, match="cannot be read"):
             _ = feature.value
     if not feature.writable:
-        with pytest.raises(FeatureRefused, match="cannot be set"):
+        with pytest.raises(FeatureAccessError, match="cannot be set"):
             feature.value = 1
 
 
@@ -486,7 +486,7 @@ def test_what_only_an_image_brings_is_no_register() -> None:
 def test_an_address_that_is_no_whole_number_is_refused() -> None:
     huge = constant("Huge", 1e300, tag="Float")
     for place in ("<pAddress>Huge</pAddress>", "<pIndex>Huge</pIndex>", "<pLength>Huge</pLength>"):
-        with pytest.raises(FeatureRefused, match="whole number of 64 bits"):
+        with pytest.raises(FeatureAccessError, match="whole number of 64 bits"):
             _ = node_map(huge, register("X", 0, place)).integer("X").value
 
 
@@ -508,7 +508,7 @@ def test_an_address_that_is_no_whole_number_is_refused() -> None:
     ],
 )
 def test_a_broken_node_is_named(nodes: str, words: str) -> None:
-    with pytest.raises(FeatureFileInvalid, match=words):
+    with pytest.raises(FeatureFileError, match=words):
         _ = node_map(nodes).integer("X").value
 
 
@@ -518,12 +518,12 @@ def test_a_file_that_goes_round_in_wide_circles_is_refused() -> None:
         "</IntSwissKnife>"
     )
     circle = [knife.format(i, (i + 1) % 30) for i in range(30)]
-    with pytest.raises(FeatureFileInvalid, match="depends on itself"):
+    with pytest.raises(FeatureFileError, match="depends on itself"):
         _ = node_map(*circle).integer("K0").value
     tower = [knife.format(i, i + 1) for i in range(40)] + [constant("K40", 1)]
     assert node_map(*tower).integer("K0").value == 2**40
     deep = [f'<Integer Name="K{i}"><pValue>K{i + 1}</pValue></Integer>' for i in range(3000)]
-    with pytest.raises(FeatureFileInvalid, match="too many others"):
+    with pytest.raises(FeatureFileError, match="too many others"):
         _ = node_map(*deep, constant("K3000", 1)).integer("K0").value
 
 
@@ -531,9 +531,9 @@ def test_a_feature_of_another_kind_is_missing() -> None:
     features = node_map(*WIDTH)
     for absent in ("Height", "Device"):
         assert absent not in features
-        with pytest.raises(FeatureMissing, match=f"no feature {absent}"):
+        with pytest.raises(MissingFeatureError, match=f"no feature {absent}"):
             _ = features[absent]
-    with pytest.raises(FeatureMissing, match="Width is no float, but Integer"):
+    with pytest.raises(MissingFeatureError, match="Width is no float, but Integer"):
         features.floating("Width")
     assert set(features) == {"Width", "WidthReg", "Limit"}
 
@@ -549,13 +549,13 @@ def test_the_category_tree_opens_each_category_once() -> None:
 
 class Unplugged(MemoryRegisters):
     def read(self, address: int, length: int) -> bytes:
-        raise CameraUnplugged("No camera answers.")
+        raise CameraUnpluggedError("No camera answers.")
 
 
 def test_what_the_channel_raises_comes_through() -> None:
     features = node_map(register("X", 0), registers=Unplugged())
     for _ in range(2):
-        with pytest.raises(CameraUnplugged):
+        with pytest.raises(CameraUnpluggedError):
             _ = features.integer("X").value
 
 
@@ -569,6 +569,6 @@ def test_a_real_camera_is_set_up_by_its_file(real: Path) -> None:
     assert "FrameStart" in [entry.symbol for entry in selector.entries]
     assert "TriggerMode" in selector.selected
     assert features["TriggerSoftware"].access in (Access.NOT_AVAILABLE, Access.WRITE_ONLY)
-    with pytest.raises(FeatureMissing):
+    with pytest.raises(MissingFeatureError):
         features.integer("ExposureTime")
     assert features.floating("ExposureTime").unit == "us"

@@ -11,15 +11,15 @@ import numpy as np
 import pytest
 from walks.stored import small_store
 
-from fieldcam.app.replayed import by_day, choose_visit
-from fieldcam.camera.aimed import AimedCamera, Wanted
-from fieldcam.camera.beside import PictureProcess
+from fieldcam.app.replayed import choose_visit, group_by_day
+from fieldcam.camera.aimed import CaptureRequest, VirtualCamera
+from fieldcam.camera.beside import CaptureProcess
 from fieldcam.camera.replay import RecordedDay, ReplayProcess, read_recorded
 from fieldcam.cli import demo, main
-from fieldcam.errors import CameraUnplugged, ExitCode, ImageUnreadable
+from fieldcam.errors import CameraUnpluggedError, ExitCode, ImageReadError
 from fieldcam.exchange.capture_folder import CaptureFile, read_capture_folder
 from fieldcam.exchange.images import write_png
-from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.judgements import Skip
 from fieldcam.values import RawPair
 
@@ -51,8 +51,8 @@ class Here:
 
 
 def recorded(captures: tuple[CaptureFile, ...]) -> Iterator[RecordedDay]:
-    for taken in by_day(captures).values():
-        yield RecordedDay(cast(PictureProcess[None], Here()), taken)
+    for taken in group_by_day(captures).values():
+        yield RecordedDay(cast(CaptureProcess[None], Here()), taken)
 
 
 def test_a_tags_views_come_in_their_order_and_then_again(
@@ -60,20 +60,20 @@ def test_a_tags_views_come_in_their_order_and_then_again(
 ) -> None:
     first, second = recorded(captures)
     assert (first.tag_ids, second.tag_ids) == ((8, 9), (9,))
-    pairs = [first.make(Wanted(8, view)) for view in range(3)]
+    pairs = [first.make(CaptureRequest(8, view)) for view in range(3)]
     assert [(pair.left[0, 0, 0], pair.right[0, 0, 0]) for pair in pairs] == [
         (10, 15),
         (30, 35),
         (10, 15),
     ]
-    assert second.make(Wanted(9, 0)).left[0, 0, 0] == 90
+    assert second.make(CaptureRequest(9, 0)).left[0, 0, 0] == 90
     assert not pairs[0].simulated
     assert pairs[0].taken_at.date() == FIRST  # and not when somebody copied the files
 
 
 def test_the_camera_takes_what_it_is_aimed_at(captures: tuple[CaptureFile, ...]) -> None:
     day = next(recorded(captures))
-    with AimedCamera(day) as camera:
+    with VirtualCamera(day) as camera:
         camera.aim(9)
         assert camera.capture(10).left[0, 0, 0] == 60
         assert (camera.serials, camera.calibration) == (("replay-left", "replay-right"), None)
@@ -81,30 +81,30 @@ def test_the_camera_takes_what_it_is_aimed_at(captures: tuple[CaptureFile, ...])
 
 def test_pairs_are_decoded_beside_the_app(captures: tuple[CaptureFile, ...]) -> None:
     with closing(ReplayProcess()) as process:
-        assert process.picture(captures[0]).left[0, 0, 0] == 10
+        assert process.request_capture(captures[0]).left[0, 0, 0] == 10
         captures[1].right.unlink()
-        with pytest.raises(ImageUnreadable):
-            process.picture(captures[1])
-        assert process.picture(captures[2]).left[0, 0, 0] == 60
-    with pytest.raises(CameraUnplugged):
-        process.picture(captures[0])
+        with pytest.raises(ImageReadError):
+            process.request_capture(captures[1])
+        assert process.request_capture(captures[2]).left[0, 0, 0] == 60
+    with pytest.raises(CameraUnpluggedError):
+        process.request_capture(captures[0])
 
 
 def test_days_without_a_calibration_are_left_out_where_others_have_one(
     captures: tuple[CaptureFile, ...],
 ) -> None:
-    assert list(by_day(captures)) == [FIRST, SECOND]
+    assert list(group_by_day(captures)) == [FIRST, SECOND]
     calibrated = [replace(captures[-1], calibration=Path("calibration.yml"))]
-    assert list(by_day([*captures[:-1], *calibrated])) == [SECOND]
+    assert list(group_by_day([*captures[:-1], *calibrated])) == [SECOND]
 
 
 def test_the_next_recorded_day_comes_when_the_first_one_is_done(
     captures: tuple[CaptureFile, ...], tmp_path: Path
 ) -> None:
-    days = by_day(captures)
+    days = group_by_day(captures)
     with small_store(tmp_path / "data") as store:
         day, visit = choose_visit(store, "rows", days)
-        assert (day, [stop.tag_id for stop in walk_route(store.database, visit).stops]) == (
+        assert (day, [stop.tag_id for stop in load_route(store.database, visit).stops]) == (
             FIRST,
             [8, 9],
         )
@@ -117,10 +117,10 @@ def test_a_folder_is_walked_at_a_terminal_only(
     recording: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, terminal: bool
 ) -> None:
     asked: list[tuple[object, ...]] = []
-    monkeypatch.setattr(demo, "at_a_terminal", lambda: terminal)
-    monkeypatch.setattr(demo, "checked_models", lambda data: None)
+    monkeypatch.setattr(demo, "is_terminal", lambda: terminal)
+    monkeypatch.setattr(demo, "load_verified_models", lambda data: None)
     monkeypatch.setattr(
-        "fieldcam.app.replayed.walk_recorded_folder", lambda *arguments: asked.append(arguments)
+        "fieldcam.app.replayed.run_replay", lambda *arguments: asked.append(arguments)
     )
     command = ["--data", str(tmp_path), "demo", "--replay", str(recording)]
     assert main(command) == (ExitCode.OK if terminal else ExitCode.BAD_INPUT)

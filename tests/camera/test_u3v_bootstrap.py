@@ -16,15 +16,19 @@ from fieldcam.camera.usb3vision.bootstrap import (
     read_sirm,
 )
 from fieldcam.camera.usb3vision.channel import ChannelLimits, ControlChannel
-from fieldcam.camera.usb3vision.description import cache_folder, describe, fetch_description
+from fieldcam.camera.usb3vision.description import (
+    fetch_description,
+    get_cache_folder,
+    load_description,
+)
 from fieldcam.camera.usb3vision.descriptors import name_indices
 from fieldcam.camera.usb3vision.manifest import (
     ManifestEntry,
-    newest_first,
-    parse_entry,
+    parse_manifest_entry,
     read_manifest,
+    sort_newest_first,
 )
-from fieldcam.errors import CameraRefused, CameraUnsupported
+from fieldcam.errors import CameraRefusedError, UnsupportedCameraError
 from fieldcam.foreign.bounds import FEATURES
 
 MANIFEST, SBRM, SIRM, EIRM, FILE = 0x60000, 0x0200_0000, 0x62000, 0x63000, 0x70000
@@ -75,14 +79,14 @@ def test_a_camera_may_leave_out_its_stream_its_events_and_its_serial_number() ->
 def test_impossible_packet_lengths_are_refused(register: int, value: int) -> None:
     scripted = camera()
     scripted.put(SBRM + register, struct.pack("<I", value))
-    with pytest.raises(CameraUnsupported, match=f"hold {value} bytes"):
+    with pytest.raises(UnsupportedCameraError, match=f"hold {value} bytes"):
         read_bootstrap(opened(scripted))
 
 
 def test_an_impossible_alignment_is_refused() -> None:
     scripted = camera()
     scripted.put(SIRM + 3, b"\xff")
-    with pytest.raises(CameraUnsupported, match=r"2\^255"):
+    with pytest.raises(UnsupportedCameraError, match=r"2\^255"):
         read_sirm(opened(scripted), SIRM)
 
 
@@ -97,7 +101,7 @@ def test_the_clock_is_latched_between_two_readings_of_the_hosts() -> None:
 def test_a_camera_without_a_latch_is_said_to_refuse() -> None:
     scripted = camera()
     scripted.refusal = lambda address, length: 0x8001 if address == 0x1F8 else 0
-    with pytest.raises(CameraRefused):
+    with pytest.raises(CameraRefusedError):
         latch_clock(opened(scripted))
 
 
@@ -123,7 +127,7 @@ def test_the_newest_readable_description_is_chosen() -> None:
         entry(version=8, file_format=2),
         entry(version=8, kind=1),
     )
-    chosen = newest_first(entries)[0]
+    chosen = sort_newest_first(entries)[0]
     assert chosen.file_version == (3, 2, 7)
     assert chosen.schema_version == (1, 1)
     assert (chosen.address, chosen.length) == (FILE, len(XML))
@@ -133,7 +137,7 @@ def test_the_newest_readable_description_is_chosen() -> None:
 def test_an_impossible_number_of_descriptions_is_refused(count: int) -> None:
     scripted = camera()
     scripted.put(MANIFEST, struct.pack("<Q", count))
-    with pytest.raises(CameraUnsupported, match=f"has {count} description files"):
+    with pytest.raises(UnsupportedCameraError, match=f"has {count} description files"):
         read_manifest(opened(scripted), MANIFEST)
 
 
@@ -150,7 +154,9 @@ def test_a_broken_newest_description_is_followed_by_the_older_good_one(tmp_path:
     entries[1] = entries[1][:8] + older + entries[1][16:]
     scripted.put(FILE, b"<torn")
     scripted.put(FILE + 0x1000, GOOD)
-    described = describe(opened(scripted), newest_first(manifest(scripted, *entries)), tmp_path)
+    described = load_description(
+        opened(scripted), sort_newest_first(manifest(scripted, *entries)), tmp_path
+    )
     assert described.document.model == "Old"  # and called zipped, which it is not
     assert described.note.startswith("An older description is used: The feature file is no proper")
 
@@ -158,15 +164,17 @@ def test_a_broken_newest_description_is_followed_by_the_older_good_one(tmp_path:
 def test_a_file_given_by_hand_serves_a_camera_whose_own_cannot_be_read(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, b"<torn")
-    entries = newest_first(manifest(scripted, entry(b"<torn")))
-    with pytest.raises(CameraUnsupported) as refused:
-        describe(opened(scripted), entries, tmp_path)
+    entries = sort_newest_first(manifest(scripted, entry(b"<torn")))
+    with pytest.raises(UnsupportedCameraError) as refused:
+        load_description(opened(scripted), entries, tmp_path)
     assert "`feature_file` in camera.toml" in refused.value.hint
     given = tmp_path / "maker.xml"
-    with pytest.raises(CameraUnsupported, match="cannot be read either: There is no feature file"):
-        describe(opened(scripted), entries, tmp_path, given)
+    with pytest.raises(
+        UnsupportedCameraError, match="cannot be read either: There is no feature file"
+    ):
+        load_description(opened(scripted), entries, tmp_path, given)
     given.write_bytes(GOOD)
-    described = describe(opened(scripted), entries, tmp_path, given)
+    described = load_description(opened(scripted), entries, tmp_path, given)
     assert described.document.model == "Old"
     assert described.note.startswith("maker.xml is used: The feature file is no proper XML")
 
@@ -174,15 +182,15 @@ def test_a_file_given_by_hand_serves_a_camera_whose_own_cannot_be_read(tmp_path:
 def test_a_camera_that_describes_itself_serves_without_the_given_file(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, GOOD)
-    entries = newest_first(manifest(scripted, entry(GOOD, file_format=5)))
-    described = describe(opened(scripted), entries, tmp_path, tmp_path / "none")
+    entries = sort_newest_first(manifest(scripted, entry(GOOD, file_format=5)))
+    described = load_description(opened(scripted), entries, tmp_path, tmp_path / "none")
     assert (described.document.model, described.note) == ("Old", "")
 
 
 def test_a_description_is_read_once_and_then_kept(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, XML)
-    (chosen,) = newest_first(manifest(scripted, entry()))
+    (chosen,) = sort_newest_first(manifest(scripted, entry()))
     assert fetch_description(opened(scripted), chosen, tmp_path) == XML
     scripted.requests.clear()
     assert fetch_description(opened(scripted), chosen, tmp_path) == XML
@@ -192,7 +200,7 @@ def test_a_description_is_read_once_and_then_kept(tmp_path: Path) -> None:
 def test_a_damaged_kept_description_is_fetched_again(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, XML)
-    (chosen,) = newest_first(manifest(scripted, entry()))
+    (chosen,) = sort_newest_first(manifest(scripted, entry()))
     fetch_description(opened(scripted), chosen, tmp_path)
     (kept,) = tmp_path.iterdir()
     kept.write_bytes(b"half a f")
@@ -204,7 +212,7 @@ def test_a_damaged_kept_description_is_fetched_again(tmp_path: Path) -> None:
 def test_a_description_without_its_hash_is_never_kept(tmp_path: Path, sha1: bytes) -> None:
     scripted = camera()
     scripted.put(FILE, XML)
-    chosen = parse_entry(entry()[:24] + sha1 + bytes(20))
+    chosen = parse_manifest_entry(entry()[:24] + sha1 + bytes(20))
     assert fetch_description(opened(scripted), chosen, tmp_path) == XML
     assert not list(tmp_path.iterdir())
 
@@ -214,31 +222,33 @@ def test_a_cache_that_cannot_be_written_is_no_error(tmp_path: Path) -> None:
     scripted.put(FILE, XML)
     blocked = tmp_path / "file"
     blocked.touch()
-    assert fetch_description(opened(scripted), parse_entry(entry()), blocked / "below") == XML
+    assert (
+        fetch_description(opened(scripted), parse_manifest_entry(entry()), blocked / "below") == XML
+    )
 
 
-@pytest.mark.parametrize("length", [0, FEATURES.most_bytes + 1, 1 << 60])
+@pytest.mark.parametrize("length", [0, FEATURES.max_bytes + 1, 1 << 60])
 def test_an_impossible_length_is_refused_unread(tmp_path: Path, length: int) -> None:
     scripted = camera()
     content = entry()
     impossible = content[:16] + struct.pack("<Q", length) + content[24:]
-    with pytest.raises(CameraUnsupported, match=f"has {length} bytes"):
-        fetch_description(opened(scripted), parse_entry(impossible), tmp_path)
+    with pytest.raises(UnsupportedCameraError, match=f"has {length} bytes"):
+        fetch_description(opened(scripted), parse_manifest_entry(impossible), tmp_path)
     assert not scripted.requests
 
 
 @given(st.binary(min_size=64, max_size=64))
 def test_fuzz_any_manifest_entry_is_parsed(content: bytes) -> None:
-    parsed = parse_entry(content)
+    parsed = parse_manifest_entry(content)
     assert parsed.sha1 is None or len(parsed.sha1) == 20
     assert parsed.length < 1 << 64
 
 
 def test_descriptions_are_kept_in_the_users_cache(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", "/somewhere")
-    assert cache_folder() == Path("/somewhere/fieldcam/descriptions")
+    assert get_cache_folder() == Path("/somewhere/fieldcam/descriptions")
     monkeypatch.setenv("XDG_CACHE_HOME", "relative")
-    assert cache_folder() == Path.home() / ".cache/fieldcam/descriptions"
+    assert get_cache_folder() == Path.home() / ".cache/fieldcam/descriptions"
 
 
 WHOLE = bytes((20, 0x24, 1)) + struct.pack("<4H9B", 2, 1, 3, 1, *range(1, 10))

@@ -10,25 +10,25 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scripted_usb import ScriptedStream, cut, leader, trailer
 
-from fieldcam.camera.usb3vision.assembly import FrameAssembler, SpoiledFrame
+from fieldcam.camera.usb3vision.assembly import FrameAssembler, IncompleteFrame
 from fieldcam.camera.usb3vision.bootstrap import Sirm
 from fieldcam.camera.usb3vision.frames import FramePool, UsbFrame
 from fieldcam.camera.usb3vision.leaders import (
     ImageInfo,
     Leader,
     Trailer,
+    find_trailer_at_end,
     parse_leader,
     parse_trailer,
-    trailer_at_end,
 )
 from fieldcam.camera.usb3vision.transfer_plan import plan_transfers
 from fieldcam.camera.usb3vision.transport import (
-    EndpointStalled,
-    LinkFault,
-    TransferFault,
-    TransferOverflow,
+    EndpointStalledError,
+    LinkError,
+    TransferError,
+    TransferOverflowError,
 )
-from fieldcam.errors import CameraUnsupported
+from fieldcam.errors import UnsupportedCameraError
 
 WIDTH, HEIGHT = 100, 130
 PAYLOAD = np.random.default_rng(4).integers(0, 255, WIDTH * HEIGHT, np.uint8).tobytes()
@@ -43,23 +43,23 @@ def block(block_id: int, payload: bytes = PAYLOAD) -> list[bytes]:
 
 
 def assembled(
-    transfers: Sequence[bytes | TransferFault], assembler: FrameAssembler | None = None
-) -> list[UsbFrame | SpoiledFrame]:
+    transfers: Sequence[bytes | TransferError], assembler: FrameAssembler | None = None
+) -> list[UsbFrame | IncompleteFrame]:
     """All that comes out of a stream of these transfers."""
     assembler = assembler or FrameAssembler(PLAN, FramePool(PLAN.capacity, 2))
     pipe = ScriptedStream(transfers)
-    outcomes: list[UsbFrame | SpoiledFrame | None] = []
+    outcomes: list[UsbFrame | IncompleteFrame | None] = []
     while pipe.packets:
         window = assembler.window()
         assert len(window)
         try:
             outcomes.append(assembler.received(pipe.read(window, 1.0)))
-        except TransferFault:
+        except TransferError:
             outcomes.append(assembler.abandon("failed"))
     return [outcome for outcome in outcomes if outcome is not None]
 
 
-def told(outcomes: list[UsbFrame | SpoiledFrame]) -> list[tuple[int, bool]]:
+def told(outcomes: list[UsbFrame | IncompleteFrame]) -> list[tuple[int, bool]]:
     """Block id and whether it came whole, bytes compared."""
     for outcome in outcomes:
         if isinstance(outcome, UsbFrame):
@@ -73,7 +73,7 @@ def test_leaders_and_trailers_are_parsed() -> None:
     assert parse_trailer(trailer(7, 1000, 480, 0xA100)) == Trailer(7, 0xA100, 1000, 480)
     plain = struct.pack("<IHHQHHQ", 0x54563355, 0, 28, 7, 0, 0, 1000)
     assert parse_trailer(plain) == Trailer(7, 0, 1000, None)
-    assert trailer_at_end(b"data" + plain) == (Trailer(7, 0, 1000, None), 4)
+    assert find_trailer_at_end(b"data" + plain) == (Trailer(7, 0, 1000, None), 4)
     chunks_only = struct.pack("<IHHQHHQ", 0x4C563355, 0, 28, 7, 0, 0x4000, 99)
     assert parse_leader(chunks_only) == Leader(7, 0x4000, 99, None)
 
@@ -83,7 +83,7 @@ def test_fuzz_any_transfer_is_a_leader_a_trailer_or_neither(transfer: bytes) -> 
     for head in (b"", b"U3VL", b"U3VT", leader(1, 2, 3)[:20], trailer(1, 2, 3)[:20]):
         parse_leader(head + transfer)
         parse_trailer(head + transfer)
-        trailer_at_end(transfer + head)
+        find_trailer_at_end(transfer + head)
 
 
 @pytest.mark.parametrize(
@@ -125,7 +125,7 @@ def test_every_plan_is_aligned_and_large_enough(size: int, log2: int, largest: i
     [Sirm(1, 0, 52, 32), Sirm(1, 1 << 40, 52, 32), Sirm(1, 100, 1 << 20, 32)],
 )
 def test_an_impossible_stream_is_refused(sirm: Sirm) -> None:
-    with pytest.raises(CameraUnsupported):
+    with pytest.raises(UnsupportedCameraError):
         plan_transfers(sirm)
 
 
@@ -151,7 +151,7 @@ def test_a_trailer_behind_whole_packets_does_not_count_as_data() -> None:
     plan = plan_transfers(Sirm(1024, 2058, 52, 32), TRANSFER)
     sent = [leader(3, 2058, 1), bytes(2048), trailer(3, 2058, 1)]
     (outcome,) = assembled(sent, FrameAssembler(plan, FramePool(plan.capacity, 1)))
-    assert isinstance(outcome, SpoiledFrame)
+    assert isinstance(outcome, IncompleteFrame)
     assert outcome.reason == "came with 2048 of 2058 bytes"
 
 
@@ -163,7 +163,7 @@ def replaced(transfers: list[bytes], index: int, transfer: bytes) -> list[bytes]
     return [*transfers[:index], transfer, *transfers[index + 1 :]]
 
 
-DAMAGE: dict[str, Callable[[list[bytes]], Sequence[bytes | TransferFault]]] = {
+DAMAGE: dict[str, Callable[[list[bytes]], Sequence[bytes | TransferError]]] = {
     "no leader": lambda sent: without(sent, 0),
     "no first data": lambda sent: without(sent, 1),
     "no last data": lambda sent: without(sent, -2),
@@ -178,14 +178,14 @@ DAMAGE: dict[str, Callable[[list[bytes]], Sequence[bytes | TransferFault]]] = {
     "many valid": lambda sent: [*sent[:-1], trailer(1, 1 << 40, HEIGHT)],
     "few rows": lambda sent: [*sent[:-1], trailer(1, len(PAYLOAD), HEIGHT - 1)],
     "other trailer": lambda sent: [*sent[:-1], trailer(9, len(PAYLOAD), HEIGHT)],
-    "stalled": lambda sent: [*sent[:2], EndpointStalled("stalled"), *sent[3:]],
-    "broken link": lambda sent: [*sent[:2], LinkFault("link")],
+    "stalled": lambda sent: [*sent[:2], EndpointStalledError("stalled"), *sent[3:]],
+    "broken link": lambda sent: [*sent[:2], LinkError("link")],
 }
 
 
 @pytest.mark.parametrize("damage", DAMAGE.values(), ids=DAMAGE)
 def test_a_damaged_frame_is_never_handed_on_and_the_next_one_is(
-    damage: Callable[[list[bytes]], Sequence[bytes | TransferFault]],
+    damage: Callable[[list[bytes]], Sequence[bytes | TransferError]],
 ) -> None:
     outcomes = told(assembled([*block(0), *damage(block(1)), *block(2), *block(3)]))
     assert outcomes[0] == (0, True)
@@ -229,7 +229,7 @@ pieces = st.one_of(
     st.integers(0, 5).map(lambda n: trailer(n, len(PAYLOAD), HEIGHT)),
     st.sampled_from(cut(PAYLOAD, TRANSFER)),
     st.binary(max_size=1500),
-    st.sampled_from([EndpointStalled("stalled"), TransferOverflow("overflow")]),
+    st.sampled_from([EndpointStalledError("stalled"), TransferOverflowError("overflow")]),
     st.just(b"U3VL"),
     st.just(b"U3VT"),
 )
@@ -237,7 +237,7 @@ pieces = st.one_of(
 
 @given(st.lists(pieces, max_size=25))
 def test_fuzz_after_any_transfers_the_second_next_frame_comes_whole(
-    noise: list[bytes | TransferFault],
+    noise: list[bytes | TransferError],
 ) -> None:
     outcomes = assembled([*noise, *block(100), *block(101)])
     last = outcomes[-1]

@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 
 from fieldcam.camera.usb3vision.frames import UsbFrame
 from fieldcam.camera.usb3vision.leaders import ImageInfo, Leader
-from fieldcam.camera.usb3vision.pixels import CODINGS, decode
-from fieldcam.errors import CameraUnsupported
+from fieldcam.camera.usb3vision.pixels import CODINGS, decode_frame
+from fieldcam.errors import UnsupportedCameraError
 from fieldcam.values import PixelFormat
 
 MOSAICS = (
@@ -67,7 +67,7 @@ def test_every_coding_gives_the_highest_eight_bits(
     rows = data.draw(st.lists(row, min_size=height, max_size=height))
     padding = data.draw(st.sampled_from([0, 0, 3]))
     payload = b"".join(stored(values, coding) + bytes(padding) for values in rows)
-    image, pixel_format = decode(frame(payload + b"behind", value, width, height, padding))
+    image, pixel_format = decode_frame(frame(payload + b"behind", value, width, height, padding))
     assert pixel_format is mosaic
     assert image.dtype == np.uint8
     np.testing.assert_array_equal(image, np.array(rows) >> (bits - 8))
@@ -81,7 +81,7 @@ def test_all_codings_are_tested() -> None:
 def test_colours_come_as_rgb(value: int, order: list[int]) -> None:
     pixels = np.arange(2 * 5 * 3, dtype=np.uint8).reshape(2, 5, 3)
     padded = np.pad(pixels.reshape(2, 15), ((0, 0), (0, 1)))
-    image, pixel_format = decode(frame(padded.tobytes(), value, 5, 2, padding=1))
+    image, pixel_format = decode_frame(frame(padded.tobytes(), value, 5, 2, padding=1))
     assert pixel_format is PixelFormat.RGB8
     np.testing.assert_array_equal(image, pixels[..., order])
 
@@ -90,7 +90,7 @@ def test_colours_come_as_rgb(value: int, order: list[int]) -> None:
 @pytest.mark.parametrize("padding", [0, 8])
 def test_eight_bit_images_are_not_copied(value: int, padding: int) -> None:
     received = frame(bytes(8 * (8 * (value >> 16 & 0xFF) // 8 + padding)), value, 8, 8, padding)
-    image, _ = decode(received)
+    image, _ = decode_frame(received)
     assert np.shares_memory(image, received.payload)
 
 
@@ -105,8 +105,8 @@ def test_eight_bit_images_are_not_copied(value: int, padding: int) -> None:
     ],
 )
 def test_what_is_no_image_is_refused(received: UsbFrame, words: str) -> None:
-    with pytest.raises(CameraUnsupported, match=words):
-        decode(received)
+    with pytest.raises(UnsupportedCameraError, match=words):
+        decode_frame(received)
 
 
 @given(
@@ -120,7 +120,7 @@ def test_fuzz_any_leader_gives_an_image_of_its_size_or_is_refused(
 ) -> None:
     info = ImageInfo(value, width, height, padding)
     try:
-        image, _ = decode(frame(bytes(info.size_bytes), value, width, height, padding))
-    except CameraUnsupported:
+        image, _ = decode_frame(frame(bytes(info.size_bytes), value, width, height, padding))
+    except UnsupportedCameraError:
         return
     assert image.shape[:2] == (height, width)

@@ -16,17 +16,17 @@ from fieldcam.camera.usb3vision.channel import ControlChannel
 from fieldcam.camera.usb3vision.events import EventChannel, is_event
 from fieldcam.camera.usb3vision.stream import MAX_FAULTS, ImageStream
 from fieldcam.camera.usb3vision.transport import (
-    EndpointStalled,
-    LinkFault,
-    TransferFault,
-    TransferOverflow,
+    EndpointStalledError,
+    LinkError,
+    TransferError,
+    TransferOverflowError,
 )
 from fieldcam.errors import (
-    CameraUnplugged,
-    CameraUnsupported,
-    CaptureTimeout,
+    CameraUnpluggedError,
+    CaptureTimeoutError,
     DeviceError,
-    FrameIncomplete,
+    IncompleteFrameError,
+    UnsupportedCameraError,
 )
 
 WIDTH, HEIGHT = 100, 130
@@ -42,7 +42,7 @@ def whole(block_id: int) -> list[bytes]:
 class Setup:
     """A stream over a scripted camera."""
 
-    def __init__(self, *transfers: bytes | TransferFault) -> None:
+    def __init__(self, *transfers: bytes | TransferError) -> None:
         self.control = ScriptedControl()
         self.control.put(SIRM_ADDRESS, struct.pack("<IIQII24x", 10 << 24, 1, len(PAYLOAD), 52, 32))
         self.pipe = ScriptedStream([*whole(77), b"old"])
@@ -79,7 +79,7 @@ def test_a_picture_of_a_crashed_session_is_not_taken_for_a_new_one() -> None:
 
 
 def test_nothing_within_the_deadline_is_a_timeout() -> None:
-    with pytest.raises(CaptureTimeout, match=r"within 0\.01 s"):
+    with pytest.raises(CaptureTimeoutError, match=r"within 0\.01 s"):
         Setup().stream.receive(0.01)
 
 
@@ -93,28 +93,28 @@ def test_a_frame_that_began_in_time_is_waited_for(monkeypatch: pytest.MonkeyPatc
 
 @pytest.mark.parametrize(
     "transfers",
-    [whole(0)[:1], whole(0)[:2], [whole(0)[0], LinkFault("x")], [whole(0)[0], whole(0)[2]]],
+    [whole(0)[:1], whole(0)[:2], [whole(0)[0], LinkError("x")], [whole(0)[0], whole(0)[2]]],
     ids=["leader", "no trailer", "link", "no data"],
 )
 def test_a_spoiled_frame_is_told_at_once_and_the_next_one_follows(
-    transfers: Sequence[bytes | TransferFault],
+    transfers: Sequence[bytes | TransferError],
 ) -> None:
     setup = Setup(*transfers)
-    with pytest.raises(FrameIncomplete, match="The picture"):
+    with pytest.raises(IncompleteFrameError, match="The picture"):
         setup.stream.receive(1.0)
     setup.pipe.send(*whole(1))
     assert setup.stream.receive(1.0).leader.block_id == 1
-    assert setup.stream.counts.spoiled == 1
+    assert setup.stream.counts.incomplete == 1
 
 
 def test_one_stall_is_cleared_and_a_second_one_arms_the_stream_anew() -> None:
-    setup = Setup(EndpointStalled("first"), *whole(0))
+    setup = Setup(EndpointStalledError("first"), *whole(0))
     setup.pipe.acts.clear()
     setup.control.requests.clear()
     assert setup.stream.receive(1.0).leader.block_id == 0
     assert (setup.pipe.acts, setup.written()) == (["clear"], [])
-    setup.pipe.send(EndpointStalled("first"), EndpointStalled("second"))
-    with pytest.raises(CaptureTimeout):
+    setup.pipe.send(EndpointStalledError("first"), EndpointStalledError("second"))
+    with pytest.raises(CaptureTimeoutError):
         setup.stream.receive(0.01)
     assert setup.written()[-1] == 0x04
     assert setup.pipe.acts == ["clear", "clear", "halt", "clear"]
@@ -124,23 +124,23 @@ def test_one_stall_is_cleared_and_a_second_one_arms_the_stream_anew() -> None:
 
 def test_repeated_overflow_makes_the_transfers_smaller() -> None:
     setup = Setup()
-    setup.pipe.send(TransferOverflow("first"), TransferOverflow("second"))
-    with pytest.raises(CaptureTimeout):
+    setup.pipe.send(TransferOverflowError("first"), TransferOverflowError("second"))
+    with pytest.raises(CaptureTimeoutError):
         setup.stream.receive(0.01)
     place = SIRM_ADDRESS + 0x1C
     assert bytes(setup.control.memory[place + i] for i in range(4)) == struct.pack("<I", 1 << 19)
 
 
 def test_a_bus_error_of_an_unplugged_camera_is_told_as_unplugged() -> None:
-    setup = Setup(leader(0, WIDTH, HEIGHT), LinkFault("first sign"))
-    setup.control.gone = CameraUnplugged("gone")
-    with pytest.raises(CameraUnplugged):
+    setup = Setup(leader(0, WIDTH, HEIGHT), LinkError("first sign"))
+    setup.control.gone = CameraUnpluggedError("gone")
+    with pytest.raises(CameraUnpluggedError):
         setup.stream.receive(1.0)
 
 
 def test_endless_faults_end() -> None:
-    setup = Setup(*[LinkFault("bad cable")] * (MAX_FAULTS + 1))
-    with pytest.raises(LinkFault, match="bad cable"):
+    setup = Setup(*[LinkError("bad cable")] * (MAX_FAULTS + 1))
+    with pytest.raises(LinkError, match="bad cable"):
         setup.stream.receive(1.0)
 
 
@@ -164,7 +164,7 @@ def test_disarming_throws_the_rest_away_and_stops() -> None:
 
 def test_a_camera_without_a_stream_is_refused() -> None:
     control = ScriptedControl()
-    with pytest.raises(CameraUnsupported):
+    with pytest.raises(UnsupportedCameraError):
         ImageStream(ScriptedStream(), ControlChannel(control, control), 0)
 
 
@@ -187,4 +187,4 @@ def test_events_are_received_one_by_one() -> None:
     channel = EventChannel(pipe, ControlChannel(control, control), 0x63000)
     channel.enable()
     assert control.memory[0x63000] == 1
-    assert [channel.came(0.1) for _ in range(4)] == [True, False, True, False]
+    assert [channel.wait_for_event(0.1) for _ in range(4)] == [True, False, True, False]

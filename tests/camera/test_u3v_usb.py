@@ -20,28 +20,28 @@ import usb.core
 from fieldcam.camera.usb3vision.devices import (
     AttachedCamera,
     CameraNames,
-    attached_cameras,
+    list_cameras,
     open_attached,
 )
-from fieldcam.camera.usb3vision.holders import holder_of
-from fieldcam.camera.usb3vision.pyusb_transport import UsbEndpoint, UsbLink, attached
+from fieldcam.camera.usb3vision.holders import find_holder
+from fieldcam.camera.usb3vision.pyusb_transport import UsbEndpoint, UsbLink, find_camera_devices
 from fieldcam.camera.usb3vision.transport import (
-    EndpointStalled,
-    LinkFault,
+    EndpointStalledError,
+    LinkError,
     LinkSpeed,
-    TransferOverflow,
-    TransferTimeout,
+    TransferOverflowError,
+    TransferTimeoutError,
 )
-from fieldcam.camera.usb3vision.usb_faults import UDEV_RULE, UDEV_RULE_PATH, device_error
+from fieldcam.camera.usb3vision.usb_faults import UDEV_RULE, UDEV_RULE_PATH, to_device_error
 from fieldcam.errors import (
-    CameraBusy,
-    CameraForbidden,
-    CameraUnplugged,
-    CameraUnsupported,
+    CameraBusyError,
+    CameraPermissionError,
+    CameraUnpluggedError,
     DeviceError,
     ExitCode,
-    UsbLibraryMissing,
-    UsbMemoryShort,
+    UnsupportedCameraError,
+    UsbLibraryError,
+    UsbMemoryError,
 )
 
 ROOT = Path(__file__).parents[2]
@@ -218,7 +218,7 @@ class FakeBackend(usb.backend.IBackend):
 
 
 def only(device: FakeDevice) -> AttachedCamera:
-    (camera,) = attached_cameras(FakeBackend(device))
+    (camera,) = list_cameras(FakeBackend(device))
     return camera
 
 
@@ -233,7 +233,7 @@ def only(device: FakeDevice) -> AttachedCamera:
     ids=["usual", "turned round", "with storage", "with foreign ones"],
 )
 def test_interfaces_are_found_by_what_they_are_for(faces: tuple[Face, ...]) -> None:
-    ((_, interfaces),) = attached(FakeBackend(FakeDevice(faces)))
+    ((_, interfaces),) = find_camera_devices(FakeBackend(FakeDevice(faces)))
     assert faces[interfaces.control] is CONTROL
     assert faces[interfaces.stream] is STREAM
     assert (interfaces.control_out, interfaces.control_in) == (0x04, 0x85)
@@ -256,12 +256,12 @@ def test_interfaces_are_found_by_what_they_are_for(faces: tuple[Face, ...]) -> N
 )
 def test_what_is_no_camera_is_passed_over(device: FakeDevice) -> None:
     backend = FakeBackend(device, FakeDevice(address=9))
-    assert [camera.address for camera in attached_cameras(backend)] == [9]
+    assert [camera.address for camera in list_cameras(backend)] == [9]
 
 
 def test_a_camera_is_listed_with_its_names_and_let_go() -> None:
     backend = FakeBackend(FakeDevice())
-    (camera,) = attached_cameras(backend)
+    (camera,) = list_cameras(backend)
     assert camera == AttachedCamera(
         CameraNames("Orchard Optics", "Twin", "A-17", "GUID-17", "left eye"),
         usb_id=(0x1AB2, 1),
@@ -270,7 +270,7 @@ def test_a_camera_is_listed_with_its_names_and_let_go() -> None:
         ports=(1, 3),
         speed=LinkSpeed.SUPER,
         max_power=112,
-        trouble=None,
+        error=None,
     )
     assert backend.open_handles == 0
     assert not [call for call in backend.devices[0].calls if call.startswith("claim")]
@@ -292,16 +292,16 @@ def test_a_descriptor_behind_the_endpoints_is_found(monkeypatch: pytest.MonkeyPa
         return found
 
     monkeypatch.setattr(backend, "get_endpoint_descriptor", with_extra)
-    (camera,) = attached_cameras(backend)
+    (camera,) = list_cameras(backend)
     assert camera.names.guid == "GUID-17"
 
 
 def test_a_camera_that_may_not_be_opened_is_listed_with_the_rule_that_helps() -> None:
     camera = only(FakeDevice(failing={"open": errno.EACCES}))
     assert camera.names == CameraNames()
-    assert isinstance(camera.trouble, CameraForbidden)
-    assert UDEV_RULE in camera.trouble.hint
-    assert UDEV_RULE_PATH in camera.trouble.hint
+    assert isinstance(camera.error, CameraPermissionError)
+    assert UDEV_RULE in camera.error.hint
+    assert UDEV_RULE_PATH in camera.error.hint
 
 
 def test_the_shipped_rule_is_the_one_that_is_printed() -> None:
@@ -310,12 +310,12 @@ def test_the_shipped_rule_is_the_one_that_is_printed() -> None:
 
 
 def test_a_camera_that_goes_while_it_is_listed_is_not_listed() -> None:
-    assert attached_cameras(FakeBackend(FakeDevice(failing={"open": errno.ENODEV}))) == ()
+    assert list_cameras(FakeBackend(FakeDevice(failing={"open": errno.ENODEV}))) == ()
 
 
 def linked(device: FakeDevice) -> tuple[UsbLink, FakeBackend]:
     backend = FakeBackend(device)
-    ((found, interfaces),) = attached(backend)
+    ((found, interfaces),) = find_camera_devices(backend)
     device.calls.clear()
     return UsbLink(found, interfaces), backend
 
@@ -340,7 +340,7 @@ def test_only_an_unconfigured_device_is_configured() -> None:
 
 def test_a_device_that_does_not_tell_its_configuration_is_not_reset() -> None:
     device = FakeDevice(failing={"configuration": errno.EIO})
-    with pytest.raises(LinkFault):
+    with pytest.raises(LinkError):
         linked(device)
     assert "configure 1" not in device.calls
 
@@ -348,10 +348,10 @@ def test_a_device_that_does_not_tell_its_configuration_is_not_reset() -> None:
 @pytest.mark.parametrize(
     ("call", "number", "leaf"),
     [
-        ("claim", errno.EBUSY, CameraBusy),
-        ("detach", errno.EBUSY, CameraBusy),
-        ("open", errno.EACCES, CameraForbidden),
-        ("claim", errno.ENODEV, CameraUnplugged),
+        ("claim", errno.EBUSY, CameraBusyError),
+        ("detach", errno.EBUSY, CameraBusyError),
+        ("open", errno.EACCES, CameraPermissionError),
+        ("claim", errno.ENODEV, CameraUnpluggedError),
     ],
 )
 def test_a_camera_that_cannot_be_claimed_is_left_closed(
@@ -359,7 +359,7 @@ def test_a_camera_that_cannot_be_claimed_is_left_closed(
 ) -> None:
     device = FakeDevice(kernel_driver=True, failing={call: number})
     backend = FakeBackend(device)
-    ((found, interfaces),) = attached(backend)
+    ((found, interfaces),) = find_camera_devices(backend)
     with pytest.raises(leaf) as caught:
         UsbLink(found, interfaces)
     assert backend.open_handles == 0
@@ -387,7 +387,7 @@ def test_a_short_patience_is_not_taken_for_an_endless_one() -> None:
 def test_a_command_that_went_only_in_part_is_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     link, backend = linked(FakeDevice())
     monkeypatch.setattr(backend, "bulk_write", lambda *_: 3)
-    with pytest.raises(TransferTimeout, match="3 of 7"):
+    with pytest.raises(TransferTimeoutError, match="3 of 7"):
         link.control_out.write(b"command", 1.0)
 
 
@@ -402,22 +402,22 @@ def test_an_endpoint_is_halted_and_cleared() -> None:
 @pytest.mark.parametrize(
     ("number", "leaf"),
     [
-        (errno.ENODEV, CameraUnplugged),
-        (errno.EIO, LinkFault),
-        (errno.EOVERFLOW, TransferOverflow),
-        (errno.EPIPE, EndpointStalled),
-        (errno.EBUSY, CameraBusy),
-        (errno.EACCES, CameraForbidden),
-        (errno.ENOMEM, UsbMemoryShort),
-        (errno.ETIMEDOUT, TransferTimeout),
-        (errno.EINVAL, LinkFault),
-        (None, LinkFault),
+        (errno.ENODEV, CameraUnpluggedError),
+        (errno.EIO, LinkError),
+        (errno.EOVERFLOW, TransferOverflowError),
+        (errno.EPIPE, EndpointStalledError),
+        (errno.EBUSY, CameraBusyError),
+        (errno.EACCES, CameraPermissionError),
+        (errno.ENOMEM, UsbMemoryError),
+        (errno.ETIMEDOUT, TransferTimeoutError),
+        (errno.EINVAL, LinkError),
+        (None, LinkError),
     ],
 )
 def test_each_error_number_says_what_can_be_done(
     number: int | None, leaf: type[DeviceError]
 ) -> None:
-    error = device_error(usb.core.USBError("libusb's words", None, number))
+    error = to_device_error(usb.core.USBError("libusb's words", None, number))
     assert type(error) is leaf
     assert error.exit_code is ExitCode.DEVICE
     assert error.message.endswith(".")
@@ -434,8 +434,8 @@ def test_what_the_library_cannot_do_is_told_as_that(monkeypatch: pytest.MonkeyPa
 
     backend = FakeBackend(FakeDevice())
     monkeypatch.setattr(backend, "claim_interface", claim)
-    ((found, interfaces),) = attached(backend)
-    with pytest.raises(CameraUnsupported, match="USB library"):
+    ((found, interfaces),) = find_camera_devices(backend)
+    with pytest.raises(UnsupportedCameraError, match="USB library"):
         UsbLink(found, interfaces)
 
 
@@ -444,8 +444,8 @@ def test_without_libusb_one_sentence_says_so(monkeypatch: pytest.MonkeyPatch) ->
         raise usb.core.NoBackendError("No backend available")
 
     monkeypatch.setattr(usb.core, "find", find)
-    with pytest.raises(UsbLibraryMissing, match="libusb"):
-        attached_cameras()
+    with pytest.raises(UsbLibraryError, match="libusb"):
+        list_cameras()
 
 
 def test_speeds_beyond_those_known_are_the_fastest() -> None:
@@ -455,7 +455,7 @@ def test_speeds_beyond_those_known_are_the_fastest() -> None:
 
 def test_a_camera_plugged_in_anew_is_not_the_one_that_was_listed() -> None:
     camera = only(FakeDevice(address=7))
-    with pytest.raises(CameraUnplugged):
+    with pytest.raises(CameraUnpluggedError):
         open_attached(camera, FakeBackend(FakeDevice(address=8)))
 
 
@@ -477,9 +477,9 @@ def test_a_program_that_holds_a_camera_is_named(tmp_path: Path) -> None:
     process(tmp_path, 10, "other", "/dev/bus/usb/002/008")
     process(tmp_path, 20, "viewer", "/dev/bus/usb/002/007")
     (tmp_path / "proc" / "self").symlink_to("10")
-    assert holder_of(2, 7, tmp_path) == "viewer (process 20)"
-    assert holder_of(2, 9, tmp_path) is None
-    assert holder_of(2, 8, tmp_path) is None
+    assert find_holder(2, 7, tmp_path) == "viewer (process 20)"
+    assert find_holder(2, 9, tmp_path) is None
+    assert find_holder(2, 8, tmp_path) is None
 
 
 def test_a_kernel_driver_that_holds_a_camera_is_named(tmp_path: Path) -> None:
@@ -494,9 +494,9 @@ def test_a_kernel_driver_that_holds_a_camera_is_named(tmp_path: Path) -> None:
         bound = tmp_path / "drivers" / driver
         bound.mkdir(parents=True)
         (interface / "driver").symlink_to(bound)
-    assert holder_of(2, 7, tmp_path) == "the kernel driver u3v"
-    assert holder_of(2, 8, tmp_path) is None
-    assert holder_of(3, 7, tmp_path) is None
+    assert find_holder(2, 7, tmp_path) == "the kernel driver u3v"
+    assert find_holder(2, 8, tmp_path) is None
+    assert find_holder(3, 7, tmp_path) is None
 
 
 def test_bundled_libusb_is_loaded_when_the_system_has_none() -> None:

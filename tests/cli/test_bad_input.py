@@ -13,13 +13,13 @@ import pytest
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
 from fieldcam.exchange.images import write_png
-from fieldcam.models import SHIPPED_FOLDER, Models, find_models
+from fieldcam.models import BUNDLED_FOLDER, Models, find_models
 from fieldcam.values import Calibration, ImageU8, Region, StereoPair
 from fieldcam.vision.pipeline import Pipeline
 
 pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
-from fieldcam.simulator import BlockPlan, SimulatedCapture, capture
+from fieldcam.simulator import BlockPlan, SimulatedCapture, render_capture
 
 SMALL = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
 CAMERA_INFO = """\
@@ -56,7 +56,7 @@ def shipped() -> Pipeline:
 @pytest.fixture(scope="module")
 def scene() -> SimulatedCapture:
     """A good pair; tests change copies of it."""
-    return capture(BlockPlan.plan(6_000_105, 1), 0, 0.0)
+    return render_capture(BlockPlan.plan(6_000_105, 1), 0, 0.0)
 
 
 @pytest.fixture
@@ -303,7 +303,7 @@ def test_a_network_with_one_changed_byte_is_refused(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, role: str
 ) -> None:
     folder = tmp_path / "data" / "models"
-    shutil.copytree(SHIPPED_FOLDER, folder)
+    shutil.copytree(BUNDLED_FOLDER, folder)
     path = folder / json.loads((folder / "manifest.json").read_text())[role]["file"]
     content = bytearray(path.read_bytes())
     content[len(content) // 2] ^= 1

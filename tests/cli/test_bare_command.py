@@ -13,14 +13,14 @@ import pytest
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
 from fieldcam.cli import app, console, main
-from fieldcam.disk.durable import storage_error
-from fieldcam.errors import ExitCode, StorageError, StorageFull
+from fieldcam.disk.durable import to_storage_error
+from fieldcam.errors import ExitCode, StorageError, StorageFullError
 from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.queries.blocks import block_named
-from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.queries.blocks import find_block
+from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store, open_store
-from fieldcam.tui.questions.offer import Choice, HalfThere, Offer, RecoverOffer
+from fieldcam.tui.questions.offer import DemoPrompt, MissingImagesPrompt, RecoverPrompt, StartChoice
 from fieldcam.values import DataKind
 
 Capture = pytest.CaptureFixture[str]
@@ -31,9 +31,9 @@ def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """There is one, and no networks have to be hashed."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "home"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
-    monkeypatch.setattr(app, "at_a_terminal", lambda: True)
-    monkeypatch.setattr(app, "checked_models", lambda data: None)
-    monkeypatch.setattr("fieldcam.app.beginning.may_recover", lambda trouble: False)
+    monkeypatch.setattr(app, "is_terminal", lambda: True)
+    monkeypatch.setattr(app, "load_verified_models", lambda data: None)
+    monkeypatch.setattr("fieldcam.app.beginning.confirm_recovery", lambda trouble: False)
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[Sequence[str]]:
     def run(start: object, lines: Sequence[str], **_: object) -> None:
         found.append(lines)
 
-    monkeypatch.setattr("fieldcam.app.field.run", run)
+    monkeypatch.setattr("fieldcam.app.field.run_app", run)
     return found
 
 
@@ -57,22 +57,22 @@ def data(tmp_path: Path) -> Path:
     return path
 
 
-def choose(monkeypatch: pytest.MonkeyPatch, choice: Choice | None) -> list[str]:
+def choose(monkeypatch: pytest.MonkeyPatch, choice: StartChoice | None) -> list[str]:
     """What is chosen where the demo is offered; gives the sentences that were shown."""
     shown: list[str] = []
 
-    def offered(no_camera: str) -> Choice | None:
+    def offered(no_camera: str) -> StartChoice | None:
         shown.append(no_camera)
         return choice
 
-    monkeypatch.setattr("fieldcam.app.beginning.offered", offered)
+    monkeypatch.setattr("fieldcam.app.beginning.offer_demo", offered)
     return shown
 
 
 def test_without_a_terminal_it_is_wrong_usage_in_one_line(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(app, "at_a_terminal", lambda: False)
+    monkeypatch.setattr(app, "is_terminal", lambda: False)
     assert main([]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
     assert out == "" and err.startswith("fieldcam: The app needs a terminal")
@@ -84,7 +84,7 @@ def test_without_a_terminal_nothing_is_drawn_in_its_place(
 ) -> None:
     followed: list[Path] = []
     monkeypatch.delenv("TEXTUAL_DRIVER", raising=False)
-    monkeypatch.setattr("fieldcam.tui.follow_app.follow", followed.append)
+    monkeypatch.setattr("fieldcam.tui.follow_app.run_monitor", followed.append)
     assert main(["follow"]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
     assert (out, followed) == ("", []) and "needs a terminal" in err
@@ -116,44 +116,44 @@ def test_a_dumb_terminal_is_none(term: str, monkeypatch: pytest.MonkeyPatch) -> 
     streams = SimpleNamespace(stdin=terminal, stdout=terminal, stderr=terminal)
     monkeypatch.setattr(console, "sys", streams)
     monkeypatch.setenv("TERM", term)
-    assert console.at_a_terminal() == (term in ("xterm", "linux"))
+    assert console.is_terminal() == (term in ("xterm", "linux"))
 
 
-@pytest.mark.parametrize("choice", [Choice.DEMO, Choice.SET_UP, None])
+@pytest.mark.parametrize("choice", [StartChoice.DEMO, StartChoice.SET_UP, None])
 def test_without_camera_and_data_the_demo_is_offered(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     opened: list[Sequence[str]],
-    choice: Choice | None,
+    choice: StartChoice | None,
 ) -> None:
     demos: list[Path | None] = []
-    monkeypatch.setattr("fieldcam.cli.demo.at_a_terminal", lambda: True)
-    monkeypatch.setattr("fieldcam.cli.demo.checked_models", lambda data: None)
+    monkeypatch.setattr("fieldcam.cli.demo.is_terminal", lambda: True)
+    monkeypatch.setattr("fieldcam.cli.demo.load_verified_models", lambda data: None)
     monkeypatch.setattr(
-        "fieldcam.app.simulated.walk_simulated_row", lambda data, *rest: demos.append(data)
+        "fieldcam.app.simulated.run_simulated_row", lambda data, *rest: demos.append(data)
     )
     shown = choose(monkeypatch, choice)
     folder = tmp_path / "data"
     assert main(["--data", str(folder)]) == ExitCode.OK
     assert shown[0].startswith("No camera is plugged in.")
-    assert demos == ([tmp_path / "data-demo"] if choice is Choice.DEMO else [])
-    assert len(opened) == (choice is Choice.SET_UP)
-    assert folder.exists() == (choice is Choice.SET_UP)
+    assert demos == ([tmp_path / "data-demo"] if choice is StartChoice.DEMO else [])
+    assert len(opened) == (choice is StartChoice.SET_UP)
+    assert folder.exists() == (choice is StartChoice.SET_UP)
 
 
 @pytest.mark.parametrize(
     ("key", "choice"),
     [
-        ("enter", Choice.DEMO),
-        ("d", Choice.DEMO),
-        ("e", Choice.SET_UP),
+        ("enter", StartChoice.DEMO),
+        ("d", StartChoice.DEMO),
+        ("e", StartChoice.SET_UP),
         ("q", None),
         ("ctrl+c", None),
     ],
 )
-def test_the_offer_takes_one_key(key: str, choice: Choice | None) -> None:
-    async def press() -> Choice | None:
-        offer = Offer("No camera: none was found.")
+def test_the_offer_takes_one_key(key: str, choice: StartChoice | None) -> None:
+    async def press() -> StartChoice | None:
+        offer = DemoPrompt("No camera: none was found.")
         async with offer.run_test(size=(80, 24)) as pilot:
             await pilot.press(key)
         return offer.return_value
@@ -223,7 +223,7 @@ def test_a_disk_that_takes_nothing_is_one_sentence(
     sentence: str,
 ) -> None:
     def fail(path: Path) -> None:
-        raise storage_error(path, error)
+        raise to_storage_error(path, error)
 
     monkeypatch.setattr("fieldcam.store.store.FolderLock", fail)
     assert main(["--data", str(data)]) == ExitCode.STORAGE
@@ -236,9 +236,9 @@ def test_what_the_folder_lacks_is_said_and_the_app_opens(
     next(data.glob("objects/*/*.pgm")).unlink()
 
     def wrong(data: Path) -> None:
-        raise StorageFull("The networks are not whole.")
+        raise StorageFullError("The networks are not whole.")
 
-    monkeypatch.setattr(app, "checked_models", wrong)
+    monkeypatch.setattr(app, "load_verified_models", wrong)
     with open_store(data, DataKind.FIELD):
         assert main(["--data", str(data)]) == ExitCode.OK
     first, missing, in_use = opened[0]
@@ -261,7 +261,7 @@ def test_last_years_block_gets_no_route_and_no_cards(capsys: Capture, tmp_path: 
     data, table = tmp_path / "d", tmp_path / "route.csv"
     table.write_text("tree,tag\n1,5\n")
     with open_store(data, DataKind.FIELD) as store:
-        store.visit(store.block(Block("North")), date.today() - timedelta(days=400))
+        store.ensure_visit(store.ensure_block(Block("North")), date.today() - timedelta(days=400))
     for command in (["route", "import", str(table)], ["tags-print", str(tmp_path / "tags.pdf")]):
         assert main(["--data", str(data), *command, "--block", "North"]) == ExitCode.BAD_INPUT
         assert "a block is one season" in capsys.readouterr().err
@@ -269,10 +269,10 @@ def test_last_years_block_gets_no_route_and_no_cards(capsys: Capture, tmp_path: 
 
 
 def planned(store: Store) -> list[int]:
-    block = block_named(store.database, "North")
+    block = find_block(store.database, "North")
     assert block is not None
-    visit = store.visit(block.id, FIRST_DAY)
-    return [stop.tag_id for stop in walk_route(store.database, visit).stops]
+    visit = store.ensure_visit(block.id, FIRST_DAY)
+    return [stop.tag_id for stop in load_route(store.database, visit).stops]
 
 
 @pytest.mark.parametrize("rest", [["import"], ["import", "absent.csv", "--block", "North"], []])
@@ -294,7 +294,7 @@ def test_a_file_for_the_data_folder_is_refused_at_once(
     command: list[str],
     inside: str,
 ) -> None:
-    shown = choose(monkeypatch, Choice.SET_UP)
+    shown = choose(monkeypatch, StartChoice.SET_UP)
     file = tmp_path / "data"
     file.write_text("none of ours")
     assert main(["--data", str(file / inside), *command]) == ExitCode.STORAGE
@@ -329,7 +329,7 @@ def test_recovering_is_asked_for_before_anything_is_written(
         asked.append(error.message)
         return yes
 
-    monkeypatch.setattr("fieldcam.app.beginning.may_recover", may_recover)
+    monkeypatch.setattr("fieldcam.app.beginning.confirm_recovery", may_recover)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert len(asked) == 1
     if yes:
@@ -355,7 +355,7 @@ def test_a_folder_that_is_still_being_copied_is_asked_about(
             walk.take(walk.visit(), tag)
     shutil.rmtree(data / "objects")
     before = {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
-    monkeypatch.setattr("fieldcam.app.beginning.may_go_on", lambda trouble: yes)
+    monkeypatch.setattr("fieldcam.app.beginning.confirm_missing_images", lambda trouble: yes)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert bool(opened) is yes
     if not yes:
@@ -366,15 +366,15 @@ def test_a_folder_that_is_still_being_copied_is_asked_about(
 @pytest.mark.parametrize(
     ("asked", "key", "wanted"),
     [
-        (RecoverOffer, "r", True),
-        (RecoverOffer, "q", None),
-        (RecoverOffer, "escape", None),
-        (HalfThere, "g", True),
-        (HalfThere, "q", None),
+        (RecoverPrompt, "r", True),
+        (RecoverPrompt, "q", None),
+        (RecoverPrompt, "escape", None),
+        (MissingImagesPrompt, "g", True),
+        (MissingImagesPrompt, "q", None),
     ],
 )
 def test_what_writes_takes_its_own_key(
-    asked: type[RecoverOffer | HalfThere], key: str, wanted: bool | None
+    asked: type[RecoverPrompt | MissingImagesPrompt], key: str, wanted: bool | None
 ) -> None:
     async def press() -> bool | None:
         offer = asked("3 pictures and no database.")

@@ -17,11 +17,11 @@ from fieldcam.calibration.formats.sources import WHOLE, open_documents
 from fieldcam.camera import finding
 from fieldcam.camera.preview import Preview
 from fieldcam.cli import main
-from fieldcam.cli.doctor import Health, calibration_check
-from fieldcam.errors import CameraUnplugged, CaptureTimeout, ExitCode
+from fieldcam.cli.doctor import Health, check_calibration
+from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ExitCode
 from fieldcam.exchange.board_pairs import read_pair_folder
 from fieldcam.exchange.images import read_image
-from fieldcam.store.calibrations import calibration_in_use
+from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.values import Calibration, ImageU8, PixelFormat, RawPair
 
 Capture = pytest.CaptureFixture[str]
@@ -74,7 +74,7 @@ def test_a_folder_becomes_the_calibration_in_use(
     save(folder / "12_left.png", np.zeros((9, 9), np.uint8))
     assert main(["calibrate", str(folder), "--data", str(data), *OPTIONS]) == ExitCode.OK
     said = capsys.readouterr()
-    in_use = calibration_in_use(data)
+    in_use = find_current_calibration(data)
     assert in_use is not None and str(in_use.parent) in said.out
     assert "12_left.png has no partner" in said.err and "The app uses it from now on." in said.err
     rig = load_stereo_rig(in_use)
@@ -82,11 +82,11 @@ def test_a_folder_becomes_the_calibration_in_use(
     assert rig.rectified.baseline_mm == pytest.approx(head.baseline_mm, abs=0.3)
     assert rig.left.camera_matrix[0, 0] == pytest.approx(head.left.fx, rel=5e-3)
     assert f"Baseline {rig.rectified.baseline_mm:.2f} mm" in said.out
-    known = calibration_check(data)
+    known = check_calibration(data)
     assert known.health is Health.GOOD and known.text.startswith("0001-")
     in_use.write_text("M1: nothing")
-    assert calibration_check(data).health is Health.BAD
-    assert calibration_check(tmp_path).health is Health.WARNING
+    assert check_calibration(data).health is Health.BAD
+    assert check_calibration(tmp_path).health is Health.WARNING
     rows = said.out.split("\n\n")[0].splitlines()
     assert rows[0].split()[0] == "view" and len(rows) == 1 + VIEWS + 1
     assert rows[-1].endswith("no: neither eye sees the board")
@@ -284,10 +284,10 @@ class BoardCamera:
     def capture(self, deadline_s: float) -> RawPair:
         self._taken += 1
         if self._taken == 3:
-            raise CaptureTimeout("The camera gave no pair within 5 s.")
+            raise CaptureTimeoutError("The camera gave no pair within 5 s.")
         pair = next(self._pairs, None)
         if pair is None:
-            raise CameraUnplugged("The camera is unplugged.", "Check its cable.")
+            raise CameraUnpluggedError("The camera is unplugged.", "Check its cable.")
         when = datetime(2026, 5, 1, tzinfo=UTC)
         return RawPair(*pair, self._format, when, 0, 0, *self.serials, self._taken)
 

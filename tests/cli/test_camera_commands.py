@@ -25,7 +25,7 @@ from register_files import HEAD
 from fieldcam.camera.usb3vision import holders
 from fieldcam.camera.usb3vision.usb_faults import UDEV_RULE
 from fieldcam.cli import doctor, main
-from fieldcam.cli.cameras.features import feature_lines
+from fieldcam.cli.cameras.features import format_features
 from fieldcam.errors import ExitCode
 
 HERE = Path(__file__).parents[1]
@@ -81,7 +81,7 @@ def test_a_forbidden_camera_is_listed_with_the_udev_rule(capsys: Capture, usb_bu
 def test_who_holds_a_camera_is_named(
     capsys: Capture, stereo_cameras: StereoHead, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(holders, "holder_of", lambda *_: "viewer (process 20)")
+    monkeypatch.setattr(holders, "find_holder", lambda *_: "viewer (process 20)")
     assert [camera["held_by"] for camera in listed(capsys)] == ["viewer (process 20)"] * 2
     assert "by viewer (process 20)" in run(capsys, "list")[1]
 
@@ -118,7 +118,7 @@ def test_long_values_are_folded_at_a_terminal() -> None:
             "value": "word " * 9 + "x" * 50,
         },
     ]
-    narrow, wide = feature_lines(entries, width=60), feature_lines(entries)
+    narrow, wide = format_features(entries, width=60), format_features(entries)
     assert max(map(len, narrow)) <= 60 and len(wide) == 3 and len(narrow) > 4
     assert "".join(narrow[2:]).replace(" ", "") == wide[2].replace(" ", "")
     assert {len(line) - len(line.lstrip()) for line in narrow[3:]} == {wide[0].index("values")}
@@ -196,7 +196,7 @@ def test_a_camera_pulled_while_it_is_read_is_gone(
 
 def checked() -> list[tuple[str, str]]:
     """Health and text of what the doctor says of cameras."""
-    return [(check.health, check.text) for check in doctor.camera_checks()]
+    return [(check.health, check.text) for check in doctor.check_cameras()]
 
 
 def test_the_doctor_looks_at_each_camera(usb_bus: UsbBus) -> None:

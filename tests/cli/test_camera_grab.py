@@ -23,11 +23,11 @@ from fieldcam.camera.preview import Preview
 from fieldcam.cli import main
 from fieldcam.disk.durable import write_durably
 from fieldcam.errors import (
-    CameraUnplugged,
-    CaptureTimeout,
+    CameraUnpluggedError,
+    CaptureTimeoutError,
     DeviceError,
     ExitCode,
-    StorageFull,
+    StorageFullError,
 )
 from fieldcam.exchange.capture_folder import read_capture_folder
 from fieldcam.exchange.images import read_pair
@@ -74,7 +74,7 @@ class ScriptedHead:
     def preview(self, deadline_s: float) -> Preview | None:
         raise AssertionError
 
-    def attend(self) -> None:
+    def check_connected(self) -> None:
         """It is always there."""
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
@@ -157,7 +157,7 @@ def test_a_person_reads_the_light_and_the_times(
 def test_what_was_taken_before_the_plug_was_pulled_is_told(
     capsys: Capture, tmp_path: Path, plug: Plug, form: tuple[str, ...]
 ) -> None:
-    head = plug(taken(1), CameraUnplugged("The camera is gone.", "Check its cable."))
+    head = plug(taken(1), CameraUnpluggedError("The camera is gone.", "Check its cable."))
     code, out, err = run(capsys, tmp_path, "--count", 5, *form)
     assert code == ExitCode.DEVICE and head.closed
     assert "0_1_left.png" in out and "The camera is gone." in err
@@ -169,7 +169,7 @@ def test_what_was_taken_before_the_plug_was_pulled_is_told(
 def test_a_camera_that_gives_nothing_leaves_nothing(
     capsys: Capture, tmp_path: Path, plug: Plug
 ) -> None:
-    plug(CaptureTimeout("The camera sent no picture within 5 s."))
+    plug(CaptureTimeoutError("The camera sent no picture within 5 s."))
     code, out, err = run(capsys, tmp_path / "out")
     assert (code, out) == (ExitCode.DEVICE, "") and "no picture" in err
     assert list(tmp_path.iterdir()) == []
@@ -244,7 +244,7 @@ def test_no_eye_is_left_without_the_other(
 
     def until_full(path: Path, content: bytes) -> None:
         if "right" in path.name:
-            raise StorageFull(f"No room is left to write {path}.")
+            raise StorageFullError(f"No room is left to write {path}.")
         write(path, content)
 
     monkeypatch.setattr("fieldcam.camera.grabbing.write_durably", until_full)

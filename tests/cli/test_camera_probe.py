@@ -29,7 +29,7 @@ from fieldcam.camera.usb3vision.register_blocks import read_blocks
 from fieldcam.camera.usb3vision.survey import libusb_version, survey_bus
 from fieldcam.camera.usb3vision.usb_faults import UDEV_RULE
 from fieldcam.cli import main
-from fieldcam.errors import CameraRefused, ExitCode
+from fieldcam.errors import CameraRefusedError, ExitCode
 
 Capture = pytest.CaptureFixture[str]
 
@@ -250,7 +250,7 @@ def test_fuzz_registers_hold_anything_or_are_refused(data: st.DataObject) -> Non
     class Anything:
         def read(self, address: int, length: int) -> bytes:
             if data.draw(st.booleans()):
-                raise CameraRefused("No.")
+                raise CameraRefusedError("No.")
             return data.draw(st.binary(min_size=length, max_size=length))
 
         def write(self, address: int, data: bytes) -> None:

@@ -17,7 +17,7 @@ from made.readings import made_fruitlet, made_reading
 from fieldcam.cli import doctor
 from fieldcam.errors import ExitCode
 from fieldcam.exchange.images import read_image
-from fieldcam.models import SHIPPED_NETWORKS, find_models
+from fieldcam.models import BUNDLED_NETWORKS_NOTICE, find_models
 from fieldcam.store.clock import Moment
 from fieldcam.values import (
     Expectation,
@@ -176,18 +176,18 @@ def test_doctor_reports_each_check(capsys: Capture, data: Path, pipeline: FakePi
 
 
 def test_the_doctor_doubts_a_clock_that_has_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert doctor.clock_check().health is doctor.Health.GOOD
+    assert doctor.check_clock().health is doctor.Health.GOOD
     flat = Moment(datetime(2000, 1, 1, 9, tzinfo=UTC), 0, "boot", 1)
     monkeypatch.setattr("fieldcam.store.clock.now", lambda: flat)
-    found = doctor.clock_check()
+    found = doctor.check_clock()
     assert found.health is doctor.Health.WARNING and "before this version" in found.text
 
 
 def test_the_doctors_drawn_pair_holds_its_tag_in_both_eyes() -> None:
-    from fieldcam.vision.self_test import CAMERA, RANGE_MM, TAG_ID, drawn_pair
+    from fieldcam.vision.self_test import CAMERA, RANGE_MM, TAG_ID, make_synthetic_pair
     from fieldcam.vision.tags.detection import detect_tags
 
-    drawn = drawn_pair()
+    drawn = make_synthetic_pair()
     left, right = (detect_tags(eye, CAMERA) for eye in (drawn.left, drawn.right))
     assert [t.id for t in left] == [t.id for t in right] == [TAG_ID]
     assert left[0].range_mm == pytest.approx(RANGE_MM, rel=0.01)
@@ -203,4 +203,4 @@ def test_the_installed_command_gives_its_exit_status() -> None:
 
 
 def test_the_sentence_about_the_networks_says_rendered() -> None:
-    assert "masks and flash light were rendered" in SHIPPED_NETWORKS
+    assert "masks and flash light were rendered" in BUNDLED_NETWORKS_NOTICE

@@ -3,18 +3,18 @@
 from pathlib import Path
 
 from fieldcam.cli.main import build_parser
-from fieldcam.cli.reference import reference
+from fieldcam.cli.reference import build_reference
 from fieldcam.errors import ExitCode
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/commands.md"
 
 
 def test_the_page_is_what_make_reference_writes() -> None:
-    assert PAGE.read_text() == reference(), "run `make reference`"
+    assert PAGE.read_text() == build_reference(), "run `make reference`"
 
 
 def test_each_command_of_the_help_and_each_exit_status_is_on_it() -> None:
-    page = reference()
+    page = build_reference()
     for action in build_parser()._actions:
         for name in action.choices or ():
             assert f"## `fieldcam {name}" in page
@@ -22,7 +22,7 @@ def test_each_command_of_the_help_and_each_exit_status_is_on_it() -> None:
 
 
 def test_options_with_their_values_and_choices() -> None:
-    page = reference()
+    page = build_reference()
     assert "| `--calibration FILE` | of this camera; see --rectify |" in page
     assert "| `--stereo raft/sgbm` |" in page
     assert "%(" not in page

@@ -11,7 +11,7 @@ from checked_pages import words_of
 from walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.cli.over_days.evaluation_words import fates_line
+from fieldcam.cli.over_days.evaluation_words import format_fates
 from fieldcam.errors import ExitCode
 from fieldcam.growth.evaluation.following_scores import FateScore
 from fieldcam.session.over_days import beside_calipers
@@ -90,7 +90,7 @@ def test_a_person_reads_tables_and_the_files_are_written(
 
 
 def test_a_share_of_few_missing_fruitlets_is_not_stated() -> None:
-    few, enough = fates_line(FateScore(3, 0, 1, 0)), fates_line(FateScore(8, 1, 1, 0))
+    few, enough = format_fates(FateScore(3, 0, 1, 0)), format_fates(FateScore(8, 1, 1, 0))
     assert few.endswith("was right in 4 of 4 cases.")
     assert enough.endswith("was right in 9 of 10 cases (90.0 %).")
 

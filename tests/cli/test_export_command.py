@@ -60,7 +60,7 @@ def test_without_a_name_it_is_the_block_that_growth_takes(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
     with small_store(field) as store:
-        store.visit(store.block(Block("East", "Home", "Gala", 2026)), DAYS[1])
+        store.ensure_visit(store.ensure_block(Block("East", "Home", "Gala", 2026)), DAYS[1])
     out = tmp_path / "north.csv"
     assert "of block North" in run(capsys, "export", "wide", out, "--data", field)[2]
     empty = run(capsys, "export", "wide", tmp_path / "e.csv", "--block", "East", "--data", field)

@@ -17,7 +17,7 @@ from walks.stored import small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.exchange.ply import VERTEX
-from fieldcam.store.queries.lookups import row_of
+from fieldcam.store.queries.lookups import get_row
 from fieldcam.store.rows.orchard import Block
 
 
@@ -88,7 +88,7 @@ def test_clouds_tell_fruitlets_and_target_apart(
     assert set(vertices["fruitlet"][vertices["target"] == 1]) == {0, 2}
     fruit = vertices[vertices["fruitlet"] == 0]
     middle = np.array([fruit[axis].mean() for axis in "xyz"])
-    assert CAMERA.places_px(middle) == pytest.approx(TARGET[0], abs=0.5)
+    assert CAMERA.project(middle) == pytest.approx(TARGET[0], abs=0.5)
     assert fruit["red"].mean() == pytest.approx(TARGET[0][0], abs=0.5)
     corrected = np.frombuffer(second.read_bytes().partition(b"end_header\n")[2], VERTEX)
     assert set(corrected["fruitlet"][corrected["target"] == 1]) == {3}
@@ -100,7 +100,7 @@ def test_a_picture_that_cannot_be_used_is_named(capsys: Capture, tmp_path: Path)
         field.take(11)
         field.take(12, calibrated=False)
         gone, _ = field.take(21)
-        store.objects.path(row_of(store.database, "capture", gone)["left_file"]).unlink()
+        store.objects.path(get_row(store.database, "capture", gone)["left_file"]).unlink()
     out = tmp_path / "labels"
     code, _, err = run(capsys, "export", "coco", out, "--data", tmp_path / "field")
     told = [line for line in err.splitlines() if line.startswith("Left out: ")]
@@ -154,7 +154,7 @@ def test_a_full_disk_leaves_nothing(
 @pytest.mark.parametrize(("shape", "out"), [("csv", "a.csv"), ("coco", "a"), ("ply", "a")])
 def test_an_empty_block_is_told(capsys: Capture, tmp_path: Path, shape: str, out: str) -> None:
     with small_store(tmp_path / "field") as store:
-        store.block(Block("East", "Home", "Gala", 2026))
+        store.ensure_block(Block("East", "Home", "Gala", 2026))
     done = run(capsys, "export", shape, tmp_path / out, "--data", tmp_path / "field")
     assert_one_sentence(*done, ExitCode.BAD_INPUT)
     assert "nothing to export" in done[2] and not (tmp_path / out).exists()

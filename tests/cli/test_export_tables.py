@@ -11,7 +11,7 @@ from walks.stored import MadeWalk, small_store
 from walks.untagged import untagged_field
 
 from fieldcam.errors import ExitCode
-from fieldcam.images.colour import red_over_green
+from fieldcam.images.colour import compute_red_green_ratio
 from fieldcam.store.rows.judgements import Note
 
 
@@ -85,7 +85,7 @@ def test_no_table_takes_the_place_of_one_beside_it(
 
 def test_red_over_green_leaves_saturated_pixels_out() -> None:
     pixels = np.tile(np.array([[60, 120, 30], [255, 120, 30], [90, 0, 30]], np.uint8), (30, 1))
-    found = red_over_green(pixels)
+    found = compute_red_green_ratio(pixels)
     assert found is not None and (found.median, found.spread) == (0.5, 0.0)
 
 
@@ -95,4 +95,4 @@ def test_red_over_green_leaves_saturated_pixels_out() -> None:
     ids=["grey", "few", "saturated"],
 )
 def test_without_colours_the_ratio_is_unknown(pixels: np.ndarray) -> None:
-    assert red_over_green(pixels.astype(np.uint8)) is None
+    assert compute_red_green_ratio(pixels.astype(np.uint8)) is None

@@ -10,9 +10,9 @@ from walks.grown import grown_field
 from walks.stored import small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.store.connection import rows
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.orchard import BlockSetting, Cluster
-from fieldcam.store.rows.walk import PicturePosition
+from fieldcam.store.rows.walk import CapturePosition
 from fieldcam.values import GeoPoint, Setting
 
 GATE = GeoPoint(42.2531, -72.3601)
@@ -24,12 +24,12 @@ def field(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Two clusters of tree 1, whose pictures say that they hang in two trees."""
     folder = grown_field(tmp_path_factory.mktemp("field"))
     with small_store(folder) as store:
-        (block,) = rows(store.database, "SELECT id FROM block")
+        (block,) = fetch_rows(store.database, "SELECT id FROM block")
         store.append(BlockSetting(block["id"], Setting.BLOOM_CLUSTERS_PER_TREE, 70))
         store.append(BlockSetting(block["id"], Setting.TARGET_FRUIT_PER_TREE, 10))
-        for row in rows(store.database, "SELECT id, tag_id FROM current_capture"):
-            at = GATE.moved(0.0, APART_M * (row["tag_id"] - 11))
-            position = PicturePosition(row["id"], at.latitude_deg, at.longitude_deg, 2.5, 0.4)
+        for row in fetch_rows(store.database, "SELECT id, tag_id FROM current_capture"):
+            at = GATE.translate(0.0, APART_M * (row["tag_id"] - 11))
+            position = CapturePosition(row["id"], at.latitude_deg, at.longitude_deg, 2.5, 0.4)
             store.append(position)
     return folder
 
@@ -62,8 +62,8 @@ def test_trees_stand_in_their_places(field: Path, tmp_path: Path, capsys: Captur
 def test_what_the_screens_corrected_holds(field: Path, tmp_path: Path, capsys: Capture) -> None:
     """Here that a tag hangs in another tree; a tree without a position is told."""
     with small_store(field) as store:
-        (block,) = rows(store.database, "SELECT id FROM block")
-        tree = store.tree(block["id"], "tree 2")
+        (block,) = fetch_rows(store.database, "SELECT id FROM block")
+        tree = store.ensure_tree(block["id"], "tree 2")
         (moved,) = store.append(Cluster(block["id"], 12, tree))
     trees, _ = trees_of(capsys, field, tmp_path / "two.geojson")
     places = [GeoPoint(*reversed(each.geometry.coordinates)) for each in trees.values()]

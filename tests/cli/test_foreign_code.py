@@ -13,14 +13,14 @@ ROOT = Path(__file__).resolve().parents[2]
 TRAP = "from pathlib import Path\nPath({marker!r}).write_text(__name__)\n"
 NAMES = ("pickle", "json", "secrets", "selectors", "signal", "argparse", "struct", "cv2", "numpy")
 PICTURES = """
-from fieldcam.camera.beside import PictureProcess
+from fieldcam.camera.beside import CaptureProcess
 from fieldcam.errors import FieldcamError
 
 def prepare():
     return "ready", None
 
 if __name__ == "__main__":
-    process = PictureProcess(prepare)
+    process = CaptureProcess(prepare)
     print(process.about)
     process.close()
 """

@@ -9,7 +9,7 @@ from called_commands import Capture, assert_one_sentence, run
 from made.blocks import Measuring, measured_block
 
 from fieldcam.errors import ExitCode
-from fieldcam.exchange.calipers.wide import wide_table
+from fieldcam.exchange.calipers.wide import format_wide_table
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.values import SizeSource
 
@@ -36,7 +36,7 @@ BINDING = (
 def calipers(tmp_path: Path) -> Path:
     path = tmp_path / "gala.csv"
     record = measured_block(BlockPlan.plan(61, 60), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 61)
-    path.write_text(wide_table(record))
+    path.write_text(format_wide_table(record))
     return path
 
 

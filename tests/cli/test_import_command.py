@@ -12,13 +12,13 @@ import pytest
 from recorded_pairs import QUESTION, AtOnce, FakeAnalyst, write_image, write_pairs
 
 from fieldcam.cli import main
-from fieldcam.cli.progress import progress, time_left
-from fieldcam.errors import ExitCode, StorageFull
+from fieldcam.cli.progress import format_time_left, show_progress
+from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.exchange.images import write_png
-from fieldcam.store.connection import connect_read_only, rows
-from fieldcam.store.space import Space
+from fieldcam.store.connection import connect_read_only, fetch_rows
+from fieldcam.store.space import DiskSpace
 from fieldcam.values import Status
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 from fieldcam.vision import self_test
 
 Capture = pytest.CaptureFixture[str]
@@ -38,8 +38,8 @@ def analyst(monkeypatch: pytest.MonkeyPatch) -> FakeAnalyst:
     fake = FakeAnalyst()
 
     @contextmanager
-    def start_fake(setup: Setup, data: Path) -> Iterator[AtOnce]:
-        assert setup == Setup(None, data=data)
+    def start_fake(setup: WorkerConfig, data: Path) -> Iterator[AtOnce]:
+        assert setup == WorkerConfig(None, data=data)
         yield AtOnce(fake)
 
     monkeypatch.setattr("fieldcam.app.analysis.start_analysis", start_fake)
@@ -208,7 +208,7 @@ def test_with_the_operators_word_questions_are_accepted(
 
 def accepted(tmp_path: Path) -> int:
     with closing(connect_read_only(tmp_path / "data/fieldcam.db")) as database:
-        return len(rows(database, "SELECT 1 FROM current_decision WHERE action = 'accept'"))
+        return len(fetch_rows(database, "SELECT 1 FROM current_decision WHERE action = 'accept'"))
 
 
 def test_what_would_have_to_be_taken_again_is_listed(
@@ -264,14 +264,14 @@ def test_a_data_folder_that_cannot_be_used_is_one_sentence(
 def test_a_full_disk_ends_it_and_the_next_run_goes_on(
     capsys: Capture, folder: Path, analyst: FakeAnalyst, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    answers = iter([None, StorageFull("Only 1 MB are free.")])
+    answers = iter([None, StorageFullError("Only 1 MB are free.")])
 
-    def check(self: Space) -> None:
+    def check(self: DiskSpace) -> None:
         if (error := next(answers)) is not None:
             raise error
 
     with monkeypatch.context() as patch:
-        patch.setattr(Space, "check", check)
+        patch.setattr(DiskSpace, "check", check)
         code, out, err = run(capsys, folder, "--block", "North", "--json")
     assert (code, out) == (ExitCode.STORAGE, "")
     assert err.splitlines()[-1] == "fieldcam: Only 1 MB are free."
@@ -296,7 +296,7 @@ def test_an_empty_folder_is_bad_input(capsys: Capture, tmp_path: Path) -> None:
 
 def test_a_terminal_sees_a_bar(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
-    assert list(progress("abc", 3, "letter")) == ["a", "b", "c"]
+    assert list(show_progress("abc", 3, "letter")) == ["a", "b", "c"]
     drawn = capsys.readouterr().err.split("\r")
     assert drawn[1].startswith("[....")
     assert drawn[3] == "[####################..........] 2 of 3 letters\x1b[K"
@@ -308,7 +308,7 @@ def test_a_terminal_sees_a_bar(capsys: Capture, monkeypatch: pytest.MonkeyPatch)
     [(9, ""), (40, ", 40 s left"), (200, ", 3 min left"), (9000, ", 2 h left")],
 )
 def test_long_work_says_how_long_it_goes_on(seconds: float, told: str) -> None:
-    assert time_left(seconds) == told
+    assert format_time_left(seconds) == told
 
 
 def test_ctrl_c_leaves_what_was_imported(
@@ -328,7 +328,7 @@ def test_ctrl_c_leaves_what_was_imported(
 def test_the_real_analysis_reads_a_png(capsys: Capture, tmp_path: Path) -> None:
     """With the shipped networks in a process of its own."""
     os.environ.pop("FIELDCAM_DATA")
-    drawn, camera = self_test.drawn_pair(), self_test.CAMERA
+    drawn, camera = self_test.make_synthetic_pair(), self_test.CAMERA
     day = tmp_path / "season" / "2026-05-21"
     day.mkdir(parents=True)
     write_png(day / "17_1_left.png", drawn.left)
@@ -346,7 +346,7 @@ def test_the_real_analysis_reads_a_png(capsys: Capture, tmp_path: Path) -> None:
     assert code == ExitCode.OK
     assert json.loads(out)["analysed"] == 1
     database = connect_read_only(data / "fieldcam.db")
-    (reading,) = rows(database, "SELECT tag_read FROM result")
+    (reading,) = fetch_rows(database, "SELECT tag_read FROM result")
     assert reading["tag_read"] == self_test.TAG_ID
 
 

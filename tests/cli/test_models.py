@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from fieldcam.cli.networks import check_network
-from fieldcam.errors import BadInput, ModelMissing, StorageFull
+from fieldcam.errors import InputError, ModelError, StorageFullError
 from fieldcam.models import (
-    OWN_NETWORKS,
-    SHIPPED_NETWORKS,
+    BUNDLED_NETWORKS_NOTICE,
+    CUSTOM_NETWORKS_NOTICE,
     NetworkRole,
     Origin,
     Precision,
@@ -61,13 +61,13 @@ def shipped(tmp_path: Path) -> Path:
 def test_the_manifest_is_read(shipped: Path) -> None:
     models = find_models(shipped=shipped)
     assert models.segmentation.score_threshold == 0.5
-    assert models.segmentation.facts["recipe"] == "two stages"
+    assert models.segmentation.metadata["recipe"] == "two stages"
     assert (models.stereo.search_px, models.stereo.multiple, models.stereo.scale) == (32, 16, 0.5)
     assert models.hashes == {
         "segmentation": sha256(SEGMENTATION).hexdigest(),
         "stereo": sha256(STEREO).hexdigest(),
     }
-    assert models.honesty == SHIPPED_NETWORKS
+    assert models.notice == BUNDLED_NETWORKS_NOTICE
     for model in models.files:
         verify_model(model)
 
@@ -81,7 +81,7 @@ def test_a_file_that_is_not_the_manifests_is_refused(shipped: Path, damage: str)
         file.unlink()
     models = find_models(shipped=shipped)
     verify_model(models.segmentation)
-    with pytest.raises(ModelMissing, match=r"stereo\.onnx"):
+    with pytest.raises(ModelError, match=r"stereo\.onnx"):
         verify_model(models.stereo)
 
 
@@ -108,14 +108,14 @@ def test_a_manifest_that_says_too_little_is_refused(
         place = place[key]
     place[path[-1]] = value
     write_manifest(shipped, content)
-    with pytest.raises(ModelMissing, match=complaint):
+    with pytest.raises(ModelError, match=complaint):
         find_models(shipped=shipped)
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "null"])
 def test_a_damaged_manifest_is_refused(shipped: Path, text: str) -> None:
     (shipped / "manifest.json").write_text(text)
-    with pytest.raises(ModelMissing):
+    with pytest.raises(ModelError):
         find_models(shipped=shipped)
 
 
@@ -130,7 +130,7 @@ def test_an_added_network_comes_before_the_shipped_one(shipped: Path, tmp_path: 
     assert models.segmentation.score_threshold == 0.7
     assert models.segmentation.sha256 == sha256(b"better weights").hexdigest()
     assert models.stereo.origin is Origin.SHIPPED
-    assert models.honesty == SHIPPED_NETWORKS
+    assert models.notice == BUNDLED_NETWORKS_NOTICE
     verify_model(models.segmentation)
 
 
@@ -150,7 +150,7 @@ def test_two_added_networks_need_no_shipped_ones(shipped: Path, tmp_path: Path) 
     for role in NetworkRole:
         add_model(role, own, data, shipped)
     models = find_models(data, tmp_path / "nowhere")
-    assert models.honesty == OWN_NETWORKS
+    assert models.notice == CUSTOM_NETWORKS_NOTICE
 
 
 @pytest.mark.parametrize("content", [None, b""])
@@ -158,7 +158,7 @@ def test_adding_nothing_is_refused(shipped: Path, tmp_path: Path, content: bytes
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     if content is not None:
         own.write_bytes(content)
-    with pytest.raises(BadInput):
+    with pytest.raises(InputError):
         add_model(NetworkRole.STEREO, own, data, shipped)
     assert not data.exists()
 
@@ -167,7 +167,7 @@ def test_a_description_without_the_settings_is_refused(shipped: Path, tmp_path: 
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
     (tmp_path / "mine.onnx.json").write_text(json.dumps({"search_px": 20}))
-    with pytest.raises(ModelMissing, match="multiple"):
+    with pytest.raises(ModelError, match="multiple"):
         add_model(NetworkRole.STEREO, own, data, shipped)
     assert not data.exists()
 
@@ -178,7 +178,7 @@ def test_no_room_to_try_a_network_is_told(shipped: Path, monkeypatch: pytest.Mon
 
     monkeypatch.setattr("fieldcam.cli.networks.copyfile", full)
     model = find_models(shipped=shipped).stereo
-    with pytest.raises(StorageFull, match="No room"):
+    with pytest.raises(StorageFullError, match="No room"):
         check_network(model, model.path)
 
 
@@ -207,6 +207,6 @@ def test_a_description_that_sizing_cannot_use_is_refused(
     good = {"score_threshold": 0.5, "search_px": 32, "multiple": 16, "scale": 0.5}
     (tmp_path / "a.onnx").write_bytes(b"network")
     (tmp_path / "a.onnx.json").write_text(json.dumps({**good, name: value}))
-    with pytest.raises(ModelMissing, match=name):
+    with pytest.raises(ModelError, match=name):
         add_model(role, tmp_path / "a.onnx", tmp_path / "data")
     assert not (tmp_path / "data").exists()

@@ -12,13 +12,13 @@ from walks.reread import SMALLER_MM, calibrated_field, threads
 
 from fieldcam.analysis.batch.pool import Pool
 from fieldcam.errors import ExitCode
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 
 
 @pytest.fixture
 def field(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     @contextmanager
-    def pool_of_threads(setup: Setup, size: int, log: Path) -> Iterator[Pool]:
+    def pool_of_threads(setup: WorkerConfig, size: int, log: Path) -> Iterator[Pool]:
         with ThreadPoolExecutor(size) as executor:
             yield threads(executor)
 

@@ -14,13 +14,13 @@ from walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.session.over_days import rereading
-from fieldcam.session.over_days.beside_calipers import named_clusters
-from fieldcam.store.queries.blocks import blocks
+from fieldcam.session.over_days.beside_calipers import iter_named_clusters
+from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
-from fieldcam.values import ClusterReading, Expectation, SavedCapture, Settings
+from fieldcam.values import AnalysisResult, Expectation, SavedCapture, Settings
 
 SMALLER_MM = 0.3
-Reread = Callable[[SavedCapture], ClusterReading]
+Reread = Callable[[SavedCapture], AnalysisResult]
 
 
 @pytest.fixture
@@ -29,14 +29,14 @@ def store(tmp_path: Path) -> Iterator[ReadOnlyStore]:
         yield opened
 
 
-def another_reading(before: ClusterReading) -> ClusterReading:
+def another_reading(before: AnalysisResult) -> AnalysisResult:
     """The same fruitlets in another order, each a little smaller, and one that is new."""
     found = [
         replace(f, id=len(before.fruitlets) - 1 - f.id, diameter_mm=f.diameter_mm - SMALLER_MM)
         for f in before.fruitlets
         if f.diameter_mm is not None
     ]
-    new = replace(made_view("", ring()).reading.fruitlets[5], id=9)
+    new = replace(made_view("", ring()).result.fruitlets[5], id=9)
     return replace(before, fruitlets=(*sorted(found, key=lambda f: f.id), new))
 
 
@@ -48,7 +48,7 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
         def __init__(self, *_: object) -> None:
             pass
 
-        def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
+        def analyse(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
             with closing(open_read_only(saved.record.parent)) as opened:
                 (key,) = (
                     row["id"]
@@ -58,19 +58,19 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
                 )
                 return another_reading(rereading_of(opened, key))
 
-    monkeypatch.setattr(rereading, "DirectAnalyst", Reader)
+    monkeypatch.setattr(rereading, "CaptureAnalyzer", Reader)
 
 
-def rereading_of(store: ReadOnlyStore, key: str) -> ClusterReading:
-    from fieldcam.store.readings import stored_reading
+def rereading_of(store: ReadOnlyStore, key: str) -> AnalysisResult:
+    from fieldcam.store.readings import fetch_result
 
-    return stored_reading(store.database, key)
+    return fetch_result(store.database, key)
 
 
 def again(store: ReadOnlyStore) -> list[NamedCluster]:
-    (block,) = blocks(store.database)
-    clusters = named_clusters(store.database, block.id)
-    return list(rereading.read_again(store.database, clusters, None, Settings()))  # type: ignore[arg-type]
+    (block,) = list_blocks(store.database)
+    clusters = iter_named_clusters(store.database, block.id)
+    return list(rereading.reanalyze_clusters(store.database, clusters, None, Settings()))  # type: ignore[arg-type]
 
 
 def test_names_follow_the_masks_into_the_other_reading(store: ReadOnlyStore) -> None:
@@ -79,7 +79,7 @@ def test_names_follow_the_masks_into_the_other_reading(store: ReadOnlyStore) -> 
         (view,) = first.views
         named = {
             cluster.names[place]: fruitlet.diameter_mm
-            for fruitlet in view.reading.fruitlets
+            for fruitlet in view.result.fruitlets
             for place in cluster.names
             if (place.reading, place.fruitlet) == (view.id, fruitlet.id)
         }
@@ -99,10 +99,10 @@ def test_pictures_whose_files_are_damaged_are_left_out(
         def __init__(self, *_: object) -> None:
             pass
 
-        def analyse(self, *_: object) -> ClusterReading:
+        def analyse(self, *_: object) -> AnalysisResult:
             raise StorageError("Its file is gone.")
 
-    monkeypatch.setattr(rereading, "DirectAnalyst", Blind)
+    monkeypatch.setattr(rereading, "CaptureAnalyzer", Blind)
     assert [view for c in again(store) for v in c.visits for view in v.views] == []
 
 

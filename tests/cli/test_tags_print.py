@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from fieldcam.cli import main
-from fieldcam.errors import BadInput, ExitCode
-from fieldcam.report.pdf import POINTS_PER_MM, pdf_document
+from fieldcam.errors import ExitCode, InputError
+from fieldcam.report.pdf import POINTS_PER_MM, encode_pdf
 from fieldcam.report.tag_sheets import (
     MARGIN_MM,
     RULER_HEIGHT_MM,
@@ -17,7 +17,7 @@ from fieldcam.report.tag_sheets import (
     PaperSheet,
     Rectangle,
     SheetLayout,
-    tag_sheets,
+    make_tag_sheets,
 )
 from fieldcam.values import TAG_SIZE_MM, Floats, ImageU8, TagPose
 from fieldcam.vision.tags.detection import detect_tags
@@ -54,7 +54,7 @@ def sides_px(tag: TagPose) -> Floats:
 def test_every_tag_of_the_file_is_read_at_its_size(paper: Paper, size_mm: float) -> None:
     layout = SheetLayout(paper, size_mm)
     count = layout.per_page + 1
-    document = pdf_document(tag_sheets(40, count, layout), paper)
+    document = encode_pdf(make_tag_sheets(40, count, layout), paper)
     found = [tag for page in pages(document) for tag in detect_tags(drawn(page, paper))]
     assert sorted(tag.id for tag in found) == list(range(40, 40 + count))
     for tag in found:
@@ -67,7 +67,7 @@ def test_every_tag_of_the_file_is_read_at_its_size(paper: Paper, size_mm: float)
 
 def test_numbers_stand_under_their_tags() -> None:
     layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
-    (sheet,) = tag_sheets(7, 3, layout)
+    (sheet,) = make_tag_sheets(7, 3, layout)
     image = drawn(list(sheet.rectangles), Paper.A4)
     labels = {line.text: line for line in sheet.texts if line.height_mm == 4.0}
     tags = detect_tags(image)
@@ -93,7 +93,7 @@ def test_all_lies_within_the_margins_and_white_surrounds_each_tag() -> None:
 
 
 def test_the_ruler_is_100_mm_long() -> None:
-    (sheet,) = tag_sheets(0, 1, SheetLayout(Paper.LETTER, TAG_SIZE_MM))
+    (sheet,) = make_tag_sheets(0, 1, SheetLayout(Paper.LETTER, TAG_SIZE_MM))
     low = [box for box in sheet.rectangles if box.y_mm < MARGIN_MM + RULER_HEIGHT_MM / 2]
     ticks = sorted(box.x_mm + box.width_mm / 2 for box in low if box.width_mm < 1)
     np.testing.assert_allclose(ticks, MARGIN_MM + np.arange(101))
@@ -106,7 +106,7 @@ def test_the_ruler_is_100_mm_long() -> None:
 @pytest.mark.parametrize("paper", list(Paper))
 def test_the_file_is_a_pdf_whose_table_is_right(paper: Paper) -> None:
     layout = SheetLayout(paper, TAG_SIZE_MM)
-    document = pdf_document(tag_sheets(0, 2 * layout.per_page + 1, layout), paper)
+    document = encode_pdf(make_tag_sheets(0, 2 * layout.per_page + 1, layout), paper)
     assert document.startswith(b"%PDF-1.4\n") and document.endswith(b"%%EOF\n")
     assert document.count(b"/Type /Page ") == 3 and b"/Count 3 " in document
     assert b"/PrintScaling /None" in document
@@ -131,7 +131,7 @@ def test_the_file_is_a_pdf_whose_table_is_right(paper: Paper) -> None:
 def test_crosses_stand_at_cards_only(cards: int, crosses: int) -> None:
     layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
     assert layout.grid[0] == 4
-    (sheet,) = tag_sheets(0, cards, layout)
+    (sheet,) = make_tag_sheets(0, cards, layout)
     middles = {
         (round(box.x_mm + box.width_mm / 2, 3), round(box.y_mm + box.height_mm / 2, 3))
         for box in sheet.rectangles
@@ -151,13 +151,13 @@ def test_text_cannot_break_out_of_its_string() -> None:
     from fieldcam.report.tag_sheets import Text
 
     sheet = PaperSheet((), (Text(1, 1, 3, "a) Tj (b\\"),))
-    assert rb"(a\) Tj \(b\\) Tj ET" in pdf_document([sheet], Paper.A4)
+    assert rb"(a\) Tj \(b\\) Tj ET" in encode_pdf([sheet], Paper.A4)
 
 
 @pytest.mark.parametrize("size_mm", [1.0, 4.9, 150.0, 1e9])
 def test_a_size_that_no_paper_takes_is_refused(size_mm: float) -> None:
-    with pytest.raises(BadInput, match="cannot be printed"):
-        tag_sheets(0, 1, SheetLayout(Paper.A4, size_mm))
+    with pytest.raises(InputError, match="cannot be printed"):
+        make_tag_sheets(0, 1, SheetLayout(Paper.A4, size_mm))
 
 
 def test_the_command_says_what_it_wrote(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

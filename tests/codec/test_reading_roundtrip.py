@@ -13,13 +13,13 @@ from hypothesis.extra import numpy as arrays
 from made.readings import TAG, made_fruitlet, made_reading
 
 from fieldcam.codec import packing
-from fieldcam.codec.readings import dump_reading, load_reading
-from fieldcam.errors import ReadingInvalid
-from fieldcam.report.documents.reading_report import reading_report
+from fieldcam.codec.readings import dump_result, load_result
+from fieldcam.errors import InvalidResultError
+from fieldcam.report.documents.reading_report import result_document
 from fieldcam.values import (
-    READING_SCHEMA_VERSION,
+    RESULT_SCHEMA_VERSION,
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     DisparityWindow,
     Ellipse,
     Expectation,
@@ -95,7 +95,7 @@ FRUITLETS = st.builds(
     cloud_mm=clouds(),
 )
 READINGS = st.builds(
-    ClusterReading,
+    AnalysisResult,
     tag=st.none() | TAGS,
     tags_seen=st.lists(WHOLE, max_size=3).map(tuple),
     fruitlets=st.lists(FRUITLETS, max_size=3).map(tuple),
@@ -138,23 +138,23 @@ def assert_same(found: object, expected: object) -> None:
 
 @settings(max_examples=30)
 @given(reading=READINGS)
-def test_a_reading_comes_back(reading: ClusterReading) -> None:
-    text = dump_reading(reading)
-    assert_same(load_reading(text), reading)
-    assert dump_reading(load_reading(text)) == text
-    json.dumps(reading_report(reading), allow_nan=False)
+def test_a_reading_comes_back(reading: AnalysisResult) -> None:
+    text = dump_result(reading)
+    assert_same(load_result(text), reading)
+    assert dump_result(load_result(text)) == text
+    json.dumps(result_document(reading), allow_nan=False)
 
 
-def document_of(reading: ClusterReading) -> dict[str, Any]:
-    document: dict[str, Any] = json.loads(dump_reading(reading))
+def document_of(reading: AnalysisResult) -> dict[str, Any]:
+    document: dict[str, Any] = json.loads(dump_result(reading))
     return document
 
 
-def read_document(document: object) -> ClusterReading:
-    return load_reading(json.dumps(document))
+def read_document(document: object) -> AnalysisResult:
+    return load_result(json.dumps(document))
 
 
-def make_reading() -> ClusterReading:
+def make_reading() -> AnalysisResult:
     fruitlet = replace(
         made_fruitlet(0, (700.254, 500.0), float(np.float32(9.1304)), sd_mm=0.1104),
         box_px=(690.04, 490.0, 710.0, 511.0),
@@ -194,7 +194,7 @@ def test_the_size_document_has_the_agreed_form() -> None:
         "flags": [],
     }
     hidden = {"id": 1, "diameter_mm": None, "sd_mm": None, "flags": ["hidden"]}
-    assert json.loads(json.dumps(reading_report(make_reading()), allow_nan=False)) == {
+    assert json.loads(json.dumps(result_document(make_reading()), allow_nan=False)) == {
         "tag": {"id": 17, "center_px": [720.5, 610.25], "range_mm": 440.1},
         "verdict": {
             "status": "confirm",
@@ -204,7 +204,7 @@ def test_the_size_document_has_the_agreed_form() -> None:
         "timing_ms": {"tags": 12.3, "total": 400.0},
         "models": {"segmentation": "ab", "stereo": "cd"},
     }
-    assert reading_report(replace(make_reading(), tag=None))["tag"] is None
+    assert result_document(replace(make_reading(), tag=None))["tag"] is None
 
 
 def test_what_earlier_versions_did_not_write_is_not_known() -> None:
@@ -220,8 +220,8 @@ def test_what_earlier_versions_did_not_write_is_not_known() -> None:
 
 def test_a_newer_form_is_refused() -> None:
     document = document_of(make_reading())
-    document["schema"] = READING_SCHEMA_VERSION + 1
-    with pytest.raises(ReadingInvalid, match="newer fieldcam"):
+    document["schema"] = RESULT_SCHEMA_VERSION + 1
+    with pytest.raises(InvalidResultError, match="newer fieldcam"):
         read_document(document)
 
 
@@ -229,14 +229,14 @@ def test_a_newer_form_is_refused() -> None:
     "document", [None, [], "x", {}, {"schema": "1"}, {"schema": True}, {"schema": 1.5}]
 )
 def test_what_is_no_reading_is_refused(document: object) -> None:
-    with pytest.raises(ReadingInvalid, match="no stored reading"):
+    with pytest.raises(InvalidResultError, match="no stored reading"):
         read_document(document)
 
 
 @pytest.mark.parametrize("text", ["", "{", "\x00", "\udcff", '{"a":' + "[" * 100_000])
 def test_what_is_no_json_is_refused(text: str) -> None:
-    with pytest.raises(ReadingInvalid, match="no JSON"):
-        load_reading(text)
+    with pytest.raises(InvalidResultError, match="no JSON"):
+        load_result(text)
 
 
 def paths(value: object, path: tuple[str | int, ...] = ()) -> list[tuple[str | int, ...]]:
@@ -269,19 +269,19 @@ def test_fuzz_a_changed_document_is_read_or_refused(
 ) -> None:
     try:
         reading = read_document(with_change(place, value))
-    except ReadingInvalid as error:
+    except InvalidResultError as error:
         assert error.message.endswith(".")
     else:
-        dump_reading(reading)
+        dump_result(reading)
 
 
 @given(place=st.integers(0, 10**6), length=st.integers(0, 40), insert=st.text(max_size=3))
 def test_fuzz_damaged_text_is_read_or_refused(place: int, length: int, insert: str) -> None:
-    text = dump_reading(make_reading())
+    text = dump_result(make_reading())
     start = place % len(text)
     try:
-        load_reading(text[:start] + insert + text[start + length :])
-    except ReadingInvalid as error:
+        load_result(text[:start] + insert + text[start + length :])
+    except InvalidResultError as error:
         assert error.message.endswith(".")
 
 
@@ -289,7 +289,7 @@ def test_fuzz_damaged_text_is_read_or_refused(place: int, length: int, insert: s
 def test_a_missing_entry_is_refused(name: str) -> None:
     document = document_of(make_reading())
     document["fruitlets"][0].pop({"cloud_mm": "cloud"}.get(name, name))
-    with pytest.raises(ReadingInvalid, match="damaged"):
+    with pytest.raises(InvalidResultError, match="damaged"):
         read_document(document)
 
 
@@ -297,7 +297,7 @@ def test_a_packed_map_cannot_fill_the_memory() -> None:
     document = document_of(make_reading())
     bomb = packing.encode_disparity(np.zeros((2000, 2000), np.float32))
     document["window"]["steps"] = bomb["steps"]
-    with pytest.raises(ReadingInvalid, match="damaged"):
+    with pytest.raises(InvalidResultError, match="damaged"):
         read_document(document)
 
 

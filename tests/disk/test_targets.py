@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from fieldcam.disk.targets import write_target
-from fieldcam.errors import BadInput, ExitCode, FieldcamError, StorageError, StorageFull
+from fieldcam.errors import ExitCode, FieldcamError, InputError, StorageError, StorageFullError
 
 
 def fail_with(monkeypatch: pytest.MonkeyPatch, number: int) -> None:
@@ -25,12 +25,12 @@ def fail_with(monkeypatch: pytest.MonkeyPatch, number: int) -> None:
 @pytest.mark.parametrize(
     ("number", "error"),
     [
-        (errno.ENOSPC, StorageFull),
-        (errno.EDQUOT, StorageFull),
+        (errno.ENOSPC, StorageFullError),
+        (errno.EDQUOT, StorageFullError),
         (errno.EFBIG, StorageError),
         (errno.EIO, StorageError),
         (errno.EROFS, StorageError),
-        (errno.EACCES, BadInput),
+        (errno.EACCES, InputError),
     ],
 )
 def test_what_cannot_be_written_leaves_what_was_there(
@@ -48,7 +48,7 @@ def test_what_cannot_be_written_leaves_what_was_there(
         write_target(path, b"new")
     full = number in (errno.ENOSPC, errno.EDQUOT)
     assert (
-        raised.value.exit_code == (ExitCode.BAD_INPUT if error is BadInput else ExitCode.STORAGE)
+        raised.value.exit_code == (ExitCode.BAD_INPUT if error is InputError else ExitCode.STORAGE)
         and ("No room" in str(raised.value)) is full
     )
     left = {each.name: each.read_bytes() for each in tmp_path.iterdir()}
@@ -56,7 +56,7 @@ def test_what_cannot_be_written_leaves_what_was_there(
 
 
 def test_a_missing_folder_is_not_made(tmp_path: Path) -> None:
-    with pytest.raises(BadInput, match="no folder"):
+    with pytest.raises(InputError, match="no folder"):
         write_target(tmp_path / "missing/out.csv", b"new")
     assert list(tmp_path.iterdir()) == []
 
@@ -81,7 +81,7 @@ def test_a_pipe_stays_a_pipe(tmp_path: Path) -> None:
 
 def test_the_longest_name_can_be_written(tmp_path: Path) -> None:
     write_target(tmp_path / f"{'x' * 251}.csv", b"new")
-    with pytest.raises(BadInput, match="too long"):
+    with pytest.raises(InputError, match="too long"):
         write_target(tmp_path / f"{'x' * 252}.csv", b"new")
 
 

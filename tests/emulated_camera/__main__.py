@@ -19,7 +19,7 @@ import sys
 from contextlib import closing, nullcontext
 from types import FrameType
 
-from fieldcam.errors import OF_SIGNALS
+from fieldcam.errors import SIGNAL_EXIT_BASE
 
 from .bus import UsbBus
 from .descriptors import Speed
@@ -64,7 +64,7 @@ def _run(command: list[str], environment: dict[str, str]) -> int:
 
 def _end(number: int, frame: FrameType | None) -> None:
     """A closed terminal ends the command too, and leaves no folder behind."""
-    sys.exit(OF_SIGNALS + number)
+    sys.exit(SIGNAL_EXIT_BASE + number)
 
 
 def _scenery(options: argparse.Namespace) -> closing[Orchard] | nullcontext[None]:

@@ -26,7 +26,7 @@ class Orchard:
         Takes some seconds to render; until then the old one is seen.
         """
         self._index = (self._index + 1) % len(self.tag_ids)
-        pair = self._process.picture(SimulatedVisit(self._index, self._day))
+        pair = self._process.request_capture(SimulatedVisit(self._index, self._day))
         self._seen = mosaic(pair.left), mosaic(pair.right)
         return self.tag_ids[self._index]
 

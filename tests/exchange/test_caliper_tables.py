@@ -15,11 +15,11 @@ from hypothesis import strategies as st
 from made.blocks import Measuring, measured_block
 from openpyxl import Workbook
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.exchange.calipers.caliper_tables import CaliperTable, read_calipers
-from fieldcam.exchange.calipers.wide import wide_table
-from fieldcam.growth.forecast import forecast
-from fieldcam.growth.visits import chosen_interval, visits_of
+from fieldcam.exchange.calipers.wide import format_wide_table
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.visits import group_visits, select_interval
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.values import BlankMeaning, BlockRecord, Presence, Sighting, SizeSource
 
@@ -204,7 +204,7 @@ def test_what_is_wrong_in_a_workbook_is_named_with_its_cell(
     tmp_path: Path, sheets: dict[str, list[tuple[object, ...]]], message: str
 ) -> None:
     path = workbook(tmp_path / "gala.xlsx", sheets)
-    with pytest.raises(BadInput) as refused:
+    with pytest.raises(InputError) as refused:
         read_calipers(path)
     assert message.removeprefix("gala.xlsx, ") in refused.value.message
 
@@ -231,11 +231,11 @@ def test_the_content_says_what_a_file_is(tmp_path: Path) -> None:
 def test_files_that_are_no_workbooks(tmp_path: Path, content: bytes, message: str) -> None:
     path = tmp_path / "gala.xlsx"
     path.write_bytes(content)
-    with pytest.raises(BadInput, match=message):
+    with pytest.raises(InputError, match=message):
         read_calipers(path)
-    with pytest.raises(BadInput, match="There is no table"):
+    with pytest.raises(InputError, match="There is no table"):
         read_calipers(tmp_path / "none.xlsx")
-    with pytest.raises(BadInput, match="is a pipe or a device"):
+    with pytest.raises(InputError, match="is a pipe or a device"):
         read_calipers(Path("/dev/zero"))
 
 
@@ -313,7 +313,7 @@ def test_millimetres_may_be_named(tmp_path: Path, heading: str) -> None:
 
 @pytest.mark.parametrize("text", BAD)
 def test_what_is_wrong_is_named_with_its_place(tmp_path: Path, text: str) -> None:
-    with pytest.raises(BadInput) as refused:
+    with pytest.raises(InputError) as refused:
         read(tmp_path, text)
     assert BAD[text].removeprefix("gala.csv, ") in refused.value.message
 
@@ -331,7 +331,7 @@ def test_dates_that_do_not_fit(
     tmp_path: Path, text: str, dates: tuple[date, ...], message: str
 ) -> None:
     numbered = WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2")
-    with pytest.raises(BadInput) as refused:
+    with pytest.raises(InputError) as refused:
         read(tmp_path, numbered if text == "numbered" else text, dates)
     assert refused.value.message == message
 
@@ -524,7 +524,7 @@ def test_days_and_months_that_a_program_swapped_are_refused(tmp_path: Path) -> N
         ("17/06/2022", 17, 1, 8.5),
         (date(2022, 1, 8), 17, 1, 11.0),
     ]
-    with pytest.raises(BadInput, match=r"2022-01-08 may be 2022-08-01, since '17/06/2022'"):
+    with pytest.raises(InputError, match=r"2022-01-08 may be 2022-08-01, since '17/06/2022'"):
         read_calipers(workbook(tmp_path / "gala.xlsx", {"Data": rows}))
 
 
@@ -564,8 +564,8 @@ def test_a_visit_over_two_days_empties_no_cluster(tmp_path: Path) -> None:
         rows.append(f"{cluster},b," + ",".join([*cells[:2], "", ""]))
     rows[3] = "2,a,8.0,,,"
     record = read(tmp_path, "\n".join(rows)).record
-    found = forecast(record, *chosen_interval(record))
-    assert [str(visit) for visit in visits_of(record)] == ["2026-05-10/11", "2026-05-14/15"]
+    found = compute_forecast(record, *select_interval(record))
+    assert [str(visit) for visit in group_visits(record)] == ["2026-05-10/11", "2026-05-14/15"]
     assert (found.counts.initial, found.counts.persist, found.counts.fallen) == (20, 9, 11)
 
 
@@ -600,15 +600,17 @@ def test_a_wide_table_comes_back_as_it_was(
         for (tag, fruit), known in cells.items()
     )
     record = read(folder, heading + "\n".join(rows)).record
-    again = read(folder, wide_table(record)).record
+    again = read(folder, format_wide_table(record)).record
     assert again == record
-    assert "state" not in wide_table(record) and "measured_by" not in wide_table(record)
+    assert "state" not in format_wide_table(record) and "measured_by" not in format_wide_table(
+        record
+    )
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_what_a_camera_did_not_see_comes_back(tmp_path: Path, seed: int) -> None:
     record = measured_block(BlockPlan.plan(seed, 20), Measuring(SizeSource.CAMERA, (0, 3, 7)), seed)
-    found = read(tmp_path, wide_table(record))
+    found = read(tmp_path, format_wide_table(record))
     again = found.record
     assert again.source is SizeSource.CAMERA
     assert found.notes[0].startswith("gala.csv holds sizes by camera")
@@ -622,7 +624,7 @@ def test_what_a_camera_did_not_see_comes_back(tmp_path: Path, seed: int) -> None
 
 def test_sizes_by_camera_and_by_calipers_do_not_mix(tmp_path: Path) -> None:
     mixed = "cluster,fruit,2026-05-10,measured_by\n17,1,8.5,camera\n17,2,7.0,\n"
-    with pytest.raises(BadInput, match="mixes sizes by camera and by calipers"):
+    with pytest.raises(InputError, match="mixes sizes by camera and by calipers"):
         read(tmp_path, mixed)
     assert read(tmp_path, mixed.replace(",camera", ",Ana")).record.source is SizeSource.CALIPERS
 
@@ -633,7 +635,7 @@ def test_fuzz_any_table_is_read_or_refused(
 ) -> None:
     try:
         read(tmp_path_factory.getbasetemp(), WIDE.encode() + content)
-    except BadInput as refused:
+    except InputError as refused:
         assert refused.message
 
 
@@ -647,7 +649,7 @@ def test_a_workbook_that_lists_no_workbook_is_refused(good_workbook: bytes, tmp_
     with ZipFile(BytesIO(good_workbook)) as whole, ZipFile(tmp_path / "a.xlsx", "w") as written:
         for name in whole.namelist():
             written.writestr(name, whole.read(name).replace(b"sheet.main+xml", b"other+xml"))
-    with pytest.raises(BadInput, match="no workbook"):
+    with pytest.raises(InputError, match="no workbook"):
         read_calipers(tmp_path / "a.xlsx")
 
 
@@ -672,13 +674,13 @@ def test_fuzz_a_damaged_workbook_is_read_or_refused(
         path.write_bytes(damaged)
     try:
         read_calipers(path)
-    except BadInput as refused:
+    except InputError as refused:
         assert refused.message
 
 
 def test_a_tree_with_the_name_of_a_formula_leaves_as_text_and_comes_back(tmp_path: Path) -> None:
     record = read(tmp_path, WIDE.replace("2,18", "=2+5,18")).record
-    written = wide_table(record)
+    written = format_wide_table(record)
     assert "\n'=2+5,18," in written
     assert read(tmp_path, written).record.tree_of[18] == "=2+5"
 
@@ -688,7 +690,7 @@ def test_more_fruit_than_any_block_has_is_refused(
 ) -> None:
     monkeypatch.setattr("fieldcam.exchange.calipers.sizes.MAX_FRUITS", 1_000)
     rows = "".join(f"{tag},{fruit},8.0,9.0\n" for tag in range(20) for fruit in range(51))
-    with pytest.raises(BadInput, match="holds more than 1,000 fruits: that is no table"):
+    with pytest.raises(InputError, match="holds more than 1,000 fruits: that is no table"):
         read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)
 
 
@@ -700,7 +702,7 @@ def test_doubts_about_a_camera_s_matches_leave_and_come_back(tmp_path: Path) -> 
     doubted = replace(
         first, sightings=sightings | {day: Sighting(Presence.SIZED, 19.0, confidence=0.5349)}
     )
-    table = wide_table(replace(record, fruitlets=(doubted, *others)))
+    table = format_wide_table(replace(record, fruitlets=(doubted, *others)))
     head, row, *_ = table.splitlines()
     assert head.endswith(f",sure.{day},measured_by,doubt")
     assert row.endswith(
@@ -708,7 +710,7 @@ def test_doubts_about_a_camera_s_matches_leave_and_come_back(tmp_path: Path) -> 
     )
     again = read(tmp_path, table).record.fruitlets[0]
     assert again.sightings[day].confidence == 0.53
-    with pytest.raises(BadInput, match="'sure' is no certainty from 0 to 1"):
+    with pytest.raises(InputError, match="'sure' is no certainty from 0 to 1"):
         read(tmp_path, table.replace(",0.53,", ",sure,"))
 
 
@@ -724,7 +726,7 @@ def test_all_problems_are_reported_in_one_run(tmp_path: Path) -> None:
         "1,19,1,8,5,11,0\n"
         "1,19,,8.0,9.0,\n"
     )
-    with pytest.raises(BadInput) as refused:
+    with pytest.raises(InputError) as refused:
         read(tmp_path, text)
     lines = re.findall(r"^  line (\d+)", refused.value.message, re.MULTILINE)
     assert sorted(map(int, lines)) == [1, 3, 3, 4, 4, 5, 6, 7, 8, 9]
@@ -732,7 +734,7 @@ def test_all_problems_are_reported_in_one_run(tmp_path: Path) -> None:
 
 def test_a_systematic_fault_is_not_listed_in_full(tmp_path: Path) -> None:
     rows = "".join(f"{tag},1,big,9.0\n" for tag in range(500))
-    with pytest.raises(BadInput, match="500 problems") as refused:
+    with pytest.raises(InputError, match="500 problems") as refused:
         read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)
     assert len(refused.value.message.splitlines()) < 110
 
@@ -754,7 +756,7 @@ def test_a_systematic_fault_is_not_listed_in_full(tmp_path: Path) -> None:
 def test_a_number_with_thousands_of_digits_gets_a_short_error(
     tmp_path: Path, template: str
 ) -> None:
-    with pytest.raises(BadInput) as refused:
+    with pytest.raises(InputError) as refused:
         read(tmp_path, template.replace("{}", "7" * 5000))
     assert len(str(refused.value)) < 1000
 
@@ -772,7 +774,7 @@ def test_groups_are_listed_and_never_pooled(tmp_path: Path, heading: str) -> Non
     path = tmp_path / "trial.csv"
     path.write_text(grouped_table(heading, "Gala", "Fuji"))
     for wanted in (None, "Empire"):
-        with pytest.raises(BadInput, match='"Gala", "Fuji"'):
+        with pytest.raises(InputError, match='"Gala", "Fuji"'):
             read_calipers(path, block=wanted)
     assert len(read_calipers(path, block="Gala").record.fruitlets) == 1
     assert len(read_calipers(path, block=" fuji").record.fruitlets) == 2
@@ -781,7 +783,7 @@ def test_groups_are_listed_and_never_pooled(tmp_path: Path, heading: str) -> Non
 def test_a_block_with_two_treatments_needs_both_names(tmp_path: Path) -> None:
     path = tmp_path / "trial.csv"
     path.write_text(grouped_table("block,treatment", "Gala,NAA", "Gala,control", "Fuji,NAA"))
-    with pytest.raises(BadInput, match=r'"Gala / NAA", "Gala / control"\.'):
+    with pytest.raises(InputError, match=r'"Gala / NAA", "Gala / control"\.'):
         read_calipers(path, block="Gala")
     for wanted, fruitlets in (("Gala/NAA", 1), ("Gala / control", 2), ("control", 2), ("Fuji", 3)):
         assert len(read_calipers(path, block=wanted).record.fruitlets) == fruitlets
@@ -797,14 +799,14 @@ def test_a_table_of_one_block_is_not_renamed_to_another(tmp_path: Path) -> None:
     path = tmp_path / "trial.csv"
     path.write_text(grouped_table("block", "Gala"))
     assert read_calipers(path).record.name == "Gala"
-    with pytest.raises(BadInput, match='no group "Fuji"'):
+    with pytest.raises(InputError, match='no group "Fuji"'):
         read_calipers(path, block="Fuji")
 
 
 def test_one_sheet_for_each_variety_is_not_pooled(tmp_path: Path) -> None:
     fuji: list[tuple[object, ...]] = [ONE_SHEET["wide"][0], (9, 90, 1, 7, 9)]
     path = workbook(tmp_path / "farm.xlsx", {"Gala": ONE_SHEET["wide"], "Fuji": fuji})
-    with pytest.raises(BadInput, match='"Gala", "Fuji"'):
+    with pytest.raises(InputError, match='"Gala", "Fuji"'):
         read_calipers(path)
     assert sizes(read_calipers(path, block="Gala").record) == EXPECTED
 
@@ -840,7 +842,7 @@ def test_a_column_that_splits_the_clusters_defines_groups(
     rows = (f"{'AB'[tag // 20]},{tag},{fruit},8,12\n" for tag in range(40) for fruit in (1, 2))
     path.write_text(f"{heading},cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
     assert len(read_calipers(path, block="A").record.fruitlets) == 40
-    with pytest.raises(BadInput, match='"A", "B"') if is_group else nullcontext():
+    with pytest.raises(InputError, match='"A", "B"') if is_group else nullcontext():
         assert len(read_calipers(path).record.fruitlets) == 80
 
 
@@ -848,7 +850,7 @@ def test_rows_with_only_a_name_start_groups(tmp_path: Path) -> None:
     path = tmp_path / "trial.csv"
     path.write_text(WIDE.replace("diam.", "").replace(ROWS, f"Gala\n{ROWS}Fuji\n1,17,1,7.0,9.0\n"))
     assert sizes(read_calipers(path, block="Gala").record) == EXPECTED
-    with pytest.raises(BadInput, match='"Gala", "Fuji"'):
+    with pytest.raises(InputError, match='"Gala", "Fuji"'):
         read_calipers(path)
 
 
@@ -861,5 +863,5 @@ def test_a_sheet_title_names_the_tree(tmp_path: Path) -> None:
 def test_a_date_that_only_one_row_has_is_named(tmp_path: Path) -> None:
     rows = [f"2026-05-{day},{tag},1,{day}\n" for day in (10, 14) for tag in range(120)]
     rows[130] = rows[130].replace("-05-", "-06-")
-    with pytest.raises(BadInput, match="line 132"):
+    with pytest.raises(InputError, match="line 132"):
         read(tmp_path, "date,cluster,fruit,diameter_mm\n" + "".join(rows))

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.exchange.capture_folder import read_capture_folder, recording_day
 
 
@@ -168,9 +168,9 @@ def test_what_stands_against_a_pair_is_known_by_its_place(
 
 
 def test_what_is_no_folder_of_captures_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(BadInput, match="There is no folder"):
+    with pytest.raises(InputError, match="There is no folder"):
         read_capture_folder(tmp_path / "absent")
-    with pytest.raises(BadInput, match="holds no captures"):
+    with pytest.raises(InputError, match="holds no captures"):
         read_capture_folder(fill(tmp_path, "readme.txt"))
-    with pytest.raises(BadInput, match="There is no folder"):
+    with pytest.raises(InputError, match="There is no folder"):
         read_capture_folder(tmp_path / "readme.txt")

@@ -7,7 +7,7 @@ from hypothesis.extra.numpy import arrays
 from pycocotools import mask as coco_mask
 from scipy import ndimage
 
-from fieldcam.exchange.coco import polygons
+from fieldcam.exchange.coco import trace_polygons
 from fieldcam.values import BoolMask, Mask
 
 WIDTH, HEIGHT = 60, 50
@@ -25,7 +25,7 @@ def test_pycocotools_draws_the_mask_as_it_was(
 ) -> None:
     """Blobs of several pieces, to the pixel; only their holes and cracks are filled."""
     window = np.asarray(ndimage.zoom(noise.astype(np.float32), zoom, order=1) > 127)
-    outlines = polygons(Mask(x0, y0, window))
+    outlines = trace_polygons(Mask(x0, y0, window))
     assert bool(outlines) == window.any()
     if outlines:
         assert all(len(each) >= 6 and len(each) % 2 == 0 for each in outlines)

@@ -13,8 +13,8 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from fieldcam.errors import BadInput, ImageUnreadable, PairMismatch
-from fieldcam.exchange.images import check_against, read_image, read_pair, write_png
+from fieldcam.errors import ImageReadError, InputError, PairMismatchError
+from fieldcam.exchange.images import check_matches_calibration, read_image, read_pair, write_png
 from fieldcam.values import Calibration
 
 RGB = np.random.default_rng(1).integers(0, 256, (24, 32, 3), dtype=np.uint8)
@@ -113,7 +113,7 @@ def test_what_cannot_be_used_is_refused_in_one_sentence(
     tmp_path: Path, content: bytes, words: str
 ) -> None:
     path = saved(tmp_path, content)
-    with pytest.raises(ImageUnreadable) as refused:
+    with pytest.raises(ImageReadError) as refused:
         read_image(path)
     assert words in refused.value.message
     assert refused.value.message.startswith(str(path)) and refused.value.message.endswith(".")
@@ -142,13 +142,13 @@ COSTLY = {
 def test_what_costs_more_than_a_picture_is_refused_at_once(tmp_path: Path, name: str) -> None:
     path = saved(tmp_path, COSTLY[name])
     began_s = time.process_time()
-    with pytest.raises(ImageUnreadable):
+    with pytest.raises(ImageReadError):
         read_image(path)
     assert time.process_time() - began_s < 1.5
 
 
 def test_a_device_is_no_image() -> None:
-    with pytest.raises(ImageUnreadable, match="pipe or a device"):
+    with pytest.raises(ImageReadError, match="pipe or a device"):
         read_image(Path("/dev/zero"))
 
 
@@ -157,14 +157,14 @@ def test_a_thumbnails_end_is_not_the_images_end(tmp_path: Path) -> None:
     segment = b"\xff\xe1" + (len(thumbnail) + 2).to_bytes(2, "big") + thumbnail
     whole = JPEG[:2] + segment + JPEG[2:]
     assert read_image(saved(tmp_path, whole)).shape == RGB.shape
-    with pytest.raises(ImageUnreadable, match="truncated"):
+    with pytest.raises(ImageReadError, match="truncated"):
         read_image(saved(tmp_path, whole[: -len(JPEG) // 3]))
 
 
 def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(ImageUnreadable, match="There is no image"):
+    with pytest.raises(ImageReadError, match="There is no image"):
         read_image(tmp_path / "absent.png")
-    with pytest.raises(ImageUnreadable, match="is a folder"):
+    with pytest.raises(ImageReadError, match="is a folder"):
         read_image(tmp_path)
 
 
@@ -172,14 +172,14 @@ def test_a_pair_must_have_one_size(tmp_path: Path) -> None:
     left = saved(tmp_path, PNG, "left.png")
     right = saved(tmp_path, encode(".png", RGB[:-1]), "right.png")
     assert [image.shape for image in read_pair(left, left)] == [RGB.shape, RGB.shape]
-    with pytest.raises(PairMismatch, match=r"32 x 24 pixels.*32 x 23 pixels"):
+    with pytest.raises(PairMismatchError, match=r"32 x 24 pixels.*32 x 23 pixels"):
         read_pair(left, right)
 
 
 def test_an_image_must_fit_its_calibration() -> None:
-    check_against(Calibration(32, 24, 40.0, 16.0, 12.0, 60.0), RGB)
-    with pytest.raises(PairMismatch, match="32 x 24 pixels, its calibration 24 x 32"):
-        check_against(Calibration(24, 32, 40.0, 16.0, 12.0, 60.0), RGB)
+    check_matches_calibration(Calibration(32, 24, 40.0, 16.0, 12.0, 60.0), RGB)
+    with pytest.raises(PairMismatchError, match="32 x 24 pixels, its calibration 24 x 32"):
+        check_matches_calibration(Calibration(24, 32, 40.0, 16.0, 12.0, 60.0), RGB)
 
 
 def test_written_images_come_back(tmp_path: Path) -> None:
@@ -187,7 +187,7 @@ def test_written_images_come_back(tmp_path: Path) -> None:
     write_png(tmp_path / "grey.png", GREY)
     assert np.array_equal(read_image(tmp_path / "colour.png"), RGB)
     assert np.array_equal(read_image(tmp_path / "grey.png"), GREY_AS_RGB)
-    with pytest.raises(BadInput, match="cannot be written"):
+    with pytest.raises(InputError, match="cannot be written"):
         write_png(tmp_path / "absent" / "image.png", RGB)
 
 
@@ -214,7 +214,7 @@ def test_fuzz_damaged_images_are_read_or_refused(
     path = saved(tmp_path, damaged)
     try:
         image = read_image(path)
-    except ImageUnreadable:
+    except ImageReadError:
         return
     assert image.dtype == np.uint8 and image.ndim == 3 and image.shape[2] == 3
     if mutation == "cut":
@@ -226,5 +226,5 @@ def test_fuzz_damaged_images_are_read_or_refused(
 def test_fuzz_random_bytes_are_read_or_refused(tmp_path: Path, head: bytes, tail: bytes) -> None:
     try:
         assert read_image(saved(tmp_path, head + tail)).ndim == 3
-    except ImageUnreadable as error:
+    except ImageReadError as error:
         assert error.message.endswith(".")

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from openpyxl import Workbook
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.exchange.route_table import read_route
 from fieldcam.values import PlannedStop
 
@@ -81,14 +81,14 @@ BAD = {
 def test_what_is_wrong_is_named_with_its_line(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "route.csv"
     path.write_bytes(content)
-    with pytest.raises(BadInput) as found:
+    with pytest.raises(InputError) as found:
         read_route(path)
     assert str(found.value).startswith(BAD[content])
 
 
 def test_files_that_cannot_be_read(tmp_path: Path) -> None:
     for path in (tmp_path / "absent.csv", tmp_path):
-        with pytest.raises(BadInput):
+        with pytest.raises(InputError):
             read_route(path)
 
 
@@ -100,5 +100,5 @@ def test_fuzz_any_file_is_a_route_or_one_sentence(
     path.write_bytes(b"tree,tag\n" + content)
     try:
         assert read_route(path).stops
-    except BadInput as error:
+    except InputError as error:
         assert str(error).count("\n") == 0

@@ -11,18 +11,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 from openpyxl import Workbook
 
-from fieldcam.errors import BadInput
-from fieldcam.exchange.tables.dates import Calendar, WrittenDate, calendar_of
+from fieldcam.errors import InputError
+from fieldcam.exchange.tables.dates import Calendar, DateCell
+from fieldcam.exchange.tables.dates import parse_dates as calendar_of
 from fieldcam.exchange.tables.files import read_sheets
 from fieldcam.exchange.tables.problems import Problems
-from fieldcam.exchange.tables.written import as_named, as_text, csv_text
+from fieldcam.exchange.tables.written import escape_formula, format_csv, unescape_formula
 
 DAY = date(2026, 5, 10)
 
 
 def parse_dates(*texts: str, titles: tuple[str, ...] = ()) -> Calendar:
     problems = Problems("gala.csv")
-    written = (WrittenDate(text, f"line {n}") for n, text in enumerate(texts, start=2))
+    written = (DateCell(text, f"line {n}") for n, text in enumerate(texts, start=2))
     calendar = calendar_of(written, problems, date(2026, 6, 1), titles)
     problems.raise_if_any()
     return calendar
@@ -114,7 +115,7 @@ def test_all_dates_together_say_what_each_means(
     ],
 )
 def test_dates_that_are_refused(texts: tuple[str, ...], message: str) -> None:
-    with pytest.raises(BadInput) as refused:
+    with pytest.raises(InputError) as refused:
         read(*texts)
     assert refused.value.message == message
 
@@ -163,7 +164,7 @@ def test_what_was_assumed_of_dates_is_said() -> None:
 )  # fmt: skip
 @pytest.mark.parametrize("clock", ["T23:40", "T03:40:11.123", " 03:40:11", " 11:40 PM"])
 def test_a_time_in_utc_is_said(clock: str, zone: str, is_utc: bool) -> None:
-    written = WrittenDate(f"2026-05-10{clock}{zone}", "")
+    written = DateCell(f"2026-05-10{clock}{zone}", "")
     calendar = parse_dates(written.text)
     assert calendar.days[written.text] == DAY
     assert [f"{written.text} is a time in UTC" in note for note in calendar.notes] == [
@@ -178,7 +179,7 @@ DAYS = st.lists(st.dates(date(2020, 1, 1), date(2030, 12, 31)), min_size=1, max_
 def test_slashed_dates_are_read_right_or_refused(days: list[date], form: str) -> None:
     try:
         assert read(*(day.strftime(form) for day in days)) == days
-    except BadInput as refused:
+    except InputError as refused:
         assert "nothing beside it says which" in refused.message
         assert all(day.day <= 12 for day in days)
 
@@ -187,7 +188,7 @@ def test_slashed_dates_are_read_right_or_refused(days: list[date], form: str) ->
 def test_fuzz_any_text_is_a_date_or_refused(text: str) -> None:
     try:
         read(text)
-    except BadInput as refused:
+    except InputError as refused:
         assert "\n" not in refused.message
 
 
@@ -303,7 +304,7 @@ def test_tables_without_end_are_refused_at_once(
     path = tmp_path / "gala.csv"
     path.write_bytes(content)
     began = time.process_time()
-    with pytest.raises(BadInput, match=message):
+    with pytest.raises(InputError, match=message):
         read_sheets(path)
     assert time.process_time() - began < 2
 
@@ -329,9 +330,9 @@ FORMULAS = ["=1+1", "+1-1", "-A1", "@SUM(A1)", "=HYPERLINK(1)", "'=1", "\t=1", "
 
 @pytest.mark.parametrize("name", FORMULAS)
 def test_no_name_leaves_as_a_formula(name: str) -> None:
-    assert csv_text([[name, -0.5, "-0.5", "A-1"]]) == f"'{name},-0.5,-0.5,A-1\n"
+    assert format_csv([[name, -0.5, "-0.5", "A-1"]]) == f"'{name},-0.5,-0.5,A-1\n"
 
 
 @given(st.text(max_size=20))
 def test_names_come_back_as_they_were(name: str) -> None:
-    assert as_named(as_text(name)) == name
+    assert unescape_formula(escape_formula(name)) == name

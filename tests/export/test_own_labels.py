@@ -22,8 +22,8 @@ from export.segmentation.mask_rcnn import Detections, FruitletMaskRCNN, NetworkS
 from export.segmentation.own_labels import has_masks, own_pictures, split
 from export.segmentation.state import load_weights, save_weights
 from export.train_segmentation import main
-from fieldcam.errors import BadInput
-from fieldcam.models import NetworkRole, described
+from fieldcam.errors import InputError
+from fieldcam.models import NetworkRole, describe_model
 
 pytestmark = pytest.mark.export
 
@@ -128,7 +128,7 @@ def test_classes_without_a_label_or_a_choice_are_refused(
     fruit: tuple[str, ...],
     told: str,
 ) -> None:
-    with pytest.raises(BadInput, match=told):
+    with pytest.raises(InputError, match=told):
         own_pictures(coco(tmp_path, *labels, names=names), fruit)
 
 
@@ -148,7 +148,7 @@ def test_what_are_no_labels_is_told(
 ) -> None:
     if content is not None:
         (tmp_path / name).write_text(content)
-    with pytest.raises(BadInput, match=told):
+    with pytest.raises(InputError, match=told):
         own_pictures(tmp_path / name)
 
 
@@ -175,7 +175,7 @@ def test_boxes_of_yolo_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Pa
     assert "IMG_1.png is left out" in told and "outside the picture" in told
     assert "IMG_2.png is left out" in told
     (tmp_path / "labels" / "train" / "IMG_3.txt").write_text("1 0.5 0.5 0.2 0.2\n")
-    with pytest.raises(BadInput, match="--fruitlet 0"):
+    with pytest.raises(InputError, match="--fruitlet 0"):
         own_pictures(tmp_path)
     assert [len(each.boxes) for each in own_pictures(tmp_path, ("1",))] == [0, 1]
 
@@ -185,7 +185,7 @@ def test_each_picture_is_held_back_in_one_fold(tmp_path: Path) -> None:
     held_back = [split(pictures, 3, fold)[1] for fold in (1, 2, 3)]
     assert sorted(each.path for fold in held_back for each in fold) == [p.path for p in pictures]
     assert all(set(split(pictures, 3, k)[0]).isdisjoint(held_back[k - 1]) for k in (1, 2, 3))
-    with pytest.raises(BadInput, match="too few"):
+    with pytest.raises(InputError, match="too few"):
         split(pictures[:1], 5, 1)
 
 
@@ -237,9 +237,9 @@ def test_a_first_model_ends_in_a_network_for_the_app(
     printed = capsys.readouterr()
     assert done == 0 and "fieldcam models add segmentation" in printed.out
     assert ("boxes, then masks" in printed.err) == masked
-    model = described(NetworkRole.SEGMENTATION, out / "segmentation.onnx", tmp_path)
-    assert model.facts["recipe"]["stages"] == (["boxes", "masks"] if masked else ["boxes"])
-    assert model.facts["held_back"]["precision"] >= 0
+    model = describe_model(NetworkRole.SEGMENTATION, out / "segmentation.onnx", tmp_path)
+    assert model.metadata["recipe"]["stages"] == (["boxes", "masks"] if masked else ["boxes"])
+    assert model.metadata["held_back"]["precision"] >= 0
     again = [str(labels), "--out", str(out), "--start", str(start), *small]
     assert main([*again, "--fold", "2"]) == 2
     assert "with others held back" in capsys.readouterr().err
@@ -307,7 +307,9 @@ def test_labels_lie_on_no_resized_or_broken_picture(
 
 def test_labels_beside_their_correction_are_refused(tmp_path: Path) -> None:
     (coco(tmp_path, label()) / "labels.json").rename(tmp_path / "old.json")
-    with pytest.raises(BadInput, match=r"a\.png is labelled in .*labels\.json and in .*old\.json"):
+    with pytest.raises(
+        InputError, match=r"a\.png is labelled in .*labels\.json and in .*old\.json"
+    ):
         own_pictures(coco(tmp_path, label(), label(image_id=2)))
 
 
@@ -317,7 +319,7 @@ def test_a_run_goes_on_with_its_own_fold_alone(tmp_path: Path) -> None:
     keep_to_fold(checkpoint, ["a"], ["b"])  # nothing was learnt yet
     checkpoint.touch()
     keep_to_fold(checkpoint, ["moved/a"], ["moved/b"])
-    with pytest.raises(BadInput, match="other pictures"):
+    with pytest.raises(InputError, match="other pictures"):
         keep_to_fold(checkpoint, ["a", "c"], ["b"])
 
 
@@ -354,7 +356,7 @@ def test_what_descends_from_the_shipped_network_keeps_its_calibration(tmp_path: 
 
 
 def test_leaves_are_not_learnt_in_place_of_an_empty_class(tmp_path: Path) -> None:
-    with pytest.raises(BadInput, match="It has: leaf"):
+    with pytest.raises(InputError, match="It has: leaf"):
         own_pictures(coco(tmp_path, label(), names=("leaf", "fruitlet")))
 
 
@@ -371,5 +373,5 @@ def test_an_exported_file_finds_its_pictures_but_for_those_that_lack_fruit(tmp_p
 def test_classes_of_yolo_are_numbers_that_it_has(tmp_path: Path, fruit: tuple[str, ...]) -> None:
     (yolo(tmp_path) / "labels/train/IMG_0.txt").write_text("0 0.5 0.5 0.2 0.2", "utf-8-sig")
     assert all(each.boxes for each in own_pictures(tmp_path, ("0",)))
-    with pytest.raises(BadInput, match=r"of classes 0\."):
+    with pytest.raises(InputError, match=r"of classes 0\."):
         own_pictures(tmp_path, fruit)

@@ -25,8 +25,8 @@ from export.raft import RaftStereo, StereoPrediction
 from export.stereo.scenes import LayeredScenes
 from export.stereo.state import save_network
 from export.train_stereo import main
-from fieldcam.errors import BadInput
-from fieldcam.models import NetworkRole, described
+from fieldcam.errors import InputError
+from fieldcam.models import NetworkRole, describe_model
 
 pytestmark = pytest.mark.export
 
@@ -80,7 +80,7 @@ def test_infinite_disparities_are_unknown_ones(tmp_path: Path) -> None:
 )
 def test_what_holds_no_disparities_is_refused(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "d.png").write_bytes(content)
-    with pytest.raises(BadInput, match="holds no disparities"):
+    with pytest.raises(InputError, match="holds no disparities"):
         read_disparity(tmp_path / "d.png")
 
 
@@ -138,7 +138,7 @@ def test_what_cannot_be_learnt_from_is_told_and_the_rest_goes_on(
 
 @pytest.mark.parametrize("name", ["missing", "."])
 def test_a_folder_without_pairs_is_refused(tmp_path: Path, name: str) -> None:
-    with pytest.raises(BadInput, match=r"no folder|no pairs"):
+    with pytest.raises(InputError, match=r"no folder|no pairs"):
         own_pairs(tmp_path / name)
 
 
@@ -209,8 +209,8 @@ def test_a_first_network_ends_in_one_for_the_app(
     printed = capsys.readouterr()
     assert done == 0 and "fieldcam models add stereo" in printed.out
     assert ("mean error" if truth else "grey levels") in printed.out
-    model = described(NetworkRole.STEREO, out / "stereo.onnx", tmp_path)
-    assert model.facts["recipe"]["own_pairs"] == 1 and model.facts["iterations"] == 4
+    model = describe_model(NetworkRole.STEREO, out / "stereo.onnx", tmp_path)
+    assert model.metadata["recipe"]["own_pairs"] == 1 and model.metadata["iterations"] == 4
 
 
 def test_a_network_that_became_worse_is_none_for_the_app(

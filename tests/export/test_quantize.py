@@ -10,7 +10,7 @@ from export.drawn_crops import draw_window
 from export.quantize.graph import quantize
 from export.quantize.rounding import MAX_STEPS, rounded, second_moments
 from fieldcam.models import Precision, find_models
-from fieldcam.vision.onnx_session import OnnxModel, network_image
+from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 from fieldcam.vision.segmentation import SIGNATURE, Segmenter
 
 pytestmark = pytest.mark.export
@@ -20,7 +20,7 @@ def test_a_quantized_network_finds_the_same_fruit(tmp_path: Path) -> None:
     windows = [draw_window(np.random.default_rng(seed)).image for seed in range(3)]
     first = find_models(named=Precision.FLOAT32.folder).segmentation
 
-    quantize(first.path, [{"image": network_image(w)} for w in windows], tmp_path / "int8.onnx")
+    quantize(first.path, [{"image": to_network_input(w)} for w in windows], tmp_path / "int8.onnx")
 
     exact, rough = (
         Segmenter(OnnxModel(path, SIGNATURE), 0.9) for path in (first.path, tmp_path / "int8.onnx")

@@ -74,7 +74,7 @@ def test_what_comes_out_is_what_the_app_takes(
     data = tmp_path / "data"
     added = add_model(NetworkRole.STEREO, tmp_path / "out" / "stereo.onnx", data)
     assert find_models(data).stereo == added
-    assert (added.multiple, added.offset_px, added.facts["iterations"]) == (32, 32, 2)
+    assert (added.multiple, added.offset_px, added.metadata["iterations"]) == (32, 32, 2)
 
 
 def test_a_graph_that_differs_is_not_written(

@@ -7,7 +7,7 @@ import torch
 from export.segmentation import mask_branch
 from fieldcam.values import Region
 from fieldcam.vision.segmentation import resample
-from fieldcam.vision.sizing.outline import zero_outline
+from fieldcam.vision.sizing.outline import trace_zero_contour
 
 pytestmark = pytest.mark.export
 
@@ -31,7 +31,7 @@ def test_half_line_of_a_discs_target_is_the_disc(radius: float, shift: tuple[flo
     target = mask_branch.soft_targets(_disc(radius, (x, y), 200), window, 56)[0, 0].numpy()
     shares = np.clip(target, 1e-5, 1 - 1e-5)
     drawn = resample(np.log(shares / (1 - shares)), window[0].tolist(), Region(0, 0, 200, 200))
-    outline = zero_outline(drawn, 0, 0).points_px + 0.5
+    outline = trace_zero_contour(drawn, 0, 0).points_px + 0.5
     assert np.hypot(*(outline - (x, y)).T) == pytest.approx(radius, abs=0.1)
 
 

@@ -18,7 +18,7 @@ from export.segmentation import run as train
 from export.segmentation import state as state
 from export.segmentation.mask_branch import MaskShape
 from export.segmentation.window import CropSettings
-from fieldcam.errors import BadInput, StorageError
+from fieldcam.errors import InputError, StorageError
 
 pytestmark = pytest.mark.export
 
@@ -96,7 +96,7 @@ def test_a_mistyped_folder_is_named(
 
 def test_without_pictures_nothing_begins_and_crops_end(tmp_path: Path) -> None:
     recipe = _recipe(tmp_path, tmp_path)
-    with pytest.raises(BadInput, match="Stage 1"):
+    with pytest.raises(InputError, match="Stage 1"):
         train.train_until_stopped(recipe)
     assert not list(data.CropStream(recipe.sources, recipe.crop, 1, 0))
 

@@ -8,7 +8,7 @@ import pytest
 from made_detectron2 import CONFIG, detectron2_weights
 from made_weights import made_picture
 
-from fieldcam.errors import BadInput, ExitCode
+from fieldcam.errors import ExitCode, InputError
 from fieldcam.models import NetworkRole, add_model
 from fieldcam.values import Region
 from fieldcam.vision.segmentation import resample
@@ -52,7 +52,7 @@ def test_detectron2_finds_the_same(
     assert conversion.main(command) == ExitCode.OK
     assert "as PyTorch, " in capsys.readouterr().out
     added = add_model(NetworkRole.SEGMENTATION, tmp_path / "segmentation.onnx", tmp_path / "data")
-    assert (added.facts["score_threshold"], added.facts["scale"]) == (0.4, 1.0)
+    assert (added.metadata["score_threshold"], added.metadata["scale"]) == (0.4, 1.0)
     (found,) = networks.run_exported(added.path, [torch.from_numpy(made_picture(160, 224))])
     found[3] = found[3][:, :, 1:-1, 1:-1]
     source = detectron2_found(1)
@@ -91,10 +91,10 @@ def test_torchvision_with_anchors_and_colours_of_its_own(tmp_path: Path) -> None
     source = MaskRCNN(body, 2, rpn_anchor_generator=AnchorGenerator(sizes, [[1]] * 5), **own)
     path, config = tmp_path / "mine.pth", tmp_path / "mine.yaml"
     torch.save(source.state_dict(), path)
-    with pytest.raises(BadInput, match="2 anchors at each place, not 3"):
+    with pytest.raises(InputError, match="2 anchors at each place, not 3"):
         conversion.load_network(path, None, from_coco=False)
     config.write_text("anchors: 8")
-    with pytest.raises(BadInput, match="may name anchor_sizes"):
+    with pytest.raises(InputError, match="may name anchor_sizes"):
         conversion.load_network(path, config, from_coco=False)
     config.write_text(json.dumps({"anchor_sizes": sizes, "aspect_ratios": [1], **own}))
     graph = graphs.StockGraph(conversion.load_network(path, config, from_coco=False))
@@ -158,7 +158,7 @@ def test_fruitlets_are_found_among_the_classes(
 def test_classes_that_do_not_tell_are_asked_about(
     names: tuple[str, ...], fruitlets: tuple[str, ...], sentence: str
 ) -> None:
-    with pytest.raises(BadInput, match=sentence):
+    with pytest.raises(InputError, match=sentence):
         conversion.fruitlet_classes(2, names, fruitlets)
 
 
@@ -187,7 +187,7 @@ def test_a_configuration_may_rest_on_another(tmp_path: Path) -> None:
 )
 def test_configurations_that_cannot_be_are_told(tmp_path: Path, text: str, sentence: str) -> None:
     (tmp_path / "bad.yaml").write_text(text)
-    with pytest.raises(BadInput, match=sentence):
+    with pytest.raises(InputError, match=sentence):
         configs.read_config(tmp_path / "bad.yaml")
 
 
@@ -202,9 +202,9 @@ def test_weights_of_another_network_are_told(trained: Path, tmp_path: Path) -> N
     ):
         torch.save(saved, path)
         config.write_text(text)
-        with pytest.raises(BadInput, match=r"model_final\.pth holds no Mask R-CNN"):
+        with pytest.raises(InputError, match=r"model_final\.pth holds no Mask R-CNN"):
             conversion.load_network(path, config, from_coco=False)
-    with pytest.raises(BadInput, match=r"config\.yaml cannot be read"):
+    with pytest.raises(InputError, match=r"config\.yaml cannot be read"):
         conversion.load_network(path, None, from_coco=False)
 
 

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.errors import BadInput, CalibrationInvalid
-from fieldcam.foreign.bounds import CALIBRATION, MIB, Bound
-from fieldcam.foreign.child import read_in_child
-from fieldcam.foreign.files import read_foreign
+from fieldcam.errors import CalibrationError, InputError
+from fieldcam.foreign.bounds import CALIBRATION, MIB, FileLimits
+from fieldcam.foreign.child import read_in_subprocess
+from fieldcam.foreign.files import read_untrusted
 
-SMALL = Bound("note", 10)
+SMALL = FileLimits("note", 10)
 HERE = Path(__file__).resolve().parent
-TIGHT = Bound("note", 10, most_cpu_s=1, most_memory_bytes=100 * MIB)
+TIGHT = FileLimits("note", 10, max_cpu_s=1, max_memory_bytes=100 * MIB)
 
 
 @pytest.fixture(autouse=True)
@@ -27,14 +27,14 @@ def readers_of_this_module(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_file_is_read_whole(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"0123456789")
-    assert read_foreign(path, SMALL) == b"0123456789"
+    assert read_untrusted(path, SMALL) == b"0123456789"
 
 
 def test_a_longer_file_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"0123456789a")
-    with pytest.raises(BadInput, match="too large for a note"):
-        read_foreign(path, SMALL)
+    with pytest.raises(InputError, match="too large for a note"):
+        read_untrusted(path, SMALL)
 
 
 def test_what_is_no_file_is_refused_at_once(tmp_path: Path) -> None:
@@ -49,8 +49,8 @@ def test_what_is_no_file_is_refused_at_once(tmp_path: Path) -> None:
         tmp_path / ("n" * 300): "cannot be read",
     }
     for path, sentence in cases.items():
-        with pytest.raises(CalibrationInvalid, match=sentence):
-            read_foreign(path, CALIBRATION)
+        with pytest.raises(CalibrationError, match=sentence):
+            read_untrusted(path, CALIBRATION)
 
 
 def length_of(path: Path) -> int:
@@ -60,7 +60,7 @@ def length_of(path: Path) -> int:
 
 
 def refuses(path: Path) -> int:
-    raise BadInput(f"{path.name} is none.", "Give another.")
+    raise InputError(f"{path.name} is none.", "Give another.")
 
 
 def never_ends(path: Path) -> int:
@@ -79,9 +79,9 @@ def breaks(path: Path) -> int:
 def test_a_child_gives_what_its_reader_gives(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"12345")
-    assert read_in_child(length_of, path, SMALL) == 5
-    with pytest.raises(BadInput) as caught:
-        read_in_child(refuses, path, SMALL)
+    assert read_in_subprocess(length_of, path, SMALL) == 5
+    with pytest.raises(InputError) as caught:
+        read_in_subprocess(refuses, path, SMALL)
     assert (caught.value.message, caught.value.hint) == ("note is none.", "Give another.")
 
 
@@ -94,8 +94,8 @@ def test_a_reader_that_costs_too_much_is_ended(
 ) -> None:
     # Only the CPU limit may end the reader: the wall-clock limit depends on machine load.
     monkeypatch.setattr("fieldcam.foreign.child.WAIT_PER_CPU_S", 300)
-    with pytest.raises(BadInput, match=sentence):
-        read_in_child(reader, tmp_path / "note", TIGHT)
+    with pytest.raises(InputError, match=sentence):
+        read_in_subprocess(reader, tmp_path / "note", TIGHT)
 
 
 def test_a_module_beside_the_file_is_not_run(
@@ -104,4 +104,4 @@ def test_a_module_beside_the_file_is_not_run(
     (tmp_path / "pickle.py").write_text("raise SystemExit(9)")
     monkeypatch.chdir(tmp_path)
     (tmp_path / "note").write_bytes(b"1")
-    assert read_in_child(length_of, Path("note"), SMALL) == 1
+    assert read_in_subprocess(length_of, Path("note"), SMALL) == 1

@@ -11,16 +11,16 @@ from paper_association import associate
 from scipy.spatial.transform import Rotation
 
 from fieldcam.growth.association.geometry import match_by_geometry
-from fieldcam.growth.association.joining import join
-from fieldcam.growth.association.likelihood import Plausibility
+from fieldcam.growth.association.joining import group_sightings
+from fieldcam.growth.association.likelihood import MatchModel
 from fieldcam.growth.association.paper import match_by_paper
-from fieldcam.growth.association.points import points_of
-from fieldcam.growth.association.poses import turn_vectors
+from fieldcam.growth.association.points import extract_points
+from fieldcam.growth.association.poses import to_rotation_vectors
 from fieldcam.growth.association.size_order import match_by_size_order
 from fieldcam.growth.places import Association, ClusterVisit
 from fieldcam.growth.size_rule import SizeRule
-from fieldcam.growth.tracking import track
-from fieldcam.values import MatchWord, Place, Presence
+from fieldcam.growth.tracking import track_fruitlets
+from fieldcam.values import FruitletRef, MatchAnnotation, Presence
 
 SMALL = (0.15, -0.1, 0.1)
 LARGE = (0.4, -0.35, 0.3)
@@ -33,7 +33,7 @@ def test_grown_cluster_is_recognised_however_it_turned(
 ) -> None:
     before = made_view("a", ring(), Pose(tagged=tagged))
     after = made_view("b", later(ring()), Pose(turn, (9.0, -6.0, 425.0), tagged=tagged))
-    tracks = track([made_visit(0, before), made_visit(2, after)])
+    tracks = track_fruitlets([made_visit(0, before), made_visit(2, after)])
     assert sorted(followed(tracks)) == [(k, k) for k in range(6)]
 
 
@@ -41,10 +41,12 @@ def test_confidence_is_high_where_places_are_far_apart_and_low_for_twins() -> No
     twins = [Sphere(0, np.array([0.0, 4.2, 0]), 8.0), Sphere(1, np.array([0.0, -4.2, 0]), 8.0)]
     swapped = (0.0, 0.0, np.pi / 2)
     unsure = match_by_geometry(
-        points_of(made_view("a", twins)), points_of(made_view("b", twins, Pose(swapped))), 2.0
+        extract_points(made_view("a", twins)),
+        extract_points(made_view("b", twins, Pose(swapped))),
+        2.0,
     )
     sure = match_by_geometry(
-        points_of(made_view("a", ring())), points_of(made_view("b", later(ring()))), 2.0
+        extract_points(made_view("a", ring())), extract_points(made_view("b", later(ring()))), 2.0
     )
     assert np.diag(sure).min() > 0.95
     assert 0.2 < unsure[0, 0] < 0.8
@@ -57,7 +59,7 @@ def test_certainties_of_a_fruitlet_never_sum_to_more_than_one() -> None:
             made_view(name, [Sphere(k, rng.normal(0, 14, 3), 8.0) for k in range(5)])
             for name in "ab"
         ]
-        certainty = match_by_geometry(points_of(views[0]), points_of(views[1]), 2.0)
+        certainty = match_by_geometry(extract_points(views[0]), extract_points(views[1]), 2.0)
         assert certainty.min() >= 0
         assert certainty.sum(axis=0).max() <= 1 + 1e-9
         assert certainty.sum(axis=1).max() <= 1 + 1e-9
@@ -65,7 +67,7 @@ def test_certainties_of_a_fruitlet_never_sum_to_more_than_one() -> None:
 
 def test_newcomer_far_from_all_stays_unmatched() -> None:
     stranger = Sphere(9, np.array([-48.0, 40.0, 20.0]), 8.0)
-    tracks = track(
+    tracks = track_fruitlets(
         [
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", [*later(ring()), stranger])),
@@ -77,7 +79,9 @@ def test_newcomer_far_from_all_stays_unmatched() -> None:
 def test_size_that_no_fruitlet_grows_to_in_two_days_is_not_matched() -> None:
     alone = [Sphere(0, np.zeros(3), 6.0)]
     huge = [Sphere(0, np.zeros(3), 16.0)]
-    tracks = track([made_visit(0, made_view("a", alone)), made_visit(2, made_view("b", huge))])
+    tracks = track_fruitlets(
+        [made_visit(0, made_view("a", alone)), made_visit(2, made_view("b", huge))]
+    )
     assert followed(tracks) == [(0,), (0,)]
 
 
@@ -93,7 +97,7 @@ def test_a_fruitlet_does_not_shrink_by_more_than_its_errors(
         made_view(name, [Sphere(0, np.zeros(3), size, sd_mm)], Pose(tagged=True))
         for name, size in (("a", 12.0), ("b", 12.0 + grown_mm))
     ]
-    tracks = track([made_visit(0, views[0]), made_visit(4, views[1])])
+    tracks = track_fruitlets([made_visit(0, views[0]), made_visit(4, views[1])])
     assert followed(tracks) == ([(0, 0)] if one else [(0,), (0,)])
 
 
@@ -107,9 +111,10 @@ def test_the_odds_of_sizes_are_those_of_growth_that_is_never_negative(
 ) -> None:
     """Against the integral over all growth, in steps; an unknown size says nothing."""
     first, second = (
-        points_of(made_view(name, [replace(s, sd_mm=sd_mm) for s in ring(sizes)])) for name in "ab"
+        extract_points(made_view(name, [replace(s, sd_mm=sd_mm) for s in ring(sizes)]))
+        for name in "ab"
     )
-    p = Plausibility()
+    p = MatchModel()
     error_mm = np.sqrt(2) * max(p.size_sd_mm, sd_mm or 0.0)
     grown = np.linspace(0.0, 30.0, 6001) if days else np.zeros(1)
     prior = np.ones(1)
@@ -132,7 +137,7 @@ def test_the_odds_of_sizes_are_those_of_growth_that_is_never_negative(
 def test_two_views_of_a_day_give_one_fruitlet_with_the_larger_size() -> None:
     first = made_view("a", ring())
     second = made_view("b", [replace(s, diameter_mm=(s.diameter_mm or 0) + 0.2) for s in ring()])
-    tracks = track([made_visit(0, first, second)])
+    tracks = track_fruitlets([made_visit(0, first, second)])
     assert [len(t.visits) for t in tracks] == [1] * 6
     sizes = [next(iter(t.visits.values())).sighting.diameter_mm for t in tracks]
     assert sizes == pytest.approx([9.2, 8.7, 8.2, 7.7, 7.2, 6.7])
@@ -162,20 +167,20 @@ def test_of_two_views_the_better_known_size_counts(
         made_view(name, [replace(s, diameter_mm=size, sd_mm=sd) for s in ring([8.0])])
         for name, size, sd in zip("ab", (8.0, 8.2), sds_mm, strict=True)
     ]
-    (found,) = track([made_visit(0, *views)], method, size_rule=rule)
+    (found,) = track_fruitlets([made_visit(0, *views)], method, size_rule=rule)
     seen = found.visits[made_visit(0).day].sighting
     assert (seen.diameter_mm, seen.sd_mm) == ((8.0, 8.2)[counts], sds_mm[counts])
 
 
 def test_fruitlets_are_numbered_from_the_largest_of_the_first_visit() -> None:
-    tracks = track([made_visit(0, made_view("a", ring()))])
+    tracks = track_fruitlets([made_visit(0, made_view("a", ring()))])
     assert [t.number for t in tracks] == [1, 2, 3, 4, 5, 6]
     assert [f[0] for f in followed(tracks)] == [0, 3, 1, 2, 5, 4]
 
 
 def test_fruitlet_without_a_size_is_followed_by_its_place() -> None:
     sizes = [9.0, None, 7.5, 8.5, 6.5, 7.0]
-    tracks = track(
+    tracks = track_fruitlets(
         [
             made_visit(0, made_view("a", ring(sizes))),
             made_visit(2, made_view("b", later(ring(sizes)))),
@@ -192,7 +197,7 @@ def test_three_visits_agree_although_the_middle_one_misses_a_fruitlet() -> None:
         made_visit(2, made_view("b", [s for s in later(ring()) if s.id != 2], Pose(SMALL))),
         made_visit(4, made_view("c", later(later(ring())), Pose(LARGE))),
     ]
-    tracks = track(visits)
+    tracks = track_fruitlets(visits)
     assert (2, 2) in followed(tracks)
     gap = next(t for t in tracks if followed([t]) == [(2, 2)])
     assert gap.visits[visits[1].day].sighting.presence is Presence.NOT_SEEN
@@ -202,13 +207,13 @@ def test_three_visits_agree_although_the_middle_one_misses_a_fruitlet() -> None:
 @pytest.mark.parametrize("counts", [(0, 3), (3, 0), (0, 0), (1, 1)])
 def test_empty_pictures_are_no_trouble(method: Association, counts: tuple[int, int]) -> None:
     views = [made_view(name, ring()[:n]) for name, n in zip("ab", counts, strict=True)]
-    tracks = track([made_visit(0, views[0]), made_visit(2, views[1])], method)
+    tracks = track_fruitlets([made_visit(0, views[0]), made_visit(2, views[1])], method)
     assert sum(len(f) for f in followed(tracks)) == sum(counts)
 
 
 def test_no_visits_give_no_tracks() -> None:
-    assert track([]) == ()
-    assert track([ClusterVisit(made_visit(0).day, ())]) == ()
+    assert track_fruitlets([]) == ()
+    assert track_fruitlets([ClusterVisit(made_visit(0).day, ())]) == ()
 
 
 class TestOperatorsWord:
@@ -217,8 +222,8 @@ class TestOperatorsWord:
             made_visit(0, made_view("a", [Sphere(0, np.zeros(3), 6.0)])),
             made_visit(2, made_view("b", [Sphere(0, np.zeros(3), 16.0)])),
         ]
-        word = MatchWord(Place("b", 0), Place("a", 0))
-        tracks = track(visits, words=[word])
+        word = MatchAnnotation(FruitletRef("b", 0), FruitletRef("a", 0))
+        tracks = track_fruitlets(visits, annotations=[word])
         assert followed(tracks) == [(0, 0)]
         assert tracks[0].visits[visits[1].day].by_hand
 
@@ -227,15 +232,20 @@ class TestOperatorsWord:
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", later(ring()))),
         ]
-        words = [MatchWord(Place("b", 0), Place("a", 1)), MatchWord(Place("b", 1), Place("a", 0))]
-        assert {(0, 1), (1, 0), (2, 2)} <= set(followed(track(visits, words=words)))
+        words = [
+            MatchAnnotation(FruitletRef("b", 0), FruitletRef("a", 1)),
+            MatchAnnotation(FruitletRef("b", 1), FruitletRef("a", 0)),
+        ]
+        assert {(0, 1), (1, 0), (2, 2)} <= set(followed(track_fruitlets(visits, annotations=words)))
 
     def test_parts_what_geometry_joins(self) -> None:
         visits = [
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", later(ring()))),
         ]
-        found = followed(track(visits, words=[MatchWord(Place("b", 3), None, "a")]))
+        found = followed(
+            track_fruitlets(visits, annotations=[MatchAnnotation(FruitletRef("b", 3), None, "a")])
+        )
         assert found.count((3,)) == 2
 
     def test_about_a_picture_that_is_gone_changes_nothing(self) -> None:
@@ -243,14 +253,19 @@ class TestOperatorsWord:
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", later(ring()))),
         ]
-        gone = [MatchWord(Place("x", 3), None, "a"), MatchWord(Place("b", 3), Place("y", 1))]
-        assert followed(track(visits, words=gone)) == followed(track(visits))
+        gone = [
+            MatchAnnotation(FruitletRef("x", 3), None, "a"),
+            MatchAnnotation(FruitletRef("b", 3), FruitletRef("y", 1)),
+        ]
+        assert followed(track_fruitlets(visits, annotations=gone)) == followed(
+            track_fruitlets(visits)
+        )
 
 
 def test_struck_out_and_corrected_fruitlets_are_left_out() -> None:
     view = replace(made_view("a", ring()), struck_out=frozenset({4}))
-    assert len(track([made_visit(0, view)])) == 5
-    assert track([made_visit(0, replace(view, cluster=7))]) == ()
+    assert len(track_fruitlets([made_visit(0, view)])) == 5
+    assert track_fruitlets([made_visit(0, replace(view, cluster=7))]) == ()
 
 
 def test_own_paper_recipe_agrees_with_the_plain_one() -> None:
@@ -260,17 +275,17 @@ def test_own_paper_recipe_agrees_with_the_plain_one() -> None:
         spheres = [Sphere(k, rng.normal(0, 12, 3), 8.0) for k in range(int(rng.integers(3, 7)))]
         moved = [replace(s, center_mm=s.center_mm + rng.normal(0, 2.5, 3)) for s in spheres]
         views = made_view("a", spheres), made_view("b", moved, Pose(tuple(rng.normal(0, 0.2, 3))))
-        clouds = [{f.id: f.cloud_mm.astype(np.float64) for f in v.reading.fruitlets} for v in views]
+        clouds = [{f.id: f.cloud_mm.astype(np.float64) for f in v.result.fruitlets} for v in views]
         plain = set(associate(*clouds))
-        own = match_by_paper(points_of(views[0]), points_of(views[1]))
+        own = match_by_paper(extract_points(views[0]), extract_points(views[1]))
         same += len(plain & {(int(i), int(j)) for i, j in zip(*np.nonzero(own), strict=True)})
         total += len(plain)
     assert same / total > 0.97
 
 
 def test_size_order_pairs_the_largest_with_the_largest() -> None:
-    first = points_of(made_view("a", ring([9.0, None, 7.0, 8.0])))
-    second = points_of(made_view("b", ring([7.5, 8.0, 9.5])))
+    first = extract_points(made_view("a", ring([9.0, None, 7.0, 8.0])))
+    second = extract_points(made_view("b", ring([7.5, 8.0, 9.5])))
     certainty = match_by_size_order(first, second)
     assert set(zip(*np.nonzero(certainty), strict=True)) == {(0, 2), (3, 1), (2, 0)}
 
@@ -285,7 +300,7 @@ def test_joined_groups_hold_every_sighting_once_and_no_picture_twice(
         for j in range(len(counts))
         for i in range(j)
     }
-    groups = join(counts, odds)
+    groups = group_sightings(counts, odds)
     picture = np.repeat(np.arange(len(counts)), counts)
     assert sorted(k for g in groups for k in g) == list(range(sum(counts)))
     assert all(len({int(picture[k]) for k in g}) == len(g) for g in groups)
@@ -299,5 +314,5 @@ def test_turns_are_those_of_scipy(axes: list[tuple[float, float, float]], angle_
     axis = np.array(axes)
     length = np.linalg.norm(axis, axis=1, keepdims=True)
     turned = Rotation.from_rotvec(angle_rad * axis / np.maximum(length, 1e-3)).as_matrix()
-    again = Rotation.from_rotvec(turn_vectors(turned)).as_matrix()
+    again = Rotation.from_rotvec(to_rotation_vectors(turned)).as_matrix()
     np.testing.assert_allclose(again, turned, atol=1e-7)

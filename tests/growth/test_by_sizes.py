@@ -8,16 +8,16 @@ import pytest
 from made.blocks import Measuring, day_date, measured_block
 from measuring.size_coverage import Case, Trial, trial, walked
 
-from fieldcam.errors import BadInput
-from fieldcam.growth.by_sizes.outlook import outlook_of_tagged, size_outlook
+from fieldcam.errors import InputError
+from fieldcam.growth.by_sizes.outlook import compute_untagged_comparison, compute_untagged_report
 from fieldcam.growth.by_sizes.walked import SampledCluster, SizeSample
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import forecast
+from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.recommendation import Cause, Obstacle
 from fieldcam.simulator.plan import BlockPlan, Variety
 from fieldcam.values import SizeSource
 
-VARIETY = Variety(mean_diameter_mm=8.0, persist_share=0.4, elongation=1.08)
+VARIETY = Variety(mean_diameter_mm=8.0, persist_fraction=0.4, elongation=1.08)
 
 
 @pytest.fixture(scope="module")
@@ -60,8 +60,10 @@ def test_the_two_groups_grow_as_they_do(trials: list[Trial]) -> None:
 
 def test_a_day_apart_the_sizes_decide_nothing() -> None:
     block = BlockPlan.plan(3, 60, VARIETY)
-    found = size_outlook("North", [walked(block, day, 3) for day in (3, 4)], plan=CropPlan(70, 5))
-    assert found.found.undecided
+    found = compute_untagged_report(
+        "North", [walked(block, day, 3) for day in (3, 4)], plan=CropPlan(70, 5)
+    )
+    assert found.forecast.undecided
     assert found.recommendation.obstacle == Obstacle(Cause.UNDECIDED_BY_SIZES)
     assert [each.code for each in found.warnings] == [
         "few_clusters_by_sizes",
@@ -72,16 +74,16 @@ def test_a_day_apart_the_sizes_decide_nothing() -> None:
 @pytest.mark.parametrize(("mm_per_day", "code"), [(0.8, "no_slow_group"), (0.05, "no_fast_group")])
 def test_where_all_grew_alike_it_is_said(mm_per_day: float, code: str) -> None:
     first = made_walk(day_date(0), [4.5, 5.0, 5.2, 6.1], clusters=120)
-    found = size_outlook("North", [first, grown(first, 8, mm_per_day)])
+    found = compute_untagged_report("North", [first, grown(first, 8, mm_per_day)])
     assert [each.code for each in found.warnings] == ["small_at_first_walk", code]
 
 
 def test_the_newest_walk_is_compared_with_one_a_week_before() -> None:
     first = made_walk(day_date(0), [7.0, 8.0, 9.0])
     walks = [first, *(grown(first, days, 0.4) for days in (2, 9))]
-    found = size_outlook("North", walks).found
+    found = compute_untagged_report("North", walks).forecast
     assert (found.before.day, found.after.day) == (day_date(2), day_date(9))
-    named = size_outlook("North", walks, (day_date(0), day_date(2))).found
+    named = compute_untagged_report("North", walks, (day_date(0), day_date(2))).forecast
     assert (named.before.day, named.after.day) == (day_date(0), day_date(2))
 
 
@@ -99,16 +101,16 @@ def test_bad_walks_are_told_in_a_sentence(
     clusters: int, days: list[int], between: tuple[date | None, date | None], says: str
 ) -> None:
     walks = [made_walk(day_date(day), [7.0, 9.0], clusters) for day in days]
-    with pytest.raises(BadInput, match=says):
-        size_outlook("North", walks, between)
+    with pytest.raises(InputError, match=says):
+        compute_untagged_report("North", walks, between)
 
 
 def test_tagged_clusters_say_it_too() -> None:
     block = BlockPlan.plan(5, 70, VARIETY)
     record = measured_block(block, Measuring(SizeSource.CAMERA, (3, 11), own_sds=True), 5)
-    tagged = forecast(record, day_date(3), day_date(11))
-    by_sizes = outlook_of_tagged(record, tagged.end)
+    tagged = compute_forecast(record, day_date(3), day_date(11))
+    by_sizes = compute_untagged_comparison(record, tagged.end)
     assert by_sizes is not None
-    assert by_sizes.found.set_pct == pytest.approx(tagged.set_pct, abs=10)
-    assert outlook_of_tagged(record, tagged.start) is None
-    assert outlook_of_tagged(record.only(set(range(8, 20))), tagged.end) is None
+    assert by_sizes.forecast.set_pct == pytest.approx(tagged.set_pct, abs=10)
+    assert compute_untagged_comparison(record, tagged.start) is None
+    assert compute_untagged_comparison(record.restrict_to(set(range(8, 20))), tagged.end) is None

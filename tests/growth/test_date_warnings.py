@@ -8,7 +8,7 @@ import pytest
 from called_commands import Capture, run
 from walks.grown import DAYS, GROWN, START, grown_field
 
-from fieldcam.growth.warnings.dates import doubtful_dates, other_year
+from fieldcam.growth.warnings.dates import format_year_hint, warn_implausible_dates
 
 TODAY = date(2026, 5, 30)
 SIZES = ((8.8, 10.5, 12.2), (6.4, 7.4, 8.3), (7.7, 8.8, 8.9), (7.5, 10.1, 12.6))
@@ -34,11 +34,11 @@ def days(*texts: str) -> list[date]:
     ],
 )
 def test_each_doubt_about_dates_has_its_code(visits: tuple[str, ...], codes: list[str]) -> None:
-    assert [doubt.code for doubt in doubtful_dates(days(*visits), TODAY)] == codes
+    assert [doubt.code for doubt in warn_implausible_dates(days(*visits), TODAY)] == codes
 
 
 def test_made_up_days_lie_in_no_future() -> None:
-    assert list(doubtful_dates(days("2062-05-10", "2062-05-14"))) == []
+    assert list(warn_implausible_dates(days("2062-05-10", "2062-05-14"))) == []
 
 
 def table(path: Path, visits: list[date]) -> Path:
@@ -90,6 +90,6 @@ def test_a_table_of_the_right_year_is_not(tmp_path: Path, capsys: Capture) -> No
 
 def test_days_of_other_months_are_no_other_year() -> None:
     here = set(days("2026-05-10"))
-    assert other_year(here, set(days("2026-05-10"))) == ""
-    assert other_year(here, set(days("2025-05-11"))) == ""
-    assert other_year(here, {day - timedelta(days=365) for day in here}) != ""
+    assert format_year_hint(here, set(days("2026-05-10"))) == ""
+    assert format_year_hint(here, set(days("2025-05-11"))) == ""
+    assert format_year_hint(here, {day - timedelta(days=365) for day in here}) != ""

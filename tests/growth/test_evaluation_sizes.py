@@ -8,11 +8,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 from made.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.growth.evaluation.carried import refused_days, refused_forecasts, refused_sizes
-from fieldcam.growth.evaluation.named import fruit_of, known_records
+from fieldcam.growth.evaluation.carried import (
+    explain_unmatched_days,
+    explain_withheld_forecasts,
+    explain_withheld_sizes,
+)
+from fieldcam.growth.evaluation.named import build_ground_truth_records, get_caliper_fruit
 from fieldcam.growth.evaluation.sizing import (
     SizePair,
-    compared,
+    get_paired_sizes,
     line_r2,
     only_by_calipers,
     only_by_camera,
@@ -40,7 +44,7 @@ def test_known_association_goes_by_name_and_keeps_the_larger_of_two_pictures() -
         ]
     )
     cluster = named_cluster(17, {0: [[9.1, 8.1, None], [9.4, 8.0, NAN]], 4: [[11.2, NAN, NAN]]})
-    found = known_records(cluster, fruit_of(calipers, 17))
+    found = build_ground_truth_records(cluster, get_caliper_fruit(calipers, 17))
     seen = {(f.fruitlet, on): s for f in found for on, s in f.sightings.items()}
     assert [seen["a", day(k)].diameter_mm for k in (0, 4)] == [9.4, 11.2]
     assert seen["b", day(4)].presence is Presence.FALLEN
@@ -75,7 +79,7 @@ def test_whoever_is_missing_on_one_side_is_listed() -> None:
 def test_a_fruitlet_that_is_seen_without_a_size_is_matched_and_not_sized() -> None:
     cluster = named_cluster(17, {0: [[9.0, None]]})
     calipers = [caliper_fruit(17, "a", {0: 9.0}), caliper_fruit(17, "b", {0: 8.0})]
-    pairs = pair_sizes(known_records(cluster, {}), calipers)
+    pairs = pair_sizes(build_ground_truth_records(cluster, {}), calipers)
     assert not only_by_calipers(pairs)
     assert (score_sizes(pairs).measured, score_sizes(pairs).sized) == (2, 1)
 
@@ -119,7 +123,7 @@ def test_outliers_are_of_their_day_and_leave_all_figures_but_the_sized_share() -
     assert [(p.fruit, p.day) for p in pairs if p.outlier] == [("odd", day(0))]
     score = score_sizes(pairs)
     assert (score.measured, score.sized, score.outliers) == (81, 81, 1)
-    assert len(compared(pairs)[0]) == 80
+    assert len(get_paired_sizes(pairs)[0]) == 80
     assert score.mae_mm is not None and score.mae_mm < 0.3
 
 
@@ -154,16 +158,16 @@ def test_two_walks_on_neighbouring_days_are_not_mixed() -> None:
 )
 def test_few_sizes_carry_no_bias_and_no_limits(sizes: int, refused: list[str]) -> None:
     score = score_sizes(pairs_of([(9.0 + k / 10, 9.1 + k / 10) for k in range(sizes)]))
-    told = list(refused_sizes(score))
+    told = list(explain_withheld_sizes(score))
     assert [sentence.split(" is ")[0].split(" are ")[0] for sentence in told] == [
         f"No {what}" for what in refused
     ]
     assert score.agreement is not None
-    assert (score.agreement.stated_bias_mm is None) == (len(refused) == 2)
+    assert (score.agreement.reportable_bias_mm is None) == (len(refused) == 2)
 
 
 def test_calipers_of_another_day_are_not_compared() -> None:
-    told = list(refused_days([day(0), day(5), day(20)], [day(0), day(4), day(8)]))
+    told = list(explain_unmatched_days([day(0), day(5), day(20)], [day(0), day(4), day(8)]))
     assert told == [
         f"The calipers of {day(5)} are not compared with the pictures of {day(4)}: fruitlets grow"
         " from day to day."
@@ -171,6 +175,6 @@ def test_calipers_of_another_day_are_not_compared() -> None:
 
 
 def test_few_clusters_carry_no_comparison_of_forecasts() -> None:
-    assert not list(refused_forecasts(10))
-    (sentence,) = refused_forecasts(1)
+    assert not list(explain_withheld_forecasts(10))
+    (sentence,) = explain_withheld_forecasts(1)
     assert "they share 1 cluster, and 10 are needed" in sentence

@@ -6,7 +6,7 @@ from datetime import date
 import pytest
 from made.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.growth.evaluation.evaluating import aapd, score_readings, seconds_of
+from fieldcam.growth.evaluation.evaluating import aapd, score_results, summarize_times
 from fieldcam.growth.evaluation.following_scores import (
     NO_MATCHES,
     AssociationScore,
@@ -16,8 +16,8 @@ from fieldcam.growth.evaluation.following_scores import (
 )
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.growth.places import Association, Track, TrackedVisit
-from fieldcam.growth.tracking import track
-from fieldcam.values import BlockRecord, MatchWord, Place, Presence, Sighting
+from fieldcam.growth.tracking import track_fruitlets
+from fieldcam.values import BlockRecord, FruitletRef, MatchAnnotation, Presence, Sighting
 
 NAN = float("nan")
 GROWN = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[12.0, 9.0, 9.5, 8.9]]})
@@ -30,7 +30,7 @@ def tracked(number: int, *visits: tuple[int, list[tuple[str, int]] | Presence]) 
         if isinstance(what, Presence):
             found[day(on)] = TrackedVisit(Sighting(what), ())
         else:
-            places = tuple(Place(*place) for place in what)
+            places = tuple(FruitletRef(*place) for place in what)
             found[day(on)] = TrackedVisit(Sighting(Presence.SIZED, 9.0), places)
     return Track(number, found)
 
@@ -146,9 +146,9 @@ def test_readings_are_scored_from_pictures_to_forecasts() -> None:
         asked.append(block)
         return 10.0 * len(asked)
 
-    score = score_readings("raft", [GROWN], calipers, forecast)
-    assert [f.method for f in score.following] == list(Association)
-    geometry = score.following[0]
+    score = score_results("raft", [GROWN], calipers, forecast)
+    assert [f.method for f in score.tracking] == list(Association)
+    geometry = score.tracking[0]
     assert geometry.association == AssociationScore(4, 4, 4)
     assert (score.known_persist_pct, geometry.persist_pct) == (10.0, 20.0)
     assert [f.fruitlet for f in asked[0].fruitlets] == ["a", "b", "c", "d"]
@@ -160,15 +160,15 @@ def test_readings_are_scored_from_pictures_to_forecasts() -> None:
 
 def test_fruitlets_without_names_are_counted() -> None:
     cluster = named_cluster(17, {0: [[9.0, 8.0], [9.0]], 4: [[12.0, 9.0]]}, "a?")
-    assert score_readings("raft", [cluster], caliper_block([]), lambda _: None).unnamed == 2
+    assert score_results("raft", [cluster], caliper_block([]), lambda _: None).unnamed == 2
 
 
 def test_the_operators_words_count() -> None:
-    words = (MatchWord(Place("17/0/0", 0), Place("17/4/0", 1)),)
+    words = (MatchAnnotation(FruitletRef("17/0/0", 0), FruitletRef("17/4/0", 1)),)
     turned = NamedCluster(17, GROWN.visits, GROWN.names, words)
-    said = score_readings("raft", [turned], caliper_block([]), lambda _: None)
-    assert said.following[0].association.right < 4
-    assert score_association(GROWN, track(GROWN.visits)).right == 4
+    said = score_results("raft", [turned], caliper_block([]), lambda _: None)
+    assert said.tracking[0].association.right < 4
+    assert score_association(GROWN, track_fruitlets(GROWN.visits)).right == 4
 
 
 def test_differences_need_both_forecasts() -> None:
@@ -177,7 +177,7 @@ def test_differences_need_both_forecasts() -> None:
 
 
 def test_seconds_stand_beside_the_calipers() -> None:
-    timed = seconds_of(4 * [4.0, 5.0, 12.0])
+    timed = summarize_times(4 * [4.0, 5.0, 12.0])
     assert timed is not None
     assert (timed.n, timed.mean_s, timed.median_s, timed.times_faster) == (12, 7.0, 5.0, 6.0)
-    assert seconds_of([]) is None
+    assert summarize_times([]) is None

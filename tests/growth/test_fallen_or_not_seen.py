@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 from made.clusters import Pose, Sphere, followed, later, made_view, made_visit, ring
 
-from fieldcam.growth.fate import chance_fallen
+from fieldcam.growth.fate import compute_fall_probabilities
 from fieldcam.growth.places import ClusterVisit, Track
-from fieldcam.growth.tracking import track
-from fieldcam.values import Place, Presence
+from fieldcam.growth.tracking import track_fruitlets
+from fieldcam.values import FruitletRef, Presence
 
 GONE = 1
 """Its place is at the cluster's right, where no other fruitlet hangs before it."""
@@ -24,7 +24,7 @@ def of_gone(tracks: tuple[Track, ...]) -> Track:
 
 
 def presences(visits: list[ClusterVisit]) -> list[Presence]:
-    return [v.sighting.presence for v in of_gone(track(visits)).visits.values()]
+    return [v.sighting.presence for v in of_gone(track_fruitlets(visits)).visits.values()]
 
 
 def missing_at(day: int, pose: Pose | None = None, times: int = 1) -> ClusterVisit:
@@ -59,11 +59,11 @@ def test_second_picture_past_the_leaf_shows_that_it_fell() -> None:
 def test_something_faint_at_its_place_may_be_the_fruitlet(
     aside_px: float, expected: Presence
 ) -> None:
-    whole = made_view("whole", later(ring())).reading
+    whole = made_view("whole", later(ring())).result
     x, y = next(f.center_px for f in whole.fruitlets if f.id == GONE)
     visit = missing_at(2)
     (view,) = visit.views
-    faint = replace(view, reading=replace(view.reading, faint_px=((x + aside_px, y),)))
+    faint = replace(view, result=replace(view.result, faint_px=((x + aside_px, y),)))
     assert presences([START, replace(visit, views=(faint,))])[1] is expected
 
 
@@ -106,19 +106,19 @@ def test_operators_mark_comes_first(
 def test_which_has_fallen_and_which_is_hidden_is_as_the_operator_said(fell: int) -> None:
     """Of two that are missing alike."""
     gone = (GONE, 0)
-    whole = made_view("b", later(ring())).reading
+    whole = made_view("b", later(ring())).result
     left = tuple(f for f in whole.fruitlets if f.id not in gone)
-    view = replace(made_view("b", later(ring())), reading=replace(whole, fruitlets=left))
+    view = replace(made_view("b", later(ring())), result=replace(whole, fruitlets=left))
     said = replace(
         made_visit(2, view),
         fallen=1,
         hidden=1,
-        said_fallen=frozenset({Place("a", gone[fell])}),
-        said_hidden=frozenset({Place("a", gone[1 - fell])}),
+        marked_fallen=frozenset({FruitletRef("a", gone[fell])}),
+        marked_hidden=frozenset({FruitletRef("a", gone[1 - fell])}),
     )
-    tracks = track([START, said])
+    tracks = track_fruitlets([START, said])
     fates = {
-        track.visits[START.day].places[0].fruitlet: track.visits[said.day].sighting.presence
+        track.visits[START.day].refs[0].fruitlet: track.visits[said.day].sighting.presence
         for track in tracks
     }
     assert fates[gone[fell]] is Presence.FALLEN
@@ -131,8 +131,8 @@ def test_marked_on_the_picture_it_fell_that_day() -> None:
 
 
 def test_chance_of_a_fall_grows_with_every_visit_that_would_have_shown_it() -> None:
-    once, twice = chance_fallen([0.9]), chance_fallen([0.9, 0.9])
+    once, twice = compute_fall_probabilities([0.9]), compute_fall_probabilities([0.9, 0.9])
     assert twice[0] > once[0]
     assert twice[1] > twice[0]
-    assert chance_fallen([0.0])[0] == pytest.approx(0.1)
-    assert chance_fallen([]) == []
+    assert compute_fall_probabilities([0.0])[0] == pytest.approx(0.1)
+    assert compute_fall_probabilities([]) == []

@@ -9,22 +9,22 @@ from made.blocks import Measuring, day_date, measured_block
 from made_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
 from measuring.growth_coverage import Case, coverage, trial
 
-from fieldcam.cli.over_days.growth_words import growth_lines
+from fieldcam.cli.over_days.growth_words import format_growth
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import forecast
-from fieldcam.growth.outlook import outlook
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.outlook import compute_growth_report
 from fieldcam.growth.resampling import interval90
-from fieldcam.report.documents.growth_report import growth_report
-from fieldcam.report.growth_page import growth_page
+from fieldcam.report.documents.growth_report import growth_document
+from fieldcam.report.growth_page import render_growth_page
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.tui.text.growth_words import verdict_lines
+from fieldcam.tui.text.growth_words import format_verdict
 from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
 
 
 @pytest.mark.parametrize("source", SizeSource)
 def test_equal_sizes_give_equal_intervals(source: SizeSource) -> None:
     block = measured_block(BlockPlan.plan(51, 40), Measuring(source, (0, 4)), 51)
-    one, other = (forecast(block, day_date(0), day_date(4)) for _ in range(2))
+    one, other = (compute_forecast(block, day_date(0), day_date(4)) for _ in range(2))
     assert one.measurement_interval90_pct == other.measurement_interval90_pct
     assert one.interval90_pct == other.interval90_pct
 
@@ -32,7 +32,7 @@ def test_equal_sizes_give_equal_intervals(source: SizeSource) -> None:
 @pytest.mark.parametrize("seed", range(52, 56))
 def test_what_holds_for_all_trees_is_less_certain(seed: int) -> None:
     block = measured_block(BlockPlan.plan(seed, 70), Measuring(SizeSource.CAMERA, (0, 4)), seed)
-    found = forecast(block, day_date(0), day_date(4))
+    found = compute_forecast(block, day_date(0), day_date(4))
     assert found.set_pct and found.interval90_pct and found.measurement_interval90_pct
     (low, high), (lowest, highest) = found.measurement_interval90_pct, found.interval90_pct
     assert low <= found.set_pct <= high
@@ -45,7 +45,7 @@ def test_what_holds_for_all_trees_is_less_certain(seed: int) -> None:
 def test_of_few_clusters_all_trees_are_no_more_certain(clusters: int, source: SizeSource) -> None:
     for seed in range(61, 67):
         block = measured_block(BlockPlan.plan(seed, clusters), Measuring(source, (0, 4)), seed)
-        found = forecast(block, day_date(0), day_date(4))
+        found = compute_forecast(block, day_date(0), day_date(4))
         assert found.measurement_interval90_pct is not None
         (low, high), of_trees = found.measurement_interval90_pct, found.interval90_pct
         assert of_trees is not None and of_trees[0] <= low and high <= of_trees[1]
@@ -54,17 +54,19 @@ def test_of_few_clusters_all_trees_are_no_more_certain(clusters: int, source: Si
 def test_one_cluster_says_nothing_of_other_trees() -> None:
     here = [made_fruitlet(1, str(k), {0: 8.0, 4: 8.0 + k}) for k in range(4)]
     away = [made_fruitlet(2, str(k), {0: 8.0, 4: NOT_SEEN}) for k in range(4)]
-    growth = outlook(made_block([*here, *away]), made_block(here), plan=CropPlan(40, 100))
-    assert growth.found.interval90_pct is None
+    growth = compute_growth_report(
+        made_block([*here, *away]), made_block(here), plan=CropPlan(40, 100)
+    )
+    assert growth.forecast.interval90_pct is None
     assert growth.crop is not None
     assert growth.crop.interval90_fruit is None
-    told = growth_report(growth, ())
+    told = growth_document(growth, ())
     assert told["interval90_trees_pct"] is None and told["crop"]["verdict"] is None
     assert told["crop"]["interval90_fruit_per_tree"] is None
-    text = "\n".join(growth_lines(growth, ()))
+    text = "\n".join(format_growth(growth, ()))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
-    assert "one cluster" in words_of(growth_page(growth, ()))
-    assert not {"[", "]"} & set("".join(verdict_lines(growth, 40)))
+    assert "one cluster" in words_of(render_growth_page(growth, ()))
+    assert not {"[", "]"} & set("".join(format_verdict(growth, 40)))
 
 
 def test_the_noise_does_not_push_the_reference_up() -> None:
@@ -86,7 +88,7 @@ def errors_of_reference(seed: int) -> tuple[float, float]:
         ],
         SizeSource.CAMERA,
     )
-    reference = forecast(block, on(0), on(2)).reference
+    reference = compute_forecast(block, on(0), on(2)).reference
     assert reference.rate_mm_per_day == reference.corrected_mm_per_day
     true = float(np.sort(rates)[-20:].mean())
     return reference.measured_mm_per_day - true, reference.corrected_mm_per_day - true
@@ -94,7 +96,7 @@ def errors_of_reference(seed: int) -> tuple[float, float]:
 
 def test_calipers_keep_the_reference_of_spreadsheets() -> None:
     block = measured_block(BlockPlan.plan(58, 70), Measuring(SizeSource.CALIPERS, (0, 4)), 58)
-    reference = forecast(block, day_date(0), day_date(4)).reference
+    reference = compute_forecast(block, day_date(0), day_date(4)).reference
     assert reference.rate_mm_per_day == reference.measured_mm_per_day
     assert reference.corrected_mm_per_day < reference.measured_mm_per_day
 
@@ -108,7 +110,7 @@ def test_the_mean_of_all_needs_no_correction(grown: int, corrects: bool) -> None
         for k, rate in enumerate(rates)
     ]
     hidden = [made_fruitlet(k % 7, f"hidden {k}", {0: 9.0, 4: NOT_SEEN}) for k in range(30)]
-    found = forecast(made_block([*seen, *hidden], SizeSource.CAMERA), on(0), on(4))
+    found = compute_forecast(made_block([*seen, *hidden], SizeSource.CAMERA), on(0), on(4))
     reference = found.reference
     assert reference.corrected_mm_per_day > reference.measured_mm_per_day + 0.1
     assert (reference.rate_mm_per_day == reference.measured_mm_per_day) is not corrects
@@ -134,7 +136,7 @@ def test_the_interval_is_as_wide_as_the_sizes_say() -> None:
     block = measured_block(BlockPlan.plan(59, 70), Measuring(SizeSource.CAMERA, (0, 4)), 59)
     widths = {}
     for sds_mm in ((None, None), (0.05, None), (None, 0.4), (0.0, 0.0), (0.05, 0.05), (0.4, 0.4)):
-        found = forecast(with_errors(block, *sds_mm), day_date(0), day_date(4))
+        found = compute_forecast(with_errors(block, *sds_mm), day_date(0), day_date(4))
         assert found.set_pct and found.measurement_interval90_pct
         widths[sds_mm] = found.measurement_interval90_pct
         assert (
@@ -150,7 +152,7 @@ def test_the_interval_is_as_wide_as_the_sizes_say() -> None:
 
 @pytest.mark.parametrize("source", SizeSource)
 def test_equal_rates_leave_nothing_open(source: SizeSource) -> None:
-    found = forecast(made_block(fast_ones(30), source), on(0), on(4))
+    found = compute_forecast(made_block(fast_ones(30), source), on(0), on(4))
     assert found.measurement_interval90_pct == (100.0, 100.0)
     assert found.reference.corrected_mm_per_day == pytest.approx(1.0)
 
@@ -196,6 +198,6 @@ def test_skipped_clusters_do_not_shift_the_interval(skipped_day: int) -> None:
     measured = [each for tag in range(40) for each in cluster(tag, None)]
     skipped = [each for tag in range(40, 70) for each in cluster(tag, skipped_day)]
     alone, both = (
-        forecast(made_block(each), on(4), on(8)) for each in (measured, measured + skipped)
+        compute_forecast(made_block(each), on(4), on(8)) for each in (measured, measured + skipped)
     )
     assert both.interval90_pct == alone.interval90_pct

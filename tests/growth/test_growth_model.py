@@ -11,15 +11,21 @@ from hypothesis import strategies as st
 from made.blocks import Measuring, day_date, measured_block, true_set_pct
 from made_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
 
-from fieldcam.errors import BadInput
-from fieldcam.growth.crop import CropPlan, crop_forecast, trunk_cm2
-from fieldcam.growth.forecast import Forecast, FruitletState, counts_of, forecast, trend
-from fieldcam.growth.influence import influences
-from fieldcam.growth.outlook import outlook
-from fieldcam.growth.size_order import in_size_order
-from fieldcam.growth.visits import BlockVisit, chosen_interval, visits_of
-from fieldcam.growth.warnings.block import warnings_about
-from fieldcam.growth.warnings.doubts import Doubt, doubts_told
+from fieldcam.errors import InputError
+from fieldcam.growth.crop import CropPlan, compute_crop_forecast, trunk_cm2
+from fieldcam.growth.forecast import (
+    Forecast,
+    FruitletState,
+    compute_forecast,
+    compute_trend,
+    count_states,
+)
+from fieldcam.growth.influence import compute_influences
+from fieldcam.growth.outlook import compute_growth_report
+from fieldcam.growth.size_order import rank_by_size
+from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
+from fieldcam.growth.warnings.block import find_warnings
+from fieldcam.growth.warnings.doubts import GrowthFlag, describe_flags
 from fieldcam.report.growth_text import figure_lines
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
@@ -52,7 +58,7 @@ ONE: dict[str, tuple[dict[int, Known], FruitletState]] = {
 @pytest.mark.parametrize(("known", "state"), ONE.values(), ids=ONE)
 def test_each_fruitlet_has_one_state(known: dict[int, Known], state: FruitletState) -> None:
     block = made_block([*fast_ones(), made_fruitlet(2, "it", known)])
-    found = forecast(block, on(0), on(4))
+    found = compute_forecast(block, on(0), on(4))
     assert state_of(found, "it") is state
     fastest = 1.075 if known == {0: 8.0, 4: 18.0} else 1.0
     assert found.reference.rate_mm_per_day == pytest.approx(fastest)
@@ -84,7 +90,7 @@ def test_what_a_camera_sees_later_hung_there_at_first(
     """In a cluster that was photographed on the first visit."""
     others = [*steady(0, 2, 4), made_fruitlet(2, "other", {0: 8.0, 2: 10.0, 4: 12.0})]
     block = made_block([*others, made_fruitlet(2, "it", known)], SizeSource.CAMERA)
-    found = forecast(block, on(0), on(4))
+    found = compute_forecast(block, on(0), on(4))
     it = found.fruitlets[-1]
     assert (it.state, it.rate_mm_per_day) == (state, rate)
     counted = state is not FruitletState.IGNORED
@@ -100,7 +106,7 @@ def test_what_only_the_end_shows_changes_no_percent_and_no_end_but_the_intervals
     fell = [made_fruitlet(1, f"fell {i}", {0: 8.0, 4: FALLEN}) for i in range(20)]
     late = [made_fruitlet(1, f"late {i}", {4: 9.0}) for i in range(10)]
     few, more = (
-        forecast(made_block(fruitlets, SizeSource.CAMERA), on(0), on(4))
+        compute_forecast(made_block(fruitlets, SizeSource.CAMERA), on(0), on(4))
         for fruitlets in ([*fast, *fell], [*fast, *fell, *late])
     )
     assert more.counts.not_seen == 10 and more.counts.initial == few.counts.initial + 10
@@ -113,17 +119,17 @@ def test_what_only_the_end_shows_changes_no_percent_and_no_end_but_the_intervals
 @pytest.mark.parametrize("source", SizeSource)
 def test_a_cluster_that_was_tagged_later_is_not_counted(source: SizeSource) -> None:
     block = made_block([*steady(0, 2, 4), made_fruitlet(2, "it", {2: 8.0, 4: 9.0})], source)
-    found = forecast(block, on(0), on(4))
+    found = compute_forecast(block, on(0), on(4))
     assert (state_of(found, "it"), found.counts.initial) == (FruitletState.NEW, 20)
-    assert "clusters_added" in {each.code for each in warnings_about(found)}
+    assert "clusters_added" in {each.code for each in find_warnings(found)}
 
 
 def test_a_cluster_without_a_picture_on_the_first_of_the_two_visits_leaves_as_a_whole() -> None:
     """Though a visit between the two shows it."""
     known: dict[int, Known] = {0: 8.0, 6: 12.0, 8: 14.0}
     block = made_block([*steady(0, 4, 6, 8), made_fruitlet(2, "it", known)], SizeSource.CAMERA)
-    assert state_of(forecast(block, on(4), on(8)), "it") is FruitletState.NOT_SEEN
-    assert state_of(forecast(block, on(0), on(8)), "it") is FruitletState.PERSIST
+    assert state_of(compute_forecast(block, on(4), on(8)), "it") is FruitletState.NOT_SEEN
+    assert state_of(compute_forecast(block, on(0), on(8)), "it") is FruitletState.PERSIST
 
 
 def test_counts_and_percent() -> None:
@@ -134,7 +140,7 @@ def test_counts_and_percent() -> None:
         made_fruitlet(3, "late", {4: 12.0}),
         made_fruitlet(3, "unsized", {0: SEEN, 4: 12.0}),
     ]
-    found = forecast(made_block([*fast_ones(), *others]), on(0), on(4))
+    found = compute_forecast(made_block([*fast_ones(), *others]), on(0), on(4))
     counts = found.counts
     assert (counts.initial, counts.persist, counts.abscise) == (23, 20, 2)
     assert (counts.fallen, counts.not_seen) == (1, 1)
@@ -149,8 +155,8 @@ def test_every_fruitlet_grows_over_its_own_days() -> None:
         made_fruitlet(3, "shorter", {1: 8.0, 5: 10.2}),
     ]
     block = made_block(fruitlets)
-    assert [visit.days for visit in visits_of(block)] == [(on(0), on(1)), (on(5), on(6))]
-    found = forecast(block, on(0), on(6))
+    assert [visit.days for visit in group_visits(block)] == [(on(0), on(1)), (on(5), on(6))]
+    found = compute_forecast(block, on(0), on(6))
     rates = {each.fruitlet.fruitlet: each.rate_mm_per_day for each in found.fruitlets}
     assert rates["same rate"] == pytest.approx(1.0)
     assert rates["shorter"] == pytest.approx(0.55)
@@ -159,8 +165,8 @@ def test_every_fruitlet_grows_over_its_own_days() -> None:
 
 def test_a_block_walked_daily_has_a_visit_each_day() -> None:
     block = made_block([made_fruitlet(1, "a", {0: 8.0, 1: 8.5, 2: 9.0, 3: 9.5})])
-    assert len(visits_of(block)) == 4
-    assert chosen_interval(block) == (on(0), on(3))
+    assert len(group_visits(block)) == 4
+    assert select_interval(block) == (on(0), on(3))
 
 
 @pytest.mark.parametrize(
@@ -171,19 +177,19 @@ def test_the_newest_visit_against_the_latest_three_days_before(
     days: tuple[int, ...], chosen: tuple[int, int]
 ) -> None:
     block = made_block([made_fruitlet(1, "a", {day: 8.0 + day for day in days})])
-    assert chosen_interval(block) == (on(chosen[0]), on(chosen[1]))
+    assert select_interval(block) == (on(chosen[0]), on(chosen[1]))
 
 
 @pytest.mark.parametrize("count", [1, 5, 19])
 def test_fewer_than_twenty_are_all_the_reference(count: int) -> None:
-    found = forecast(made_block(fast_ones(count)), on(0), on(4))
+    found = compute_forecast(made_block(fast_ones(count)), on(0), on(4))
     assert found.reference.n == count
     assert found.reference.rate_mm_per_day == pytest.approx(1.0)
     assert found.set_pct == 100.0
 
 
 def test_where_all_shrink_none_persists() -> None:
-    found = forecast(made_block(fast_ones(25, rate=-0.2)), on(0), on(4))
+    found = compute_forecast(made_block(fast_ones(25, rate=-0.2)), on(0), on(4))
     assert found.reference.cutoff_mm_per_day == 0.0
     assert found.set_pct == 0.0
 
@@ -193,7 +199,7 @@ def test_initial_ones_are_those_of_the_first_visit() -> None:
         *(made_fruitlet(1, f"a{i}", {0: 6.0, 4: 9.0, 8: 13.0}) for i in range(20)),
         *(made_fruitlet(2, f"b{i}", {0: 6.0, 4: FALLEN, 8: FALLEN}) for i in range(20)),
     ]
-    found = forecast(made_block(fruitlets), on(4), on(8))
+    found = compute_forecast(made_block(fruitlets), on(4), on(8))
     assert (found.counts.initial, found.counts.fallen, found.set_pct) == (40, 20, 50.0)
 
 
@@ -212,7 +218,7 @@ def test_initial_and_ignored_ones_are_as_many_for_all_visits(
         made_fruitlet(2, "new", {4: 8.0, 8: 11.0}),
     ]
     block = made_block(fruitlets, source)
-    found = [forecast(block, on(a), on(b)) for a, b in ((0, 4), (0, 8), (4, 8))]
+    found = [compute_forecast(block, on(a), on(b)) for a, b in ((0, 4), (0, 8), (4, 8))]
     assert [each.ignored for each in found] == ignored
     assert {each.counts.initial + each.ignored for each in found} == {together}
 
@@ -233,7 +239,7 @@ def test_a_cluster_that_was_missed_leaves_as_a_whole(
 ) -> None:
     fast = [made_fruitlet(1, str(i), {0: 8.0, 4: 12.0, 8: 16.0}) for i in range(20)]
     cluster = [made_fruitlet(2, "a", missed), made_fruitlet(2, "b", left)]
-    found = forecast(made_block([*fast, *cluster]), on(4), on(8))
+    found = compute_forecast(made_block([*fast, *cluster]), on(4), on(8))
     assert (found.counts.fallen, found.counts.not_seen) == (fallen, 2 - fallen)
     assert found.set_pct == pytest.approx(100 * 20 / (20 + fallen))
 
@@ -244,10 +250,10 @@ def test_a_slip_of_the_pen_changes_nothing_for_the_others() -> None:
         for tag in range(2, 12)
         for name in "abc"
     ]
-    right = forecast(made_block(others), on(0), on(4))
+    right = compute_forecast(made_block(others), on(0), on(4))
     slip = made_fruitlet(2, "d", {0: 8.0, 4: 95.0})
-    for block in (made_block([*others, slip]), in_size_order(made_block([*others, slip]))):
-        found = forecast(block, on(0), on(4))
+    for block in (made_block([*others, slip]), rank_by_size(made_block([*others, slip]))):
+        found = compute_forecast(block, on(0), on(4))
         assert (found.reference.rate_mm_per_day, found.ignored, found.set_pct) == (
             right.reference.rate_mm_per_day,
             1,
@@ -272,7 +278,7 @@ def test_a_visit_is_called_by_all_its_days(first: date, last: date, written: str
 @pytest.mark.parametrize("source", SizeSource)
 def test_sizes_far_from_all_others_are_ignored_where_a_camera_took_them(source: SizeSource) -> None:
     block = made_block([*fast_ones(40), made_fruitlet(2, "it", {0: 8.0, 4: 17.9})], source)
-    state = state_of(forecast(block, on(0), on(4)), "it")
+    state = state_of(compute_forecast(block, on(0), on(4)), "it")
     assert state is (
         FruitletState.IGNORED if source is SizeSource.CAMERA else FruitletState.PERSIST
     )
@@ -299,8 +305,8 @@ REFUSED: dict[str, tuple[list[FruitletRecord], str]] = {
 @pytest.mark.parametrize(("fruitlets", "message"), REFUSED.values(), ids=REFUSED)
 def test_what_gives_no_forecast_is_said(fruitlets: list[FruitletRecord], message: str) -> None:
     block = made_block(fruitlets)
-    with pytest.raises(BadInput) as refused:
-        forecast(block, *chosen_interval(block))
+    with pytest.raises(InputError) as refused:
+        compute_forecast(block, *select_interval(block))
     assert refused.value.message.startswith(message)
 
 
@@ -308,11 +314,11 @@ def test_pictures_that_wait_are_named_before_new_ones() -> None:
     block = made_block([made_fruitlet(1, "a", {0: 8.0})])
     waiting = {on(4): 2}
     for one, hint in (
-        (replace(block, unread=waiting), "`fieldcam recover` reads them"),
+        (replace(block, unanalyzed=waiting), "`fieldcam recover` reads them"),
         (replace(block, undecided=waiting), "In the app Cluster and Two days show them"),
     ):
-        with pytest.raises(BadInput) as refused:
-            chosen_interval(one)
+        with pytest.raises(InputError) as refused:
+            select_interval(one)
         assert "Pictures of 2 clusters are stored" in refused.value.hint
         assert hint in refused.value.hint
 
@@ -328,8 +334,8 @@ def test_pictures_that_wait_are_named_before_new_ones() -> None:
 )
 def test_visits_that_do_not_fit_are_refused(start: date | None, end: date, message: str) -> None:
     block = made_block(fast_ones())
-    with pytest.raises(BadInput) as refused:
-        forecast(block, *chosen_interval(block, start, end))
+    with pytest.raises(InputError) as refused:
+        compute_forecast(block, *select_interval(block, start, end))
     assert refused.value.message.startswith(message)
 
 
@@ -351,7 +357,7 @@ def test_agrees_with_the_rule_of_the_spreadsheets(pairs: list[tuple[float, float
             for i, (before, after) in enumerate(pairs)
         ]
     )
-    found = forecast(block, on(0), on(8))
+    found = compute_forecast(block, on(0), on(8))
     assert found.counts.persist == persist
     assert found.set_pct == pytest.approx(100 * persist / len(pairs))
 
@@ -362,7 +368,7 @@ def planned() -> BlockRecord:
 
 
 def test_the_trend_has_a_forecast_for_each_visit_after_the_first(planned: BlockRecord) -> None:
-    steps = [(each.start.first, each.end.first) for each in trend(planned)]
+    steps = [(each.start.first, each.end.first) for each in compute_trend(planned)]
     days = [(0, 2), (0, 4), (4, 8)]
     assert steps == [(day_date(a), day_date(b)) for a, b in days]
 
@@ -370,31 +376,31 @@ def test_the_trend_has_a_forecast_for_each_visit_after_the_first(planned: BlockR
 def test_without_errors_the_forecast_is_the_truth() -> None:
     block = BlockPlan.plan(42, 70)
     record = measured_block(block, Measuring(SizeSource.CALIPERS, (0, 4), noisy=False), 42)
-    found = forecast(record, day_date(0), day_date(4))
+    found = compute_forecast(record, day_date(0), day_date(4))
     assert found.set_pct == pytest.approx(true_set_pct(block, 0, 4))
 
 
 def test_the_influence_of_a_cluster_is_what_changes_without_it(planned: BlockRecord) -> None:
     calipers = measured_block(BlockPlan.plan(43, 30), Measuring(SizeSource.CALIPERS, (0, 4)), 43)
-    found = forecast(calipers, day_date(0), day_date(4))
-    first = influences(found)[0]
+    found = compute_forecast(calipers, day_date(0), day_date(4))
+    first = compute_influences(found)[0]
     others = [each for each in calipers.fruitlets if each.tag_id != first.tag_id]
-    without = forecast(made_block(others), day_date(0), day_date(4))
+    without = compute_forecast(made_block(others), day_date(0), day_date(4))
     assert first.set_without_pct == pytest.approx(without.set_pct)
     assert first.set_without_pct + first.influence_points == pytest.approx(found.set_pct)
-    assert len(influences(found)) == 30
+    assert len(compute_influences(found)) == 30
 
 
 def test_the_influence_of_thousands_of_clusters_takes_no_minute(planned: BlockRecord) -> None:
-    found = forecast(planned, day_date(0), day_date(4))
+    found = compute_forecast(planned, day_date(0), day_date(4))
     more = [
         replace(each, fruitlet=replace(each.fruitlet, tag_id=each.fruitlet.tag_id + 1000 * copy))
         for copy in range(20_000 // len(found.fruitlets))
         for each in found.fruitlets
     ]
-    many = replace(found, fruitlets=tuple(more), counts=counts_of(more))
+    many = replace(found, fruitlets=tuple(more), counts=count_states(more))
     began = process_time()
-    assert len(influences(many)) > 2000
+    assert len(compute_influences(many)) > 2000
     assert process_time() - began < 5
 
 
@@ -408,25 +414,25 @@ def test_a_doubtful_match_is_marked_and_no_part_of_the_reference(source: SizeSou
     fast = made_fruitlet(2, "fast", {0: 6.0, 4: 14.0})
     slow = [made_fruitlet(1, f"slow {mm}", {0: 4.0 + mm, 4: 4.5 + mm}) for mm in range(12)]
     others = [*fast_ones(30), *slow]
-    sure = forecast(made_block([*others, fast], source), on(0), on(4))
-    found = forecast(made_block([*others, unsure(fast, 4, 0.53)], source), on(0), on(4))
+    sure = compute_forecast(made_block([*others, fast], source), on(0), on(4))
+    found = compute_forecast(made_block([*others, unsure(fast, 4, 0.53)], source), on(0), on(4))
     assert found.reference.measured_mm_per_day == pytest.approx(1.0)
     assert found.reference.measured_mm_per_day < sure.reference.measured_mm_per_day
     assert found.reference.corrected_mm_per_day < sure.reference.corrected_mm_per_day
-    doubts = {each.fruitlet.fruitlet: each.doubts for each in found.fruitlets}
-    assert doubts["fast"] == (Doubt.MATCH,)
-    assert set(doubts.values()) == {(), (Doubt.MATCH,)}
-    (warning,) = (each for each in warnings_about(found) if each.code == "doubtful_matches")
+    doubts = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
+    assert doubts["fast"] == (GrowthFlag.MATCH,)
+    assert set(doubts.values()) == {(), (GrowthFlag.MATCH,)}
+    (warning,) = (each for each in find_warnings(found) if each.code == "doubtful_matches")
     assert warning.text.startswith(
         "The match of 1 fruitlet is less than 90 % sure: fruitlet fast of cluster 2."
     )
-    of_two = next(each for each in influences(found) if each.tag_id == 2)
-    without = forecast(made_block(others, source), on(0), on(4))
+    of_two = next(each for each in compute_influences(found) if each.tag_id == 2)
+    without = compute_forecast(made_block(others, source), on(0), on(4))
     assert of_two.set_without_pct == pytest.approx(without.set_pct)
 
 
 def test_where_all_matches_are_doubtful_they_are_the_reference() -> None:
-    found = forecast(
+    found = compute_forecast(
         made_block([unsure(each, 4, 0.5) for each in fast_ones()], SizeSource.CAMERA), on(0), on(4)
     )
     assert found.reference.measured_mm_per_day == pytest.approx(1.0)
@@ -434,10 +440,10 @@ def test_where_all_matches_are_doubtful_they_are_the_reference() -> None:
 
 def test_growth_that_no_fruitlet_has_is_marked() -> None:
     leaf = made_fruitlet(2, "leaf", {0: 12.8, 1: 16.8})
-    found = forecast(made_block([*fast_ones(days=1), leaf]), on(0), on(1))
+    found = compute_forecast(made_block([*fast_ones(days=1), leaf]), on(0), on(1))
     marked = next(each for each in found.fruitlets if each.fruitlet == leaf)
-    assert (marked.state, marked.doubts) == (FruitletState.IGNORED, (Doubt.GROWTH,))
-    assert list(doubts_told(leaf, [on(0), on(1)])) == [
+    assert (marked.state, marked.flags) == (FruitletState.IGNORED, (GrowthFlag.GROWTH,))
+    assert list(describe_flags(leaf, [on(0), on(1)])) == [
         "4.0 mm/day to 2026-05-11, which no fruitlet grows"
     ]
 
@@ -470,25 +476,25 @@ def test_no_fruitlet_shrinks_by_more_than_its_errors(
 ) -> None:
     """It counts as falling, and what speaks against its sizes is told everywhere."""
     it = known_to(made_fruitlet(2, "it", {0: 9.5, 4: 9.5 + grown_mm}), sds_mm)
-    found = forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
+    found = compute_forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
     marked = found.fruitlets[-1]
-    assert (marked.state, marked.doubts) == (FruitletState.ABSCISE, (Doubt.SHRUNK,) * shrunk)
+    assert (marked.state, marked.flags) == (FruitletState.ABSCISE, (GrowthFlag.SHRUNK,) * shrunk)
     said = [f"{-grown_mm:.1f} mm less on 2026-05-14, which no fruitlet shrinks"] * shrunk
-    assert list(doubts_told(it, [on(0), on(4)], source)) == said
-    texts = {each.code: each.text for each in warnings_about(found)}
+    assert list(describe_flags(it, [on(0), on(4)], source)) == said
+    texts = {each.code: each.text for each in find_warnings(found)}
     assert ("1 fruitlet shrank by more than" in texts.get("odd_growth", "")) is shrunk
 
 
 def test_what_shrank_stays_in_a_reference_of_few() -> None:
     few = [made_fruitlet(1, "a", {0: 8.0, 4: 12.0}), made_fruitlet(1, "b", {0: 12.0, 4: 8.0})]
-    found = forecast(made_block(few, SizeSource.CAMERA), on(0), on(4))
+    found = compute_forecast(made_block(few, SizeSource.CAMERA), on(0), on(4))
     assert found.reference.rate_mm_per_day == 0.0
 
 
 def test_fruit_per_tree_counts_clusters_that_lost_everything() -> None:
     lost = [made_fruitlet(2, name, {0: 8.0, 4: FALLEN}) for name in "abcde"]
-    found = forecast(made_block([*fast_ones(), *lost]), on(0), on(4))
-    crop = crop_forecast(found, CropPlan(bloom_clusters=50))
+    found = compute_forecast(made_block([*fast_ones(), *lost]), on(0), on(4))
+    crop = compute_crop_forecast(found, CropPlan(bloom_clusters=50))
     assert crop is not None and crop.fruit == pytest.approx(50 * 20 / 2)
     assert crop.fruit_by_potential == pytest.approx(0.8 * 50 * 5)
 
@@ -498,5 +504,5 @@ def test_the_difference_from_the_target_is_given_in_fruit_and_in_money() -> None
     trunk = trunk_cm2(girth_mm=math.pi * 40)
     assert trunk == pytest.approx(4 * math.pi)
     plan = CropPlan(6.5, target_fruit=100, trunk_cm2=trunk, price_per_fruit=0.2)
-    *_, other_units = figure_lines(outlook(block, block, plan=plan))
+    *_, other_units = figure_lines(compute_growth_report(block, block, plan=plan))
     assert other_units == "10.3 fruit per cm² TCSA; 30 over target, worth 6.00 per tree"

@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 from made_records import FALLEN, NOT_SEEN, fast_ones, made_block, made_fruitlet, on
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import forecast
-from fieldcam.growth.outlook import outlook
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.outlook import compute_growth_report
 from fieldcam.growth.recommendation import ThinningWindow
-from fieldcam.growth.visits import chosen_interval
-from fieldcam.growth.warnings.block import warnings_about
+from fieldcam.growth.visits import select_interval
+from fieldcam.growth.warnings.block import find_warnings
 from fieldcam.values import BlockRecord, FruitletRecord, Setting, SizeSource, SprayRecord
 
 
@@ -33,7 +33,7 @@ def many_clusters(first_mm: float = 8.0, rate: float = 0.8, days: int = 4) -> li
 
 
 def codes(block: BlockRecord, start: int, end: int) -> set[str]:
-    return {warning.code for warning in warnings_about(forecast(block, on(start), on(end)))}
+    return {warning.code for warning in find_warnings(compute_forecast(block, on(start), on(end)))}
 
 
 @pytest.mark.parametrize(
@@ -48,7 +48,9 @@ def test_a_slip_on_one_tree_is_not_hidden_in_the_mean(
         for flowers, girth in ((60, 120), (80, 140), (bloom, girth_mm))
     ]
     block = made_block(many_clusters())
-    found = outlook(block, block, plan=CropPlan.of(trees, {Setting.TARGET_FRUIT_PER_CM2: 4}))
+    found = compute_growth_report(
+        block, block, plan=CropPlan.from_trees(trees, {Setting.TARGET_FRUIT_PER_CM2: 4})
+    )
     assert [each.code for each in found.warnings] == odd
     assert found.crop and (found.crop.plan.typical is not None) == bool(odd)
 
@@ -58,7 +60,7 @@ def test_a_slip_on_one_tree_is_not_hidden_in_the_mean(
 )
 def test_until_when_a_spray_works(rate: float, window: ThinningWindow) -> None:
     block = made_block(many_clusters(rate=rate))
-    assert outlook(block, block).recommendation.evidence.window == window
+    assert compute_growth_report(block, block).recommendation.evidence.window == window
 
 
 def test_nothing_is_said_about_a_good_block() -> None:
@@ -118,8 +120,8 @@ def test_a_visit_with_half_the_clusters_is_said() -> None:
         else each
         for each in many_clusters()
     ]
-    found = forecast(made_block(half), on(4), on(8))
-    texts = {warning.code: warning.text for warning in warnings_about(found)}
+    found = compute_forecast(made_block(half), on(4), on(8))
+    texts = {warning.code: warning.text for warning in find_warnings(found)}
     assert "25 on 2026-05-18" in texts["clusters_missed"]
     assert ": 50 of 100 fruitlets;" in texts["many_not_seen"]
 
@@ -129,7 +131,7 @@ def test_an_empty_first_cell_of_a_table_is_said(source: SizeSource) -> None:
     late = [made_fruitlet(1, name, {4: 11.0, 8: 14.0}) for name in ("late", "later")]
     other = made_fruitlet(60, "a", {4: 11.0, 8: 14.0})
     block = made_block([*many_clusters(), *late, other], source)
-    told = {w.code: w.text for w in warnings_about(forecast(block, on(4), on(8)))}
+    told = {w.code: w.text for w in find_warnings(compute_forecast(block, on(4), on(8)))}
     if source is SizeSource.CAMERA:
         assert "no_first_size" not in told
     else:
@@ -137,12 +139,12 @@ def test_an_empty_first_cell_of_a_table_is_said(source: SizeSource) -> None:
 
 
 def test_pictures_that_are_not_read_are_no_missing_measurements() -> None:
-    block = replace(made_block(many_clusters()), unread={on(8): 1, on(12): 6})
-    found = forecast(block, on(4), on(8))
-    text = {each.code: each.text for each in warnings_about(found)}["unread_pictures"]
+    block = replace(made_block(many_clusters()), unanalyzed={on(8): 1, on(12): 6})
+    found = compute_forecast(block, on(4), on(8))
+    text = {each.code: each.text for each in find_warnings(found)}["unread_pictures"]
     assert "Pictures of 7 clusters are stored and not read (1 on 2026-05-18" in text
-    with pytest.raises(BadInput) as refused:
-        chosen_interval(replace(block, visits=block.visits[:1]))
+    with pytest.raises(InputError) as refused:
+        select_interval(replace(block, visits=block.visits[:1]))
     assert "6 on 2026-05-22" in str(refused.value.hint)
 
 
@@ -196,12 +198,12 @@ def test_pictures_of_another_cluster_are_asked_about(
         for name in "abcdwxyz"
     ]
     block = made_block([*many_clusters(), *(each for each in odd if each.sightings)])
-    found = forecast(replace(block, source=SizeSource.CAMERA), on(4), on(8))
-    texts = {warning.code: warning.text for warning in warnings_about(found)}
+    found = compute_forecast(replace(block, source=SizeSource.CAMERA), on(4), on(8))
+    texts = {warning.code: warning.text for warning in find_warnings(found)}
     text = texts.get("other_clusters", "")
     assert all(words in text for words in said) and text.count(" on 2026") == len(said)
-    named = forecast(block, on(4), on(8))
-    assert "other_clusters" not in {each.code for each in warnings_about(named)}
+    named = compute_forecast(block, on(4), on(8))
+    assert "other_clusters" not in {each.code for each in find_warnings(named)}
 
 
 def test_a_tag_that_begins_where_another_ends_may_hang_at_its_cluster() -> None:
@@ -212,23 +214,23 @@ def test_a_tag_that_begins_where_another_ends_may_hang_at_its_cluster() -> None:
 
 
 def told_of(fruitlets: list[FruitletRecord]) -> dict[str, str]:
-    found = forecast(made_block(fruitlets), on(4), on(8))
-    return {warning.code: warning.text for warning in warnings_about(found)}
+    found = compute_forecast(made_block(fruitlets), on(4), on(8))
+    return {warning.code: warning.text for warning in find_warnings(found)}
 
 
 @pytest.mark.parametrize(
     ("days", "said"), [((), False), ((-2,), False), ((0,), True), ((9,), False)]
 )
 def test_too_soon_after_a_spray(days: tuple[int, ...], said: bool) -> None:
-    found = forecast(made_block(many_clusters()), on(4), on(8))
-    told = {each.code for each in warnings_about(found, [SprayRecord(on(day)) for day in days])}
+    found = compute_forecast(made_block(many_clusters()), on(4), on(8))
+    told = {each.code for each in find_warnings(found, [SprayRecord(on(day)) for day in days])}
     assert ("soon_after_spray" in told) is said
 
 
 @pytest.mark.parametrize(("day", "said"), [(8, False), (9, True)])
 def test_a_spray_after_the_visits_is_said(day: int, said: bool) -> None:
-    found = forecast(made_block(many_clusters()), on(4), on(8))
-    told = {each.code: each.text for each in warnings_about(found, [SprayRecord(on(day))])}
+    found = compute_forecast(made_block(many_clusters()), on(4), on(8))
+    told = {each.code: each.text for each in find_warnings(found, [SprayRecord(on(day))])}
     assert ("sprayed_since" in told) is said
     assert str(on(day)) in told.get("sprayed_since", "") or not said
 
@@ -239,6 +241,6 @@ def test_a_size_order_forecast_that_is_far_away(fallen: int, said: bool) -> None
     other = [
         made_fruitlet(1, str(i), {0: 8.0, 4: FALLEN if i < fallen else 12.0}) for i in range(100)
     ]
-    one, by_size = (forecast(b, on(0), on(4)) for b in (block, made_block(other)))
-    told = {warning.code for warning in warnings_about(one, by_size_order=by_size)}
+    one, by_size = (compute_forecast(b, on(0), on(4)) for b in (block, made_block(other)))
+    told = {warning.code for warning in find_warnings(one, by_size_order=by_size)}
     assert ("size_order_differs" in told) is said

@@ -7,7 +7,7 @@ import pytest
 from made_records import FALLEN, NOT_SEEN, made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.outlook import outlook
+from fieldcam.growth.outlook import compute_growth_report
 from fieldcam.growth.recommendation import (
     Alternative,
     Cause,
@@ -53,7 +53,7 @@ def advice(
     fruitlets: list[FruitletRecord], plan: CropPlan | None, source: SizeSource = SizeSource.CALIPERS
 ) -> RecommendationCode | Cause:
     block = made_block(fruitlets, source)
-    return outcome(outlook(block, block, plan=plan).recommendation)
+    return outcome(compute_growth_report(block, block, plan=plan).recommendation)
 
 
 @pytest.mark.parametrize(
@@ -158,5 +158,5 @@ def test_uncertain_matches_withhold_advice_that_depends_on_them() -> None:
 def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:
     trees = [{Setting.BLOOM_CLUSTERS_PER_TREE: count} for count in (70.0, 70.0, 700.0)]
     for target, expected in ((70.0, Cause.UNUSUAL_TREE), (20.0, THIN)):
-        plan = CropPlan.of(trees, {Setting.TARGET_FRUIT_PER_TREE: target})
+        plan = CropPlan.from_trees(trees, {Setting.TARGET_FRUIT_PER_TREE: target})
         assert advice(clusters(40), plan) is expected

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 from made_records import FALLEN, NOT_SEEN, SEEN, fast_ones, made_block, made_fruitlet, on
 
-from fieldcam.growth.forecast import FruitletState, forecast
+from fieldcam.growth.forecast import FruitletState, compute_forecast
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
-from fieldcam.growth.warnings.doubtful import doubtful_matches
+from fieldcam.growth.warnings.doubtful import find_uncertain_matches
 from fieldcam.values import BlockRecord, Presence, Sighting
 
 
@@ -28,7 +28,7 @@ def block() -> BlockRecord:
 
 
 def test_each_case_is_counted(block: BlockRecord) -> None:
-    found = forecast(block, on(0), on(4))
+    found = compute_forecast(block, on(0), on(4))
     assert (found.counts.persist, found.counts.judged) == (20, 22)
     scenarios = compute_scenarios(found, found.fruitlets)
     assert {each.assumption: (each.fruitlets, round(each.set_pct, 1)) for each in scenarios} == {
@@ -40,6 +40,6 @@ def test_each_case_is_counted(block: BlockRecord) -> None:
 
 
 def test_doubtful_matches_stand_in_one_list(block: BlockRecord) -> None:
-    (match,) = doubtful_matches(forecast(block, on(0), on(4)))
+    (match,) = find_uncertain_matches(compute_forecast(block, on(0), on(4)))
     assert (match.tag_id, match.fruitlet, match.certainty) == (3, "unsure", 0.6)
     assert (match.state, match.day) == (FruitletState.PERSIST, on(4))

@@ -2,7 +2,7 @@
 
 from made_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 
-from fieldcam.growth.size_order import in_size_order
+from fieldcam.growth.size_order import rank_by_size
 from fieldcam.values import BlockRecord
 
 
@@ -28,7 +28,7 @@ def test_the_largest_of_each_visit_are_taken_for_the_same() -> None:
             made_fruitlet(2, "a", {0: 5.0, 4: 6.0, 8: FALLEN}),
         ]
     )
-    assert rows_of(in_size_order(block)) == {
+    assert rows_of(rank_by_size(block)) == {
         (1, "1"): [9.0, 10.0, 13.0],
         (1, "2"): [8.0, 9.5, 10.0],
         (1, "3"): [7.0, NOT_SEEN, SEEN],
@@ -39,7 +39,7 @@ def test_the_largest_of_each_visit_are_taken_for_the_same() -> None:
 
 def test_who_came_later_has_the_last_rank() -> None:
     block = made_block([made_fruitlet(1, "a", {0: 9.0, 4: 9.5}), made_fruitlet(1, "b", {4: 12.0})])
-    first, second = in_size_order(block).fruitlets
+    first, second = rank_by_size(block).fruitlets
     assert {day: seen.diameter_mm for day, seen in first.sightings.items()} == {
         on(0): 9.0,
         on(4): 12.0,

@@ -7,7 +7,7 @@ from made.blocks import Measuring, measured_block
 from made_records import made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.outlook import table_outlook
+from fieldcam.growth.outlook import compute_table_report
 from fieldcam.growth.recommendation import Cause
 from fieldcam.growth.typos import find_typos
 from fieldcam.simulator.plan import BlockPlan, Variety
@@ -79,6 +79,6 @@ def test_advice_is_withheld_if_it_depends_on_growth_that_could_be_real() -> None
         ),
     )
     cells = {typo.size.key: "here" for typo in find_typos(block)}
-    growth = table_outlook(block, {}, cells, (on(0), on(7)), CropPlan(100, 150))
+    growth = compute_table_report(block, {}, cells, (on(0), on(7)), CropPlan(100, 150))
     obstacle = growth.recommendation.obstacle
     assert len(cells) == 9 and obstacle is not None and obstacle.cause is Cause.POSSIBLE_TYPOS

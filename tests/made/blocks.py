@@ -6,7 +6,7 @@ from datetime import date, timedelta
 
 import numpy as np
 
-from fieldcam.growth.noise import NOISE, stated_sds_mm
+from fieldcam.growth.noise import NOISE, sample_reported_sds_mm
 from fieldcam.simulator.plan import BlockPlan, FruitletPlan
 from fieldcam.values import BlockRecord, Floats, FruitletRecord, Presence, Sighting, SizeSource
 
@@ -42,7 +42,7 @@ def hanging(block: BlockPlan, day: int) -> list[PlannedFruitlet]:
         PlannedFruitlet(cluster.tag_id, fruitlet)
         for cluster in block.clusters
         for fruitlet in cluster.fruitlets
-        if fruitlet.hangs(day)
+        if fruitlet.is_present(day)
     ]
 
 
@@ -83,7 +83,7 @@ def true_set_pct(block: BlockPlan, start: int, end: int) -> float:
     rates = np.array(
         [(f.plan.diameter_mm(end) - f.plan.diameter_mm(start)) / (end - start) for f in fruitlets]
     )
-    hangs = np.array([f.plan.hangs(end) for f in fruitlets])
+    hangs = np.array([f.plan.is_present(end) for f in fruitlets])
     reference = np.sort(rates[hangs])[-20:].mean()
     return float(100.0 * (hangs & (rates > reference / 2)).mean())
 
@@ -101,7 +101,7 @@ def _sds(rng: np.random.Generator, count: int, measuring: Measuring) -> Floats:
     """(N,) NaN where sizes state none."""
     if not measuring.own_sds:
         return np.full(count, np.nan)
-    return stated_sds_mm(rng, count)
+    return sample_reported_sds_mm(rng, count)
 
 
 def _sizes(
@@ -116,7 +116,7 @@ def _sizes(
         return true
     if measuring.own_sds:
         return np.asarray(rng.normal(true, sds))
-    return true + NOISE[measuring.source].drawn(rng, true)
+    return true + NOISE[measuring.source].sample(rng, true)
 
 
 def _sightings(
@@ -124,7 +124,7 @@ def _sightings(
 ) -> dict[date, Sighting]:
     found: dict[date, Sighting] = {}
     for day, visible, size, sd in zip(measuring.days, seen, sizes, sds, strict=True):
-        if visible and fruitlet.plan.hangs(day):
+        if visible and fruitlet.plan.is_present(day):
             sd_mm = None if np.isnan(sd) else float(sd)
             found[day_date(day)] = Sighting(Presence.SIZED, float(size), sd_mm=sd_mm)
         elif found:

@@ -10,8 +10,8 @@ from scipy.spatial.transform import Rotation
 
 from fieldcam.growth.places import ClusterVisit, Track, View
 from fieldcam.values import (
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     DisparityWindow,
     Expectation,
     Flag,
@@ -80,7 +80,7 @@ def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) ->
     pose = pose or Pose()
     turn = Rotation.from_rotvec(pose.turn_rad).as_matrix()
     placed = [(s, turn @ s.center_mm + pose.middle_mm) for s in spheres]
-    reading = ClusterReading(
+    reading = AnalysisResult(
         tag=_tag(pose) if pose.tagged else None,
         tags_seen=(17,),
         fruitlets=tuple(_fruitlet(s, center) for s, center in placed),
@@ -163,4 +163,4 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
 
 def followed(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
     """Ids of each track's fruitlets, picture by picture."""
-    return [tuple(p.fruitlet for v in t.visits.values() for p in v.places) for t in tracks]
+    return [tuple(p.fruitlet for v in t.visits.values() for p in v.refs) for t in tracks]

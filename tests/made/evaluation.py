@@ -5,7 +5,7 @@ from datetime import date, timedelta
 
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.growth.places import ClusterVisit
-from fieldcam.values import BlockRecord, FruitletRecord, Place, Presence, Sighting, SizeSource
+from fieldcam.values import BlockRecord, FruitletRecord, FruitletRef, Presence, Sighting, SizeSource
 from made.clusters import FIRST_DAY, made_view, made_visit, ring
 
 Sizes = Mapping[str, float | None]
@@ -43,7 +43,7 @@ def named_cluster(
 
     A NaN takes a fruitlet out of a picture, None leaves it without a size.
     """
-    called: dict[Place, str] = {}
+    called: dict[FruitletRef, str] = {}
     made: list[ClusterVisit] = []
     for number, pictures in visits.items():
         views = []
@@ -51,6 +51,6 @@ def named_cluster(
             reading = f"{tag_id}/{number}/{k}"
             shown = [s for s in ring(sizes) if s.diameter_mm is None or s.diameter_mm > 0]
             views.append(made_view(reading, shown))
-            called |= {Place(reading, s.id): names[s.id] for s in shown if names[s.id] != "?"}
+            called |= {FruitletRef(reading, s.id): names[s.id] for s in shown if names[s.id] != "?"}
         made.append(made_visit(number, *views))
     return NamedCluster(tag_id, tuple(made), called)

@@ -17,9 +17,9 @@ from fieldcam.values import (
     TagPose,
     Verdict,
 )
-from fieldcam.vision.judging.doubt import unsure_places
+from fieldcam.vision.judging.doubt import find_uncertain_spots
 from fieldcam.vision.judging.evidence import Evidence, Quality
-from fieldcam.vision.judging.eye_matches import EyeMatches
+from fieldcam.vision.judging.eye_matches import PatchMatches
 from fieldcam.vision.judging.verdicts import judge
 
 CAMERA = Calibration(1440, 1080, 1717.0, 719.5, 539.5, 60.0)
@@ -56,11 +56,11 @@ def in_right(tag: TagPose, rows_px: float = 0.0, wider: float = GAMMA_BIAS) -> T
 
 def spots(
     rows_px: float = 0.0, disparity_px: float = 234.0, found: int = 20, slope: float = 0.0
-) -> EyeMatches:
+) -> PatchMatches:
     """Spots at many depths; `slope`: rows for each pixel of disparity."""
     disparities = disparity_px * np.linspace(0.6, 1.1, found)
     rows = rows_px + slope * disparities
-    return EyeMatches(24, np.column_stack((disparities, rows)))
+    return PatchMatches(24, np.column_stack((disparities, rows)))
 
 
 def make_fruitlet(
@@ -81,8 +81,8 @@ def make_fruitlet(
 
 
 GOOD_QUALITY = Quality(
-    fruit_brightness=120.0, white_level=170.0, right_white_ratio=1.0, clipped_share=0.0,
-    tag_blur_px=1.1, edge_blur_px=0.8, depth_share=0.97, eyes=spots(),
+    fruit_brightness=120.0, white_level=170.0, right_white_ratio=1.0, clipped_fraction=0.0,
+    tag_blur_px=1.1, edge_blur_px=0.8, depth_fraction=0.97, matches=spots(),
 )  # fmt: skip
 
 
@@ -108,7 +108,7 @@ def evidence(**changes: object) -> Evidence:
 
 def judged(found: Evidence) -> Verdict:
     """Whichever test makes a reason, its sentence has to fit the smallest screen."""
-    verdict = judge(found, unsure_places(found))
+    verdict = judge(found, find_uncertain_spots(found))
     for reason in verdict.reasons:
         lines = 3 if reason.code in ("calibration_drift", "mispaired", "swapped_eyes") else 1
         assert len(reason.text) < 80 * lines and reason.text.endswith((".", "?")), reason.text

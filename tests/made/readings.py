@@ -4,10 +4,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from fieldcam.codec.readings import EncodedReading, dump_reading, parse_reading
+from fieldcam.codec.readings import EncodedResult, dump_result, parse_result
 from fieldcam.values import (
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     Ellipse,
     Expectation,
     Flag,
@@ -76,9 +76,9 @@ def made_reading(
     verdict: Verdict | None = None,
     tag: TagPose | None = TAG,
     expectation: Expectation | None = None,
-) -> ClusterReading:
+) -> AnalysisResult:
     """A reading of the camera above."""
-    return ClusterReading(
+    return AnalysisResult(
         tag=tag,
         tags_seen=() if tag is None else (tag.id,),
         fruitlets=tuple(fruitlets),
@@ -93,9 +93,9 @@ def made_reading(
     )
 
 
-def encoded(reading: ClusterReading) -> EncodedReading:
+def encoded(reading: AnalysisResult) -> EncodedResult:
     """As the analysis process hands it over."""
-    return parse_reading(dump_reading(reading))
+    return parse_result(dump_result(reading))
 
 
 def grey_image(level: int = 90) -> ImageU8:

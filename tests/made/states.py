@@ -13,20 +13,20 @@ from walks.stored import small_store
 from fieldcam.disk.raw_images import encode_raw
 from fieldcam.values import (
     Action,
+    AnalysisResult,
     CaptureRecord,
-    ClusterReading,
     ClusterState,
-    FruitletSeen,
+    FruitletSummary,
     PixelFormat,
     Progress,
-    ReadingSummary,
     ReasonCode,
+    ResultSummary,
     Status,
     Stop,
     WalkRoute,
 )
 from fieldcam.values.commands import Command, Refresh, StartPreview, StopPreview
-from fieldcam.values.state import Shown, WalkState
+from fieldcam.values.state import DisplayedCapture, WalkState
 
 STATES = {
     11: ClusterState.ACCEPTED,
@@ -51,7 +51,7 @@ AIM = WalkState(
     tag_id=12,
     next_tag=21,
     progress=Progress(1, 2, 2, 2),
-    before=5,
+    previous_count=5,
     shown=None,
     route=ROUTE,
     folder=Path(_FOLDER.name),
@@ -62,12 +62,12 @@ AIM = WalkState(
 
 def shown_with(
     folder: Path,
-    reading: ClusterReading | None = None,
+    reading: AnalysisResult | None = None,
     failure: str = "",
     action: Action | None = None,
     struck: tuple[int, ...] = (),
     pixel_format: PixelFormat = PixelFormat.BAYER_RG8,
-) -> Shown:
+) -> DisplayedCapture:
     """A grey picture of tag 12 in a file of its own, with what was read in it."""
     left = folder / "left.pgm"
     left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
@@ -90,7 +90,7 @@ def shown_with(
         corrected=False,
         notes=(),
     )
-    return Shown(record, left, left, reading)
+    return DisplayedCapture(record, left, left, reading)
 
 
 def verdict(
@@ -100,15 +100,15 @@ def verdict(
     return replace(AIM, shown=shown_with(folder, read(12, fruitlets, status, code)))
 
 
-def _summary(reading: ClusterReading, struck: tuple[int, ...]) -> ReadingSummary:
+def _summary(reading: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
     fruitlets = tuple(
-        FruitletSeen(f.id, f.in_target, f.id not in struck, f.diameter_mm, (), f.sd_mm)
+        FruitletSummary(f.id, f.in_target, f.id not in struck, f.diameter_mm, (), f.sd_mm)
         for f in reading.fruitlets
     )
     living = sum(seen.in_target and seen.living for seen in fruitlets)
     codes = tuple(reason.code for reason in reading.verdict.reasons)
     tag = None if reading.tag is None else reading.tag.id
-    return ReadingSummary("reading", reading.verdict.status, codes, tag, living, fruitlets, "0.0")
+    return ResultSummary("reading", reading.verdict.status, codes, tag, living, fruitlets, "0.0")
 
 
 class NotedWalk:
@@ -119,7 +119,7 @@ class NotedWalk:
         self.previews = 0
         """How many look through the camera."""
 
-    def do(self, command: Command) -> None:
+    def submit(self, command: Command) -> None:
         match command:
             case StartPreview():
                 self.previews += 1

@@ -5,9 +5,9 @@ from dataclasses import replace
 from datetime import date
 
 from fieldcam.growth.places import Association, ClusterVisit, Track, TrackedVisit
-from fieldcam.growth.size_rule import sighting_of
+from fieldcam.growth.size_rule import combine_views
 from fieldcam.session.over_days.growing import ClusterRows
-from fieldcam.values import Place, Presence, Sighting
+from fieldcam.values import FruitletRef, Presence, Sighting
 
 SURE_OF = {2: 0.6}
 """By the fruitlet's id; 1 for all others."""
@@ -19,20 +19,20 @@ def tracked_by_id(
     method: Association = Association.GEOMETRY,
 ) -> tuple[Track, ...]:
     """A fruitlet is the one of the same id on the other days; who is missing has fallen."""
-    numbers = {f.id for visit in cluster for view in visit.views for f in view.reading.target}
-    said = {place for word in rows.words for place in (word.one, word.other)}
+    numbers = {f.id for visit in cluster for view in visit.views for f in view.result.target}
+    said = {place for word in rows.matches for place in (word.one, word.other)}
     tracks = []
     for number in sorted(numbers):
         visits: dict[date, TrackedVisit] = {}
         for visit in cluster:
             found = [
-                (Place(view.id, f.id), f)
+                (FruitletRef(view.id, f.id), f)
                 for view in visit.views
-                for f in view.reading.target
+                for f in view.result.target
                 if f.id == number
             ]
             places = tuple(place for place, _ in found)
-            sighting = sighting_of([f for _, f in found], method.size_rule)
+            sighting = combine_views([f for _, f in found], method.size_rule)
             if sighting.presence is Presence.SIZED:
                 confidence = SURE_OF.get(number, 1.0) if visits else 1.0
                 sighting = replace(sighting, confidence=confidence)

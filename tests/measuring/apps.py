@@ -12,22 +12,22 @@ from terminals import ESCAPE, Terminal
 from torture.rowed_walk import open_row
 from walks.live import ToldCamera
 
-from fieldcam.analysis.supervisor import CHILD, Supervisor
-from fieldcam.app.running import run
+from fieldcam.analysis.supervisor import WORKER_COMMAND, Supervisor
+from fieldcam.app.running import run_app
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit, plan_block
-from fieldcam.images.pixels import mosaic
+from fieldcam.images.pixels import to_bayer
 from fieldcam.session.live import LiveWalk
 from fieldcam.store.store import Store
 from fieldcam.values import Calibration, EntryId, PixelFormat, RawPair
 from fieldcam.values.events import (
-    AnalysisTrouble,
+    AnalysisFailed,
     Changed,
     Listener,
     LiveEvent,
     Saved,
     VerdictReady,
 )
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 
 RENDER_S = 300.0
 PATIENCE_S = 120.0
@@ -53,7 +53,7 @@ def render(pictures: int) -> Scenery:
 def _as_a_camera_gives(rendered: RawPair) -> RawPair:
     """Behind a colour filter; not marked, since its folder is thrown away."""
     bayer = PixelFormat.BAYER_RG8
-    left, right = mosaic(rendered.left, bayer), mosaic(rendered.right, bayer)
+    left, right = to_bayer(rendered.left, bayer), to_bayer(rendered.right, bayer)
     return replace(rendered, left=left, right=right, pixel_format=bayer, simulated=False)
 
 
@@ -128,7 +128,9 @@ class Telling:
 
 
 @contextmanager
-def telling_app(folder: Path, scenery: Scenery, child: Sequence[str] = CHILD) -> Iterator[Telling]:
+def telling_app(
+    folder: Path, scenery: Scenery, child: Sequence[str] = WORKER_COMMAND
+) -> Iterator[Telling]:
     """The app, walked until this ends."""
     reader, writer = os.pipe()
     with Terminal(partial(_screens, folder, scenery, child, writer), (120, 40)) as terminal:
@@ -144,7 +146,7 @@ def _screens(folder: Path, scenery: Scenery, child: Sequence[str], tell: int) ->
     store, visit = open_row(folder)
     os.write(tell, f"app {os.getpid()}\n".encode())
     with store:
-        run(partial(_start, store, visit, scenery, child, tell), ())
+        run_app(partial(_start, store, visit, scenery, child, tell), ())
 
 
 def _start(
@@ -161,16 +163,16 @@ def _start(
             os.write(tell, f"saved {event.duration_ms} {event.capture.key}\n".encode())
         elif isinstance(event, VerdictReady):
             os.write(tell, f"read {event.duration_ms}\n".encode())
-        elif isinstance(event, AnalysisTrouble):
+        elif isinstance(event, AnalysisFailed):
             os.write(tell, b"unread\n")
         elif isinstance(event, Changed):
             os.write(tell, f"pending {event.state.analysis.pending}\n".encode())
 
-    setup = Setup(scenery.calibration)
+    setup = WorkerConfig(scenery.calibration)
     return LiveWalk(
         store,
         visit,
         SceneryCamera(scenery.pairs).open,
-        lambda changed: Supervisor(setup, None, changed, child=child),
+        lambda changed: Supervisor(setup, None, changed, command=child),
         hear,
     )

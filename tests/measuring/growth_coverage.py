@@ -23,9 +23,9 @@ from made.blocks import Measuring, day_date, measured_block, true_set_pct
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
-from fieldcam.growth.forecast import forecast
+from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.recommendation import MAX_HALF_WIDTH, RecommendationCode, recommend
-from fieldcam.growth.trees import tree_forecasts
+from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.simulator.plan import BlockPlan, Variety
 from fieldcam.values import Floats, SizeSource
 
@@ -86,13 +86,13 @@ def trial(case: Case, seed: int) -> Trial:
     variety = Variety.draw(np.random.default_rng([seed, 1]))
     block = BlockPlan.plan(seed, case.clusters, variety)
     measuring = Measuring(case.source, case.days, own_sds=case.own_sds)
-    found = forecast(
+    found = compute_forecast(
         measured_block(block, measuring, seed), day_date(case.start), day_date(case.end)
     )
     of_tagged, of_trees = found.measurement_interval90_pct, found.interval90_pct
     assert found.set_pct is not None and of_tagged is not None and of_trees is not None
     return Trial(
-        variety.persist_share,
+        variety.persist_fraction,
         true_set_pct(block, case.start, case.end),
         found.set_pct,
         of_tagged,
@@ -150,8 +150,8 @@ def _trees_held(per_tree: int, seed: int) -> Floats:
     record = measured_block(block, Measuring(SizeSource.CAMERA, (0, 4, 8)), seed)
     tags = sorted({each.tag_id for each in record.fruitlets})
     tree_of = {tag_id: str(place // per_tree) for place, tag_id in enumerate(tags)}
-    found = forecast(replace(record, tree_of=tree_of), day_date(4), day_date(8))
-    trees = tree_forecasts(found, dict.fromkeys(tree_of.values(), CropPlan(1.0)), {})
+    found = compute_forecast(replace(record, tree_of=tree_of), day_date(4), day_date(8))
+    trees = compute_tree_forecasts(found, dict.fromkeys(tree_of.values(), CropPlan(1.0)), {})
     intervals = [tree.crop.interval90_fruit for tree in trees if tree.crop is not None]
     truth = float(np.mean(kept))
     return np.array([low <= truth <= high for low, high in filter(None, intervals)], np.float64)
@@ -179,7 +179,7 @@ def _advice_trial(source: SizeSource, clusters: int, seed: int) -> tuple[bool, b
     record = measured_block(
         BlockPlan.plan(seed, clusters, variety), Measuring(source, (0, 4, 8)), seed
     )
-    found = forecast(record, day_date(4), day_date(8))
+    found = compute_forecast(record, day_date(4), day_date(8))
     evidence = tagged_evidence(found, CropPlan(1.0, target), (), None)
     code = recommend(evidence, [*camera_alternatives(found, found.fruitlets, evidence)]).code
     assert evidence.crop is not None and evidence.crop.interval90_fruit is not None

@@ -11,13 +11,13 @@ from datetime import timedelta
 from pathlib import Path
 from time import perf_counter, process_time
 
-from fieldcam.codec.readings import parse_reading
-from fieldcam.session.over_days.remembered import grown_again
+from fieldcam.codec.readings import parse_result
+from fieldcam.session.over_days.remembered import forecast_block_cached
 from fieldcam.simulator.capture import FIRST_DAY
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.simulator.sketch import SketchedVisit, sketches
-from fieldcam.store.captures import camera_facts
-from fieldcam.store.readings import reading_row
+from fieldcam.simulator.sketch import SketchedVisit, sketch_visits
+from fieldcam.store.captures import get_camera_metadata
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.rows.row import Draft, new_id
@@ -31,14 +31,14 @@ SEED, DAYS_APART = 5, 2
 def made_block(store: Store, trees: int, visits: int) -> EntryId:
     """With one tagged cluster in each tree."""
     plan = BlockPlan.plan(SEED, trees)
-    block = store.block(Block("Large"))
+    block = store.ensure_block(Block("Large"))
     days = range(0, visits * DAYS_APART, DAYS_APART)
     for index, cluster in enumerate(plan.clusters):
-        tree = store.tree(block, str(index + 1))
+        tree = store.ensure_tree(block, str(index + 1))
         store.append(Cluster(block, cluster.tag_id, tree))
         wanted = [SketchedVisit(day, cluster.tag_id) for day in days]
-        for day, sketch in zip(days, sketches(plan, index, wanted), strict=True):
-            visit = store.visit(block, (FIRST_DAY + timedelta(days=day)).date())
+        for day, sketch in zip(days, sketch_visits(plan, index, wanted), strict=True):
+            visit = store.ensure_visit(block, (FIRST_DAY + timedelta(days=day)).date())
             key = new_id()
             capture = Capture(
                 visit=visit,
@@ -49,9 +49,9 @@ def made_block(store: Store, trees: int, visits: int) -> EntryId:
                 right_file=f"{key}-right.pgm",
                 left_bytes=0,
                 right_bytes=0,
-                **camera_facts(sketch.raw),
+                **get_camera_metadata(sketch.raw),
             )
-            read = reading_row(key, parse_reading(sketch.text), 0.0)
+            read = build_result_row(key, parse_result(sketch.text), 0.0)
             store.append(Draft(capture, key), read, Decision(key, Action.ACCEPT))
     return block
 
@@ -64,11 +64,13 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="growth-") as folder:
         os.environ["XDG_CACHE_HOME"] = str(Path(folder, "cache"))
         with open_store(Path(folder, "data"), DataKind.SIMULATED) as store:
-            block = store.together(made_block, store, arguments.trees, arguments.visits)
+            block = store.transact(made_block, store, arguments.trees, arguments.visits)
             _say("| Growth opens | s | of the processor |\n| --- | ---: | ---: |")
             for known in ("with no cluster followed yet", "once they are"):
                 started, computed = perf_counter(), process_time()
-                grown_again(store.database, block, {}, None, lambda cluster, done, of: True)
+                forecast_block_cached(
+                    store.database, block, {}, None, lambda cluster, done, of: True
+                )
                 took_s, own_s = perf_counter() - started, process_time() - computed
                 _say(f"| {known} | {took_s:.1f} | {own_s:.1f} |")
 

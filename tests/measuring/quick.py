@@ -8,7 +8,7 @@ from walks.live import read
 from fieldcam.analysis.child import serve
 from fieldcam.analysis.messages import Tags
 from fieldcam.safe_path import PYTHON
-from fieldcam.values import ClusterReading, Expectation, SavedCapture
+from fieldcam.values import AnalysisResult, Expectation, SavedCapture
 
 QUICK = (*PYTHON, "-m", "measuring.quick")
 
@@ -19,10 +19,10 @@ class Quick:
     def warm_up(self) -> None:
         pass
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         return read(expectation.tag_id or 0)
 
-    def look(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
         return ()
 
 

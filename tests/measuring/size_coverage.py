@@ -15,9 +15,9 @@ from functools import partial
 import numpy as np
 from made.blocks import NOT_SEEN_BY_CAMERA, day_date, hanging
 
-from fieldcam.growth.by_sizes.forecast import SizeForecast, size_forecast
+from fieldcam.growth.by_sizes.forecast import SizeForecast, compute_size_forecast
 from fieldcam.growth.by_sizes.walked import SampledCluster, SizeSample
-from fieldcam.growth.noise import stated_sds_mm
+from fieldcam.growth.noise import sample_reported_sds_mm
 from fieldcam.simulator.plan import BlockPlan, Variety
 from fieldcam.values import Floats
 
@@ -58,7 +58,7 @@ def walked(block: BlockPlan, day: int, seed: int) -> SizeSample:
     """What a walk without tags measures of a planned block."""
     rng = np.random.default_rng([seed, 7, day])
     fruitlets = [each for each in hanging(block, day) if rng.random() >= NOT_SEEN_BY_CAMERA]
-    errors = rng.normal(0.0, stated_sds_mm(rng, len(fruitlets)))
+    errors = rng.normal(0.0, sample_reported_sds_mm(rng, len(fruitlets)))
     sizes: dict[int, list[float]] = {cluster.tag_id: [] for cluster in block.clusters}
     for each, error in zip(fruitlets, errors, strict=True):
         sizes[each.tag_id].append(each.plan.diameter_mm(day) + float(error))
@@ -71,9 +71,11 @@ def trial(case: Case, seed: int) -> Trial:
     variety, start = Variety.draw(rng), int(rng.integers(0, LAST_START, endpoint=True))
     days = start, start + int(rng.integers(*case.days, endpoint=True))
     blocks = [BlockPlan.plan(s, case.clusters, variety) for s in (seed, seed + OTHER_CLUSTERS)]
-    found = size_forecast(*(walked(b, day, seed) for b, day in zip(blocks, days, strict=True)))
+    found = compute_size_forecast(
+        *(walked(b, day, seed) for b, day in zip(blocks, days, strict=True))
+    )
     persist = [each.plan.persists for block in blocks for each in hanging(block, start)]
-    return Trial(start, variety.persist_share, 100.0 * float(np.mean(persist)), found)
+    return Trial(start, variety.persist_fraction, 100.0 * float(np.mean(persist)), found)
 
 
 def expected_pct(trials: Sequence[Trial]) -> Floats:
@@ -91,7 +93,7 @@ def row(case: Case, trials: Sequence[Trial]) -> str:
     found = [each.found for each in trials if not each.found.undecided]
     low, high = np.array([each.interval90_pct for each in found]).T
     errors = np.array([each.set_pct for each in found]) - true
-    left = np.array([each.set_pct / (100 * (1 - each.slow_share)) for each in found])
+    left = np.array([each.set_pct / (100 * (1 - each.slow_fraction)) for each in found])
     by_half = left * np.array([each.set_by_half_pct for each in found]) - true
     return (
         f"| {case.clusters} | {case.days[0]} to {case.days[1]}"

@@ -23,8 +23,8 @@ from rendered_boards import (
     random_poses,
 )
 
-from fieldcam.calibration.boards import Board, Kind
-from fieldcam.calibration.calibrating import BoardPair, calibrate, look
+from fieldcam.calibration.boards import Board, BoardKind
+from fieldcam.calibration.calibrating import BoardPair, calibrate, detect_boards
 
 GOAL_FOCAL, GOAL_BASELINE_MM = 0.002, 0.1
 COLUMNS, ROWS, SQUARE_MM = 9, 6, 20.0
@@ -33,7 +33,7 @@ TABLE_HEAD = (
     "| rendered boards | f off | baseline off | rows apart | views used |",
     "| --- | --- | --- | --- | --- |",
 )
-PRINTED = {Kind.CHECKERBOARD: printed_checkerboard, Kind.CHARUCO: printed_charuco}
+PRINTED = {BoardKind.CHECKERBOARD: printed_checkerboard, BoardKind.CHARUCO: printed_charuco}
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class Condition:
     """How the pictures are taken."""
 
     name: str
-    kind: Kind
+    kind: BoardKind
     blur_px: float = 0.8
     noise: float = 2.0
     spoiled: int = 0
@@ -49,11 +49,11 @@ class Condition:
 
 
 CONDITIONS = (
-    Condition("checkerboard", Kind.CHECKERBOARD),
-    Condition("ChArUco", Kind.CHARUCO),
-    Condition("checkerboard, soft and noisy", Kind.CHECKERBOARD, 1.6, 8.0),
-    Condition("ChArUco, soft and noisy", Kind.CHARUCO, 1.6, 8.0),
-    Condition("checkerboard, 4 of 20 spoiled", Kind.CHECKERBOARD, spoiled=4),
+    Condition("checkerboard", BoardKind.CHECKERBOARD),
+    Condition("ChArUco", BoardKind.CHARUCO),
+    Condition("checkerboard, soft and noisy", BoardKind.CHECKERBOARD, 1.6, 8.0),
+    Condition("ChArUco, soft and noisy", BoardKind.CHARUCO, 1.6, 8.0),
+    Condition("checkerboard, 4 of 20 spoiled", BoardKind.CHECKERBOARD, spoiled=4),
 )
 
 
@@ -74,9 +74,9 @@ def outcome(condition: Condition, seed: int) -> Outcome:
     rng = np.random.default_rng(seed)
     head, printed = random_head(rng), PRINTED[condition.kind](COLUMNS, ROWS, SQUARE_MM)
     board = Board(condition.kind, COLUMNS, ROWS, SQUARE_MM)
-    result = calibrate(board, look(board, _pairs(rng, head, printed, condition)))
+    result = calibrate(board, detect_boards(board, _pairs(rng, head, printed, condition)))
     eyes = (head.left, result.camera.left), (head.right, result.camera.right)
-    used = [each.judged.view.name for each in result.kept]
+    used = [each.fit.view.name for each in result.kept]
     return Outcome(
         max(abs(found.camera_matrix[0, 0] / true.fx - 1) for true, found in eyes),
         abs(result.camera.baseline_mm - head.baseline_mm),
@@ -89,7 +89,7 @@ def outcome(condition: Condition, seed: int) -> Outcome:
 def _pairs(
     rng: np.random.Generator, head: Head, printed: Printed, condition: Condition
 ) -> Iterator[BoardPair]:
-    whole = condition.kind is Kind.CHECKERBOARD
+    whole = condition.kind is BoardKind.CHECKERBOARD
     for i, pose in enumerate(random_poses(rng, head, printed, VIEWS, whole)):
         spoiled = i < condition.spoiled
         moved = Pose(pose.rotation, pose.place_mm + rng.normal(0, 4, 3)) if spoiled else None

@@ -19,13 +19,13 @@ import numpy as np
 from synced_folders import Laptop, Office
 from walks.stored import MadeWalk
 
-from fieldcam.store.connection import connect_read_only, rows
-from fieldcam.store.folder import database_in
+from fieldcam.store.connection import connect_read_only, fetch_rows
+from fieldcam.store.folder import find_database
 from fieldcam.store.objects import Objects
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.row import Draft, new_id
 from fieldcam.store.rows.walk import Capture, Event, EventKind
-from fieldcam.sync.memory import forget
+from fieldcam.sync.memory import forget_remote
 from fieldcam.values import Action
 
 SHAPE = (1080, 1440)
@@ -43,14 +43,14 @@ def main(folder: Path, rounds: int = 1, captures: int = 10_000, pairs: int = 200
             _time(f"rsync {setting} of {size_mb:.0f} MB", partial(subprocess.run, copy, check=True))
             rmtree(there)
         rmtree(inbox, ignore_errors=True)
-        forget(laptop.path, str(inbox))
+        forget_remote(laptop.path, str(inbox))
         _time("sync to a folder, read back", lambda: laptop.send(inbox))
     _time("sync with nothing new", lambda: laptop.send(inbox))
     office.admit(laptop)
     _time("ingest, with the images", lambda: office.ingest(inbox))
     _time("ingest with nothing new", lambda: office.ingest(inbox))
-    database = connect_read_only(database_in(office.path))
-    count = rows(database, "SELECT count(*) AS n FROM entry")[0]["n"]
+    database = connect_read_only(find_database(office.path))
+    count = fetch_rows(database, "SELECT count(*) AS n FROM entry")[0]["n"]
     sys.stdout.write(f"The office has {count:,} rows.\n")
 
 
@@ -61,7 +61,7 @@ def _fill(laptop: Laptop, captures: int, pairs: int) -> None:
         objects, walk = Objects(laptop.path), MadeWalk(store)
         visit = walk.visit()
         head = b"P5\n%d %d\n255\n" % SHAPE[::-1]
-        names = [objects.keep(head + rng.bytes(SHAPE[0] * SHAPE[1]), ".pgm").name
+        names = [objects.save(head + rng.bytes(SHAPE[0] * SHAPE[1]), ".pgm").name
                  for _ in range(2 * pairs)]  # fmt: skip
         size = len(head) + SHAPE[0] * SHAPE[1]
         drafts: list[Draft] = []

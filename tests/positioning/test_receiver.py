@@ -24,10 +24,10 @@ from emulated_gps import (
     tpv,
 )
 
-from fieldcam.cli.doctor import Health, receiver_checks
-from fieldcam.errors import ReceiverTrouble
+from fieldcam.cli.doctor import Health, check_gps
+from fieldcam.errors import GpsError
 from fieldcam.positioning import finding
-from fieldcam.positioning.finding import VARIABLE, find_receiver
+from fieldcam.positioning.finding import GPS_VARIABLE, find_receiver
 from fieldcam.positioning.fixes import Fix, Source
 from fieldcam.positioning.gpsd import gpsd_fixes
 from fieldcam.positioning.nmea import SPEEDS, nmea_fixes
@@ -81,10 +81,10 @@ def test_what_cannot_be_is_never_a_position(
     receiver = Receiver(source)
     assert all(at(each.position) in truth for each in islice(reports(receiver), 20))
     monkeypatch.setattr("fieldcam.positioning.receiver.MAX_AGE_S", 0.0)
-    found = next(found for found in reports(receiver) if found.trouble)
+    found = next(found for found in reports(receiver) if found.error)
     receiver.close()
     assert found.position is None
-    assert trouble in found.trouble
+    assert trouble in found.error
 
 
 def test_a_moment_that_is_told_twice_is_no_trouble() -> None:
@@ -94,9 +94,9 @@ def test_a_moment_that_is_told_twice_is_no_trouble() -> None:
             sleep(0.1)
 
     receiver = Receiver(source)
-    first = next(each for each in reports(receiver) if each.position or each.trouble)
+    first = next(each for each in reports(receiver) if each.position or each.error)
     receiver.close()
-    assert (at(first.position), first.trouble) == (place(TRACK[0]), "")
+    assert (at(first.position), first.error) == (place(TRACK[0]), "")
 
 
 def test_a_wrong_first_fix_is_not_believed() -> None:
@@ -157,9 +157,9 @@ def test_one_that_is_pulled_out_is_missed(monkeypatch: pytest.MonkeyPatch) -> No
     assert next(each for each in reports(receiver) if each.position)
     line.unplug()
     monkeypatch.setattr("fieldcam.positioning.receiver.MAX_AGE_S", 0.0)
-    gone = next(each for each in reports(receiver) if each.trouble)
+    gone = next(each for each in reports(receiver) if each.error)
     receiver.close()
-    assert gone.position is None and "does not answer" in gone.trouble
+    assert gone.position is None and "does not answer" in gone.error
 
 
 def test_another_language_is_told_and_the_other_speeds_are_tried(
@@ -168,10 +168,10 @@ def test_another_language_is_told_and_the_other_speeds_are_tried(
     monkeypatch.setattr("fieldcam.positioning.nmea.monotonic", count().__next__)
     line, speeds = EmulatedLine(lambda second: b"\xb5\x62\x01\x07\x5c\x00\n" * 9), deque(SPEEDS)
     receiver = Receiver(partial(nmea_fixes, line.path, speeds))
-    found = next(each for each in reports(receiver) if each.trouble)
+    found = next(each for each in reports(receiver) if each.error)
     receiver.close()
     line.unplug()
-    assert "sends no NMEA sentences at 9600 baud" in found.trouble
+    assert "sends no NMEA sentences at 9600 baud" in found.error
     assert speeds[0] == SPEEDS[1]
 
 
@@ -188,48 +188,48 @@ def _closed_port() -> int:
         (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd(b"HTTP/1.1\r\n").port), "No gpsd"),
         (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd().port), "says nothing"),
         (lambda: partial(nmea_fixes, EmulatedLine().path, deque(SPEEDS)), "says nothing"),
-        (lambda: find_receiver({VARIABLE: "/dev/no-line"}), "/dev/no-line is not there."),
-        (lambda: find_receiver({VARIABLE: "/dev/null"}), "/dev/null is no serial line."),
-        (lambda: find_receiver({VARIABLE: "gpsd://127.0.0.1:x"}), "names no GPS receiver"),
-        (lambda: find_receiver({VARIABLE: "ttyUSB0"}), "names no GPS receiver: 'ttyUSB0'."),
-        (lambda: find_receiver({VARIABLE: "http://gpsd"}), "names no GPS receiver"),
+        (lambda: find_receiver({GPS_VARIABLE: "/dev/no-line"}), "/dev/no-line is not there."),
+        (lambda: find_receiver({GPS_VARIABLE: "/dev/null"}), "/dev/null is no serial line."),
+        (lambda: find_receiver({GPS_VARIABLE: "gpsd://127.0.0.1:x"}), "names no GPS receiver"),
+        (lambda: find_receiver({GPS_VARIABLE: "ttyUSB0"}), "names no GPS receiver: 'ttyUSB0'."),
+        (lambda: find_receiver({GPS_VARIABLE: "http://gpsd"}), "names no GPS receiver"),
     ],
 )
 def test_one_that_cannot_be_heard_is_told_in_a_sentence(
     source: Callable[[], Source], trouble: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.positioning.gpsd.QUIET_S", 0.2)
-    monkeypatch.setattr("fieldcam.positioning.nmea.QUIET_S", 0.2)
+    monkeypatch.setattr("fieldcam.positioning.gpsd.SILENCE_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("fieldcam.positioning.nmea.SILENCE_TIMEOUT_S", 0.2)
     receiver = Receiver(source())
-    found = next(each for each in reports(receiver) if each.trouble)
+    found = next(each for each in reports(receiver) if each.error)
     receiver.close()
-    assert trouble in found.trouble and "\n" not in found.trouble
-    assert "Errno" not in found.trouble
+    assert trouble in found.error and "\n" not in found.error
+    assert "Errno" not in found.error
 
 
 def test_a_part_that_is_not_installed_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "serial", None)
-    source = find_receiver({VARIABLE: "/dev/ttyUSB0"})
+    source = find_receiver({GPS_VARIABLE: "/dev/ttyUSB0"})
     assert source is not None
     receiver = Receiver(source)
-    found = next(each for each in reports(receiver) if each.trouble)
+    found = next(each for each in reports(receiver) if each.error)
     receiver.close()
-    assert "pip install 'fieldcam[gps]'" in found.trouble
+    assert "pip install 'fieldcam[gps]'" in found.error
 
 
 def test_doctor_says_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
     line = EmulatedLine(lambda second: gga(TRACK[0], second))
-    monkeypatch.setenv(VARIABLE, str(line.path))
-    (check,) = receiver_checks()
+    monkeypatch.setenv(GPS_VARIABLE, str(line.path))
+    (check,) = check_gps()
     assert (check.health, check.text) == (
         Health.GOOD,
         "42.253100, -72.360100 (WGS 84), give or take 4.0 m",
     )
     line.unplug()
-    (check,) = receiver_checks()
+    (check,) = check_gps()
     assert check.health is Health.WARNING and "is not there" in check.text
-    monkeypatch.setenv(VARIABLE, "none")
-    assert not [*receiver_checks()]
+    monkeypatch.setenv(GPS_VARIABLE, "none")
+    assert not [*check_gps()]
 
 
 @pytest.mark.parametrize(
@@ -238,10 +238,10 @@ def test_doctor_says_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
         ({}, "usb-FTDI_FT232R-if00", True, ""),
         ({}, "usb-u-blox_AG_-_u-blox_7_-_GPS_GNSS_Receiver-if00", False, "nmea_fixes"),
         ({}, "usb-u-blox_AG_-_u-blox_7_-_GPS_GNSS_Receiver-if00", True, "gpsd_fixes"),
-        ({VARIABLE: "none"}, "usb-u-blox_AG_-_u-blox_7_-_GPS_GNSS_Receiver-if00", True, ""),
-        ({VARIABLE: "gpsd"}, "usb-FTDI_FT232R-if00", False, "gpsd_fixes"),
-        ({VARIABLE: "GPSD://tractor"}, "usb-FTDI_FT232R-if00", False, "gpsd_fixes"),
-        ({VARIABLE: "/dev/ttyUSB0"}, "usb-FTDI_FT232R-if00", False, "nmea_fixes"),
+        ({GPS_VARIABLE: "none"}, "usb-u-blox_AG_-_u-blox_7_-_GPS_GNSS_Receiver-if00", True, ""),
+        ({GPS_VARIABLE: "gpsd"}, "usb-FTDI_FT232R-if00", False, "gpsd_fixes"),
+        ({GPS_VARIABLE: "GPSD://tractor"}, "usb-FTDI_FT232R-if00", False, "gpsd_fixes"),
+        ({GPS_VARIABLE: "/dev/ttyUSB0"}, "usb-FTDI_FT232R-if00", False, "nmea_fixes"),
     ],
 )
 def test_which_receiver_is_found(
@@ -271,10 +271,10 @@ def test_another_one_may_be_plugged_in_later(
     source = find_receiver({})
     assert source is not None
     first.unlink()
-    with pytest.raises(ReceiverTrouble, match="was pulled out"):
+    with pytest.raises(GpsError, match="was pulled out"):
         next(source())
     second.touch()
-    with pytest.raises(ReceiverTrouble, match="usb-GPS_B is no serial line"):
+    with pytest.raises(GpsError, match="usb-GPS_B is no serial line"):
         next(source())
 
 
@@ -290,7 +290,7 @@ def test_short_sentences_cost_nothing() -> None:
 def test_a_receiver_that_tells_no_accuracy_is_named() -> None:
     line = EmulatedLine(lambda _: sentence("GPRMC,120000,A,4807.0,N,01131.0,E,0,0,230526,,") * 20)
     receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
-    assert "no GGA" in next(each.trouble for each in reports(receiver) if each.trouble)
+    assert "no GGA" in next(each.error for each in reports(receiver) if each.error)
     receiver.close()
     line.unplug()
 

@@ -2,7 +2,7 @@
 
 from made.evaluation import caliper_block, caliper_fruit, named_cluster
 
-from fieldcam.growth.evaluation.evaluating import Evaluation, score_readings, seconds_of
+from fieldcam.growth.evaluation.evaluating import Evaluation, score_results, summarize_times
 from fieldcam.values import BlockRecord, SizeSource
 
 
@@ -21,8 +21,8 @@ def evaluated(name: str = "North", simulated: bool = False, clusters: int = 4) -
         [caliper_fruit(tag, name, {0: one, 4: other}) for tag in tags for name, one, other in table]
     )
     named = [named_cluster(tag, seen, "abc?") for tag in tags]
-    readings = score_readings("RAFT-Stereo", named, calipers, persist_pct)
-    timed = seconds_of([4.0, 6.0] * 5)
+    readings = score_results("RAFT-Stereo", named, calipers, persist_pct)
+    timed = summarize_times([4.0, 6.0] * 5)
     assert timed is not None
     return Evaluation(
         name, persist_pct(calipers), (readings,), {"at the cluster": timed}, simulated

@@ -6,7 +6,7 @@ from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Counts
 from fieldcam.growth.recommendation import Evidence, recommend
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.values import GeoPoint, TreePlace
+from fieldcam.values import GeoPoint, TreeLocation
 
 GATE = GeoPoint(42.2531, -72.3601)
 
@@ -15,10 +15,10 @@ CROP_LOADS = (60.0, 100.0, 160.0)
 
 
 def tree(label: str, east_m: float, north_m: float, fruit: float = 100.0) -> TreeForecast:
-    at = GATE.moved(east_m, north_m)
+    at = GATE.translate(east_m, north_m)
     crop = CropForecast(CropPlan(70, 100), fruit, (fruit - 20, fruit + 20), fruit)
     advice = recommend(Evidence(crop.plan, crop, 5, None, date(2026, 5, 14), None))
-    place = TreePlace(at.latitude_deg, at.longitude_deg, 2.5, 1.0, 4)
+    place = TreeLocation(at.latitude_deg, at.longitude_deg, 2.5, 1.0, 4)
     return TreeForecast(label, 5, Counts(25, 10, 10, 5, 5), (9.0,), advice, place)
 
 

@@ -12,22 +12,22 @@ from checked_pages import words_of
 from evaluated_block import FOUND, evaluated
 from made.evaluation import caliper_block, day, named_cluster
 
-from fieldcam.cli.over_days.evaluation_words import evaluation_lines
-from fieldcam.errors import ExtraMissing
-from fieldcam.growth.evaluation.evaluating import Evaluation, score_readings
+from fieldcam.cli.over_days.evaluation_words import format_evaluation
+from fieldcam.errors import MissingExtraError
+from fieldcam.growth.evaluation.evaluating import Evaluation, score_results
 from fieldcam.growth.evaluation.following_scores import FateScore
 from fieldcam.report.documents.evaluation_report import (
     CSV_COLUMNS,
     evaluation_csv,
     evaluation_report,
 )
-from fieldcam.report.evaluation_page import evaluation_page
+from fieldcam.report.evaluation_page import render_evaluation_page
 
 NOTHING = Evaluation("North", None, ())
 NOBODY_NAMED = replace(
     FOUND,
-    readings=(
-        score_readings("RAFT-Stereo", [named_cluster(17, {0: [[9.0]]}, "?")],
+    result_sets=(
+        score_results("RAFT-Stereo", [named_cluster(17, {0: [[9.0]]}, "?")],
                        caliper_block([]), lambda _: None),
     ),
 )  # fmt: skip
@@ -78,7 +78,7 @@ def test_the_table_repeats_the_document_row_by_row() -> None:
 
 @pytest.fixture(scope="module")
 def page() -> str:
-    return evaluation_page([FOUND])
+    return render_evaluation_page([FOUND])
 
 
 def test_the_page_has_the_figures_in_words(page: str) -> None:
@@ -91,8 +91,8 @@ def test_the_page_has_the_figures_in_words(page: str) -> None:
 
 def test_what_the_numbers_do_not_carry_is_not_stated() -> None:
     why = "The forecasts by camera and by calipers are not compared."
-    refusing = replace(FOUND, refused=(why,), persist_pct=None)
-    text = words_of(evaluation_page([refusing]))
+    refusing = replace(FOUND, withheld=(why,), persist_pct=None)
+    text = words_of(render_evaluation_page([refusing]))
     assert why in text and "differ by" not in text
     found = evaluation_report(refusing)
     assert found["refused"] == [why]
@@ -101,9 +101,9 @@ def test_what_the_numbers_do_not_carry_is_not_stated() -> None:
 
 def test_of_few_sizes_only_their_number_is_stated() -> None:
     few = evaluated(clusters=1)
-    (line,) = (line for line in evaluation_lines(few) if line.startswith("all"))
+    (line,) = (line for line in format_evaluation(few) if line.startswith("all"))
     assert line.split() == ["all", "7", "-", "0", *"-----"]
-    assert "North: 6 sizes compared. The" in words_of(evaluation_page([few]))
+    assert "North: 6 sizes compared. The" in words_of(render_evaluation_page([few]))
     sizes = evaluation_report(few)["readings"][0]["sizes"]["all"]
     assert [name for name, value in sizes.items() if value is not None] == [
         "measured",
@@ -115,13 +115,13 @@ def test_of_few_sizes_only_their_number_is_stated() -> None:
 
 def test_names_cannot_break_a_page_and_simulated_data_are_marked() -> None:
     name = '<b>Gala & "Fuji"</b> ' + "x" * 200
-    text = words_of(evaluation_page([evaluated(name, simulated=True)]))
+    text = words_of(render_evaluation_page([evaluated(name, simulated=True)]))
     assert name in text and "Simulated data" in text
 
 
 @pytest.mark.parametrize("found", [[NOTHING], [NOBODY_NAMED, NOTHING]])
 def test_little_to_say_still_makes_a_page(found: list[Evaluation]) -> None:
-    text = words_of(evaluation_page(found))
+    text = words_of(render_evaluation_page(found))
     assert "so that nothing can be said" in text or "no pictures" in text
     for each in found:
         json.dumps(evaluation_report(each), allow_nan=False)
@@ -129,21 +129,21 @@ def test_little_to_say_still_makes_a_page(found: list[Evaluation]) -> None:
 
 
 def test_equal_data_give_equal_pages(page: str) -> None:
-    assert evaluation_page([evaluated()]) == page
+    assert render_evaluation_page([evaluated()]) == page
 
 
 def test_without_matplotlib_one_sentence_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    with pytest.raises(ExtraMissing, match=r"matplotlib.*fieldcam\[report\]"):
-        evaluation_page([FOUND])
+    with pytest.raises(MissingExtraError, match=r"matplotlib.*fieldcam\[report\]"):
+        render_evaluation_page([FOUND])
 
 
 def test_a_share_of_few_missing_fruitlets_is_not_stated() -> None:
     def shown(fates: FateScore) -> str:
-        (readings,) = FOUND.readings
-        run = replace(readings.following[0], fates=fates)
-        found = replace(FOUND, readings=(replace(readings, following=(run,)),))
-        return words_of(evaluation_page([found]))
+        (readings,) = FOUND.result_sets
+        run = replace(readings.tracking[0], fates=fates)
+        found = replace(FOUND, result_sets=(replace(readings, tracking=(run,)),))
+        return words_of(render_evaluation_page([found]))
 
     assert "fallen 3 3 \N{EN DASH}" in shown(FateScore(3, 0, 1, 0))
     assert "fallen 12 9 75.0 %" in shown(FateScore(9, 3, 1, 0))

@@ -12,12 +12,12 @@ from made.blocks import Measuring, day_date, measured_block
 from made.readings import grey_image, made_fruitlet
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.outlook import Outlook, outlook
-from fieldcam.growth.size_order import in_size_order
-from fieldcam.report.growth_page import growth_page
-from fieldcam.report.growth_plots import bin_edges
+from fieldcam.growth.outlook import GrowthReport, compute_growth_report
+from fieldcam.growth.size_order import rank_by_size
+from fieldcam.report.growth_page import render_growth_page
+from fieldcam.report.growth_plots import compute_bin_edges
 from fieldcam.report.growth_text import format_reason
-from fieldcam.report.thumbnails import SIDE_PX, cluster_thumbnail
+from fieldcam.report.thumbnails import THUMBNAIL_PX, render_thumbnail
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, SprayRecord
 
@@ -39,20 +39,22 @@ def fruitlet(tag_id: int, name: str, *sizes: float | None) -> FruitletRecord:
     return FruitletRecord(tag_id, name, seen)
 
 
-def small(*fruitlets: FruitletRecord, source: SizeSource = SizeSource.CALIPERS) -> Outlook:
+def small(*fruitlets: FruitletRecord, source: SizeSource = SizeSource.CALIPERS) -> GrowthReport:
     days = (day_date(0), day_date(4))
     tags = frozenset(f.tag_id for f in fruitlets)
     block = BlockRecord("one", source, days, dict.fromkeys(days, tags), fruitlets)
-    return outlook(block, in_size_order(block))
+    return compute_growth_report(block, rank_by_size(block))
 
 
 def test_the_page_says_verdict_warnings_and_what_was_assumed() -> None:
     block = measured()
     sprays = [SprayRecord(date(2026, 5, 12))]
-    growth = outlook(block, in_size_order(block), plan=CropPlan(100, 1), sprays=sprays)
-    found, crop = growth.found, growth.crop
+    growth = compute_growth_report(block, rank_by_size(block), plan=CropPlan(100, 1), sprays=sprays)
+    found, crop = growth.forecast, growth.crop
     assert crop is not None
-    text = words_of(growth_page(growth, ["Somebody guessed."], {8: JPEG_BYTES}, simulated=True))
+    text = words_of(
+        render_growth_page(growth, ["Somebody guessed."], {8: JPEG_BYTES}, simulated=True)
+    )
     assert f"{crop.fruit:.0f} fruit/tree" in text
     assert f"NO RECOMMENDATION {format_reason(growth.recommendation)}" in text
     assert f"Predicted fruit set: {found.set_pct:.0f}%" in text
@@ -72,8 +74,8 @@ def test_the_page_says_verdict_warnings_and_what_was_assumed() -> None:
     ],
     ids=["one fruitlet", "all will fall", "no growth"],
 )
-def test_small_blocks_have_a_page_too(growth: Outlook, verdict: str) -> None:
-    text = words_of(growth_page(growth))
+def test_small_blocks_have_a_page_too(growth: GrowthReport, verdict: str) -> None:
+    text = words_of(render_growth_page(growth))
     assert verdict in text
     assert "There is one forecast so far" in text
 
@@ -82,7 +84,7 @@ def test_small_blocks_have_a_page_too(growth: Outlook, verdict: str) -> None:
     ("rates", "cutoff"), [([0.1, 0.4, 0.9], 0.5), ([0.2], 0.0), ([-1.0, -0.5], 0.0), ([0.0], 0.0)]
 )
 def test_no_bar_holds_both_sides_of_the_cutoff(rates: list[float], cutoff: float) -> None:
-    edges = bin_edges(np.array(rates), cutoff)
+    edges = compute_bin_edges(np.array(rates), cutoff)
     assert np.isclose(edges, cutoff).any()
     assert edges[0] <= min(rates) and max(rates) < edges[-1]
     assert (np.diff(edges) > 0).all()
@@ -92,7 +94,7 @@ def test_what_is_doubtful_is_marked_beside_its_sizes() -> None:
     sure, other = fruitlet(5, "1", 8.0, 10.0), fruitlet(5, "2", 8.0, 11.0)
     seen = {day: replace(each, confidence=0.53) for day, each in other.sightings.items()}
     leaf = fruitlet(6, "1", 8.0, 24.0)
-    text = words_of(growth_page(small(sure, replace(other, sightings=seen), leaf)))
+    text = words_of(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
     assert f"2: 8.0 → 11.0 stays (doubtful: 53 % sure on {day_date(0)}; 53 % sure" in text
     assert "24.0 left out (doubtful: 4.0 mm/day to" in text
     assert "1: 8.0 → 10.0 stays" in text and "10.0 stays (" not in text
@@ -104,7 +106,7 @@ def test_who_hangs_there_without_a_size_is_not_called_unseen() -> None:
     unsized = FruitletRecord(5, "5", {**sizes, day_date(4): Sighting(Presence.SEEN)})
     hidden = FruitletRecord(5, "6", {**sizes, day_date(4): Sighting(Presence.NOT_SEEN)})
     found = small(fruitlet(5, "1", 8.0, 12.0), late, unsized, hidden, source=SizeSource.CAMERA)
-    text = words_of(growth_page(found))
+    text = words_of(render_growth_page(found))
     assert "4: \N{EN DASH} → 14.3 no earlier size" in text
     assert "5: 8.0 → \N{EN DASH} no later size" in text
     assert "6: 8.0 → \N{EN DASH} unsized" in text
@@ -113,15 +115,19 @@ def test_who_hangs_there_without_a_size_is_not_called_unseen() -> None:
 def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
     left = grey_image()
     shown = {"1": made_fruitlet(0, (300.0, 200.0)), "2": made_fruitlet(1, (340.0, 220.0))}
-    picture = cv2.imdecode(np.frombuffer(cluster_thumbnail(left, shown), np.uint8), 1)
-    assert picture is not None and picture.shape == (SIDE_PX, SIDE_PX, 3)
+    picture = cv2.imdecode(np.frombuffer(render_thumbnail(left, shown), np.uint8), 1)
+    assert picture is not None and picture.shape == (THUMBNAIL_PX, THUMBNAIL_PX, 3)
     colourful = np.ptp(picture.astype(int), axis=2) > 60
     assert colourful.any() and colourful.mean() < 0.2
-    empty = cv2.imdecode(np.frombuffer(cluster_thumbnail(left[..., 0], {}), np.uint8), 1)
+    empty = cv2.imdecode(np.frombuffer(render_thumbnail(left[..., 0], {}), np.uint8), 1)
     assert empty is not None and np.ptp(empty) < 10
 
 
 def test_plot_and_words_round_the_target_alike() -> None:
     block = measured()
-    text = words_of(growth_page(outlook(block, in_size_order(block), plan=CropPlan(100, 90.1873))))
+    text = words_of(
+        render_growth_page(
+            compute_growth_report(block, rank_by_size(block), plan=CropPlan(100, 90.1873))
+        )
+    )
     assert text.count("target 90.2") == 2

@@ -7,10 +7,10 @@ import pytest
 from made.readings import TAG, grey_image, made_fruitlet, made_reading
 
 from fieldcam.report.ink import Canvas, Rect, Typeface
-from fieldcam.report.labels import PlacedLabel, Wish, place_labels
-from fieldcam.report.overlay import STATUS_COLOURS, TARGET, draw_overlay
+from fieldcam.report.labels import LabelRequest, PlacedLabel, place_labels
+from fieldcam.report.overlay import STATUS_COLORS, TARGET, draw_overlay
 from fieldcam.values import (
-    ClusterReading,
+    AnalysisResult,
     Expectation,
     Flag,
     ImageU8,
@@ -25,7 +25,7 @@ ZOOM = 2.25
 """The test images are 640 pixels wide, the picture is 1440."""
 
 
-def overlay(reading: ClusterReading, image: ImageU8 | None = None) -> ImageU8:
+def overlay(reading: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
     return draw_overlay(grey_image() if image is None else image, reading, NOTE)
 
 
@@ -54,7 +54,7 @@ def test_target_outlines_are_drawn_and_the_rest_is_dimmed() -> None:
 
 
 @pytest.mark.parametrize(
-    ("code", "drawn"), [(ReasonCode.UNSURE_FRUIT, True), (ReasonCode.FEWER_THAN_BEFORE, False)]
+    ("code", "drawn"), [(ReasonCode.UNCERTAIN_FRUIT, True), (ReasonCode.FEWER_THAN_BEFORE, False)]
 )
 def test_places_that_the_verdict_asks_about_are_ringed(code: ReasonCode, drawn: bool) -> None:
     verdict = Verdict(Status.CONFIRM, (Reason(code, "2 places may be fruit."),))
@@ -70,7 +70,7 @@ def test_places_that_the_verdict_asks_about_are_ringed(code: ReasonCode, drawn: 
 def test_the_verdict_has_its_colour(status: Status) -> None:
     reason = Reason(ReasonCode.TOO_DARK, "The picture is too dark.")
     picture = overlay(made_reading(CLUSTER, Verdict(status, (reason,))))
-    for each, colour in STATUS_COLOURS.items():
+    for each, colour in STATUS_COLORS.items():
         found = close_to(picture[:60, :160], colour, 3)
         assert (found > 800) == (each is status)
 
@@ -116,8 +116,8 @@ def shared_px(a: Rect, b: Rect) -> float:
     return max(0.0, width) * max(0.0, height)
 
 
-def wish(x: float, y: float, outwards: tuple[float, float] = (0.0, 0.0)) -> Wish:
-    return Wish((x, y), 20.0, outwards, 90.0, 30.0, (14.0, 30.0, 60.0, 90.0))
+def wish(x: float, y: float, outwards: tuple[float, float] = (0.0, 0.0)) -> LabelRequest:
+    return LabelRequest((x, y), 20.0, outwards, 90.0, 30.0, (14.0, 30.0, 60.0, 90.0))
 
 
 def around(fruits: list[tuple[float, float]]) -> tuple[list[PlacedLabel], list[Rect]]:
@@ -144,8 +144,8 @@ def test_labels_stay_inside_the_frame() -> None:
 def test_a_leader_ends_at_its_label() -> None:
     placed, _ = around([(300, 300)])
     (_, (x, y)) = placed[0].leader
-    assert placed[0].rect.grown(0.01).x0 <= x <= placed[0].rect.grown(0.01).x1
-    assert placed[0].rect.grown(0.01).y0 <= y <= placed[0].rect.grown(0.01).y1
+    assert placed[0].rect.expand(0.01).x0 <= x <= placed[0].rect.expand(0.01).x1
+    assert placed[0].rect.expand(0.01).y0 <= y <= placed[0].rect.expand(0.01).y1
 
 
 def test_text_has_ink_where_it_should_and_none_beyond() -> None:

@@ -11,11 +11,11 @@ from made.blocks import Measuring, measured_block
 from mapped_trees import ROWS
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.outlook import outlook
-from fieldcam.growth.size_order import in_size_order
-from fieldcam.report.evaluation_page import evaluation_page
-from fieldcam.report.growth_page import growth_page
-from fieldcam.report.page import element, figure, listing, section, table
+from fieldcam.growth.outlook import compute_growth_report
+from fieldcam.growth.size_order import rank_by_size
+from fieldcam.report.evaluation_page import render_evaluation_page
+from fieldcam.report.growth_page import render_growth_page
+from fieldcam.report.page import bullet_list, element, figure, section, table
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.values import SizeSource
 
@@ -34,7 +34,7 @@ onload = () => {
 
 def growth() -> str:
     record = measured_block(BlockPlan.plan(5, 12), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 1)
-    return growth_page(outlook(record, in_size_order(record)), trees=ROWS)
+    return render_growth_page(compute_growth_report(record, rank_by_size(record)), trees=ROWS)
 
 
 def browsed(page: Path, *options: str) -> str:
@@ -46,7 +46,7 @@ def test_a_heading_stays_with_what_follows_it() -> None:
     rows = table(["a", "b", "c", "d"], [["1", "2", "3", "4"]], "<<<<")
     drawn = figure(element("svg", ""), "says")
     for first, kept in ((drawn, True), (element("p", "it"), True), (rows, False)):
-        made = section("Sizes", first, listing(["more"]))
+        made = section("Sizes", first, bullet_list(["more"]))
         start, _, rest = made.partition("</div>\n")
         assert ("<h2>Sizes</h2>" in start, first in start) == (True, kept)
         assert "more" in rest
@@ -60,7 +60,7 @@ def test_wide_tables_name_each_cell_where_a_phone_shows_it_alone() -> None:
 
 
 def test_one_pair_of_words_for_what_becomes_of_fruit() -> None:
-    for page in (growth(), evaluation_page([FOUND])):
+    for page in (growth(), render_evaluation_page([FOUND])):
         words = re.sub(r"<style>.*</style>", "", page, flags=re.DOTALL)
         assert not re.search(r"persist|abscis(?!sion\))", words, re.IGNORECASE)
 
@@ -68,7 +68,7 @@ def test_one_pair_of_words_for_what_becomes_of_fruit() -> None:
 @pytest.mark.browser
 @pytest.mark.parametrize("name", ["growth", "evaluation"])
 def test_nothing_is_cut_on_a_phone(tmp_path: Path, name: str) -> None:
-    page = growth() if name == "growth" else evaluation_page([FOUND])
+    page = growth() if name == "growth" else render_evaluation_page([FOUND])
     (tmp_path / "page.html").write_text(page, encoding="utf-8")
     frame = tmp_path / "frame.html"
     frame.write_text(
@@ -82,8 +82,8 @@ def test_nothing_is_cut_on_a_phone(tmp_path: Path, name: str) -> None:
 @pytest.mark.browser
 def test_the_forecast_of_fifty_clusters_prints_on_two_pages(tmp_path: Path) -> None:
     record = measured_block(BlockPlan.plan(5, 50), Measuring(SizeSource.CAMERA, (0, 4, 8)), 1)
-    found = outlook(record, in_size_order(record), plan=CropPlan(70, 100, 14, 0.15))
+    found = compute_growth_report(record, rank_by_size(record), plan=CropPlan(70, 100, 14, 0.15))
     page, printed = tmp_path / "page.html", tmp_path / "page.pdf"
-    page.write_text(growth_page(found, trees=ROWS, simulated=True), encoding="utf-8")
+    page.write_text(render_growth_page(found, trees=ROWS, simulated=True), encoding="utf-8")
     browsed(page, f"--print-to-pdf={printed}")
     assert re.findall(rb"/Count (\d+)", printed.read_bytes()) == [b"2"]

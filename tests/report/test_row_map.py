@@ -8,7 +8,7 @@ from mapped_trees import ROWS, tree
 
 from fieldcam.growth.recommendation import recommend
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.report.row_map import row_map
+from fieldcam.report.row_map import plot_tree_map
 
 NO_PLAN = recommend(replace(ROWS[0].recommendation.evidence, plan=None, crop=None))
 
@@ -18,16 +18,16 @@ def words(svg: str) -> list[str]:
 
 
 def test_each_tree_has_its_name_its_fruit_and_a_shape_of_its_own() -> None:
-    drawn = row_map(ROWS)
+    drawn = plot_tree_map(ROWS)
     assert drawn is not None
     told = words(drawn)
     assert {"10: 60", "11: 100", "22: 160", "2 m", "N"} <= set(told)
     assert {"thin again (4)", "on target (4)", "do not thin (4)"} <= set(told)
 
 
-@pytest.mark.parametrize("trees", [[], [replace(ROWS[0], place=None)]])
+@pytest.mark.parametrize("trees", [[], [replace(ROWS[0], location=None)]])
 def test_without_places_nothing_is_drawn(trees: list[TreeForecast]) -> None:
-    assert row_map(trees) is None
+    assert plot_tree_map(trees) is None
 
 
 @pytest.mark.parametrize(
@@ -40,6 +40,6 @@ def test_without_places_nothing_is_drawn(trees: list[TreeForecast]) -> None:
     ],
 )
 def test_few_many_and_untargeted_trees_are_drawn(trees: list[TreeForecast]) -> None:
-    drawn = row_map(trees)
+    drawn = plot_tree_map(trees)
     assert drawn is not None and "nan" not in drawn.lower()
     assert len(words(drawn)) < 50

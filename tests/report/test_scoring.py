@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 from made.readings import disc_mask, made_fruitlet, made_reading
 
-from fieldcam.report.scoring import score_capture, summary
+from fieldcam.report.scoring import score_capture, summarize_scores
 from fieldcam.values import Fruitlet, Mask, Status, Verdict
 
 if TYPE_CHECKING:
@@ -58,8 +58,8 @@ def test_foreign_readings_are_counted_and_never_scored() -> None:
     truth = scene(true_one(0, 100.0), true_one(-1, 300.0, in_target=False))
     reading = made_reading([seen(0, 100.0), seen(1, 300.0), seen(2, 500.0)])
     scored = score_capture(reading, truth)
-    assert scored.foreign == 2
-    figures = summary([scored])
+    assert scored.false_positives == 2
+    figures = summarize_scores([scored])
     assert figures["sizes"] == 1
     assert figures["foreign_share"] == pytest.approx(2 / 3, abs=1e-4)
 
@@ -68,14 +68,14 @@ def test_two_readings_of_one_fruitlet_leave_one_foreign() -> None:
     scored = score_capture(
         made_reading([seen(0, 100.0), seen(1, 101.0)]), scene(true_one(0, 100.0))
     )
-    assert scored.foreign == 1
+    assert scored.false_positives == 1
 
 
 def test_the_summary_counts_what_was_not_sized() -> None:
     hidden = TrueOne(1, True, 9.0, disc_mask(200.0, 100.0, 18), visible_fraction=0.3)
     truth = scene(true_one(0, 100.0), hidden, true_one(2, 300.0), true_one(3, 400.0))
     reading = made_reading([seen(0, 100.0, 9.2), seen(1, 200.0, None), seen(2, 300.0, 8.9)])
-    figures = summary([score_capture(reading, truth)])
+    figures = summarize_scores([score_capture(reading, truth)])
     assert figures["mae_mm"] == pytest.approx(0.15)
     assert figures["bias_mm"] == pytest.approx(0.05)
     assert figures["sized_share_well_visible"] == pytest.approx(2 / 3, abs=1e-4)
@@ -83,10 +83,10 @@ def test_the_summary_counts_what_was_not_sized() -> None:
 
 
 def test_an_empty_walk_has_no_figures() -> None:
-    figures = summary([])
+    figures = summarize_scores([])
     assert figures["mae_mm"] is None and figures["foreign_share"] is None
     retake = score_capture(made_reading(verdict=Verdict(Status.RETAKE)), scene())
-    assert summary([retake])["retakes"] == 1
+    assert summarize_scores([retake])["retakes"] == 1
 
 
 @pytest.mark.parametrize(("x", "expected"), [(100.0, 1.0), (109.0, 0.24), (130.0, 0.0)])

@@ -21,10 +21,10 @@ from walks.stored import MadeWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.serving.addresses import is_own_name, listen, page_address
-from fieldcam.serving.gate import TRIES, Gate
-from fieldcam.serving.logs import keep_terminal_quiet
-from fieldcam.serving.server import MAX_SCREENS, PASS, PhoneServer
+from fieldcam.serving.addresses import get_page_url, is_local_host, listen
+from fieldcam.serving.gate import MAX_ATTEMPTS, Gate
+from fieldcam.serving.logs import redirect_logs
+from fieldcam.serving.server import MAX_SCREENS, TOKEN_COOKIE, PhoneServer
 
 PATIENCE_S = 60.0
 CLOSED = ("/phone.js", "/here", "/static/js/textual.js", "/static/css/xterm.css", "/ws", "/else")
@@ -47,7 +47,7 @@ class Shown:
 
     def __init__(self) -> None:
         self.codes: list[str] = []
-        self.gate = Gate(self.codes.append, wrong_s=0.0)
+        self.gate = Gate(self.codes.append, lockout_s=0.0)
 
 
 def served(gate: Gate | None, script: Callable[[Client], Awaitable[None]], *more: str) -> None:
@@ -55,7 +55,7 @@ def served(gate: Gate | None, script: Callable[[Client], Awaitable[None]], *more
 
     async def run() -> None:
         server = PhoneServer((sys.executable, "-c", APP, *more), gate)
-        async with TestClient(TestServer(server.application())) as client:
+        async with TestClient(TestServer(server.build_application())) as client:
             await script(client)
 
     asyncio.run(asyncio.wait_for(run(), PATIENCE_S))
@@ -119,7 +119,7 @@ def test_without_the_code_everything_is_closed() -> None:
         assert 'name="code"' in await page.text()
         for path in CLOSED:
             assert (await client.get(path, headers=origin(client))).status == 403, path
-        client.session.cookie_jar.update_cookies({PASS: "guessed"})
+        client.session.cookie_jar.update_cookies({TOKEN_COOKIE: "guessed"})
         assert await status_of_socket(client, origin(client)) == 403
 
     served(Shown().gate, script)
@@ -166,7 +166,7 @@ def test_wrong_codes_lock_nobody_out() -> None:
 def test_nobody_waits_for_the_wrong_codes_of_others() -> None:
     async def tries() -> None:
         codes: list[str] = []
-        gate = Gate(codes.append, wrong_s=PATIENCE_S)
+        gate = Gate(codes.append, lockout_s=PATIENCE_S)
         others = [asyncio.create_task(gate.admit("", f"10.0.0.{n}")) for n in range(20)]
         await asyncio.sleep(0)
         assert await gate.admit(codes[0], "10.0.1.1") is not None
@@ -180,7 +180,7 @@ def test_nobody_waits_for_the_wrong_codes_of_others() -> None:
 def test_an_address_tries_one_code_at_a_time() -> None:
     async def tries() -> None:
         codes: list[str] = []
-        gate = Gate(codes.append, wrong_s=0.05)
+        gate = Gate(codes.append, lockout_s=0.05)
         wrong = asyncio.create_task(gate.admit("", "10.0.0.1"))
         await asyncio.sleep(0)
         assert await gate.admit(codes[0], "10.0.0.1") is None
@@ -193,8 +193,8 @@ def test_an_address_tries_one_code_at_a_time() -> None:
 def test_very_many_wrong_codes_make_another_one() -> None:
     async def tries() -> None:
         codes: list[str] = []
-        gate = Gate(codes.append, wrong_s=0.0)
-        for _ in range(TRIES):
+        gate = Gate(codes.append, lockout_s=0.0)
+        for _ in range(MAX_ATTEMPTS):
             await gate.admit("", "10.0.0.1")
         assert len(codes) == 2
 
@@ -222,7 +222,7 @@ def test_whatever_is_sent_the_terminal_stays_quiet(
     tmp_path: Path, capfd: pytest.CaptureFixture[str], odd: tuple[str, str, bytes], resets: bool
 ) -> None:
     line, kind, body = odd
-    keep_terminal_quiet(tmp_path)
+    redirect_logs(tmp_path)
 
     async def script(client: Client) -> None:
         here = f"{client.host}:{client.port}"
@@ -271,7 +271,7 @@ def test_a_name_that_somebody_else_points_here_is_refused() -> None:
             assert (await client.get("/", headers=named)).status == 403
 
     served(None, script)
-    assert all(map(is_own_name, ("localhost:1", "127.0.0.1:1", "[::1]:1", "192.168.1.7")))
+    assert all(map(is_local_host, ("localhost:1", "127.0.0.1:1", "[::1]:1", "192.168.1.7")))
 
 
 def test_a_browser_that_goes_away_ends_its_app() -> None:
@@ -284,7 +284,7 @@ def test_a_browser_that_goes_away_ends_its_app() -> None:
 
 
 def test_an_app_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.serving.screen.ENDING_S", 0.05)
+    monkeypatch.setattr("fieldcam.serving.screen.STOP_TIMEOUT_S", 0.05)
     pids: list[int] = []
 
     async def script(client: Client) -> None:
@@ -375,7 +375,7 @@ def test_the_command_shows_the_walk_and_ends_with_its_apps(
 def test_a_port_that_is_taken_is_one_sentence(capsys: pytest.CaptureFixture[str]) -> None:
     with listen("127.0.0.1", 0) as taken:
         port = taken.getsockname()[1]
-        assert page_address(taken) == f"http://127.0.0.1:{port}/"
+        assert get_page_url(taken) == f"http://127.0.0.1:{port}/"
         assert main(["serve", "--port", str(port)]) == ExitCode.BAD_INPUT
     assert f"Nothing can listen at 127.0.0.1, port {port}: " in capsys.readouterr().err
     assert main(["serve", "--port", "65536"]) == ExitCode.BAD_INPUT
@@ -386,7 +386,7 @@ def test_other_machines_are_asked_for_a_code(
 ) -> None:
     gates: list[Gate | None] = []
     monkeypatch.setattr(
-        "fieldcam.serving.server.run", lambda server, listener: gates.append(server.gate)
+        "fieldcam.serving.server.run_server", lambda server, listener: gates.append(server.gate)
     )
     for host in ("127.0.0.1", "localhost", "0.0.0.0"):
         assert main(["serve", "--host", host, "--port", "0"]) == ExitCode.OK
@@ -397,7 +397,7 @@ def test_other_machines_are_asked_for_a_code(
 def test_a_folder_without_a_walk_is_said_and_waited_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("fieldcam.serving.server.run", lambda server, listener: None)
+    monkeypatch.setattr("fieldcam.serving.server.run_server", lambda server, listener: None)
     absent, there = tmp_path / "absent", tmp_path / "there"
     small_store(there).close()
     for folder, waits in ((absent, True), (there, False)):

@@ -13,13 +13,18 @@ from walks.live import ToldAnalysis, Walked, read, walked
 
 from fieldcam.camera.preview import Preview
 from fieldcam.disk.raw_images import decode_raw
-from fieldcam.errors import AnalysisOff, CameraUnplugged, CaptureTimeout, FieldcamError
+from fieldcam.errors import (
+    CameraUnpluggedError,
+    CaptureTimeoutError,
+    FieldcamError,
+    WorkerStoppedError,
+)
 from fieldcam.session import shutter
 from fieldcam.session.aim.aiming import Aiming
-from fieldcam.session.aim.preview_file import CUE_NAME, IMAGE_NAME, PreviewFile, preview_folder
-from fieldcam.store.queries.history import visit_captures
+from fieldcam.session.aim.preview_file import CUE_NAME, IMAGE_NAME, PreviewFile, get_preview_folder
+from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.values.commands import Shoot, StartPreview, StopPreview
-from fieldcam.values.events import CameraReady, CameraTrouble, LiveEvent, Previewed, Saved
+from fieldcam.values.events import CameraFailed, CameraReady, LiveEvent, Previewed, Saved
 from fieldcam.values.state import CameraState
 
 PREVIEW = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
@@ -39,12 +44,12 @@ def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
 def test_the_camera_is_looked_through_only_while_somebody_aims(walk: Walked) -> None:
     walk.start()
     assert walk.camera.looks == 0
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     first, second = (walk.heard.next(Previewed) for _ in range(2))
-    assert (first.cue.due, first.cue.read, first.cue.still) == (11, (11,), None)
+    assert (first.cue.expected_tag, first.cue.visible_tags, first.cue.still) == (11, (11,), None)
     assert second.cue.ready
-    assert second.picture.shape == (6, 8)
-    walk.live.do(StopPreview())
+    assert second.image.shape == (6, 8)
+    walk.live.submit(StopPreview())
     walk.shoot()
     looks = walk.camera.looks
     walk.shoot()
@@ -55,9 +60,9 @@ def test_of_two_tags_in_view_the_due_one_counts(walk: Walked) -> None:
     """The neighbour's tag is nearer, and comes and goes."""
     walk.analysis.sights = [(tag(12, 300.0), tag(11)), (tag(12, 300.0),), (tag(11), tag(12))]
     walk.start()
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     first, second, third = (walk.heard.next(Previewed).cue for _ in range(3))
-    assert (first.due, first.read, first.range_mm) == (11, (11, 12), 440.0)
+    assert (first.expected_tag, first.visible_tags, first.range_mm) == (11, (11, 12), 440.0)
     assert not second.in_view and second.range_mm is None
     assert third.in_view and third.moved_mm is None
     state = walk.shoot(read(11))
@@ -69,40 +74,40 @@ def test_of_two_tags_in_view_the_due_one_counts(walk: Walked) -> None:
 def test_a_tag_that_hangs_twice_in_view_is_never_ready(walk: Walked) -> None:
     walk.analysis.sights = [(tag(11), tag(11, 460.0))]
     walk.start()
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     cues = [walk.heard.next(Previewed).cue for _ in range(3)]
     assert not any(cue.in_view or cue.ready for cue in cues)
 
 
 def test_previews_go_on_after_a_picture(walk: Walked) -> None:
     walk.start()
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     walk.shoot(read(11))
-    assert walk.heard.next(Previewed).cue.read == (11,)
+    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
 
 
 def test_a_camera_that_sees_nothing_yet_is_asked_again(walk: Walked) -> None:
     walk.camera.sight = None
     walk.start()
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     while walk.camera.looks < 3:
         pass
     walk.camera.sight = PREVIEW
-    assert walk.heard.next(Previewed).cue.read == (11,)
+    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
 
 
 def test_a_camera_that_is_plugged_in_again_is_found(walk: Walked) -> None:
     walk.start()
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     walk.heard.next(Previewed)
     walk.camera.plugged = False
-    trouble = walk.heard.next(CameraTrouble)
+    trouble = walk.heard.next(CameraFailed)
     assert trouble.error.hint == "Plug it in."
     walk.heard.until(lambda state: state.camera is CameraState.LOST)
     walk.camera.plugged = True
     walk.heard.next(CameraReady)
     walk.heard.until(lambda state: state.camera is CameraState.READY)
-    assert walk.heard.next(Previewed).cue.read == (11,)
+    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
     assert walk.shoot(read(11)).shown is not None
 
 
@@ -112,7 +117,7 @@ def test_a_camera_that_was_never_there_is_found_without_a_key(walk: Walked) -> N
         walk.heard.until(lambda state: state.camera is CameraState.LOST)
     walk.camera.plugged = True
     walk.heard.until(lambda state: state.camera is CameraState.READY)
-    assert sum(isinstance(event, CameraTrouble) for event in walk.heard.events) == 1
+    assert sum(isinstance(event, CameraFailed) for event in walk.heard.events) == 1
 
 
 def test_the_same_trouble_is_said_once(walk: Walked, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -121,20 +126,20 @@ def test_the_same_trouble_is_said_once(walk: Walked, monkeypatch: pytest.MonkeyP
 
     def fail(deadline_s: float) -> Preview | None:
         walk.camera.looks += 1
-        raise CaptureTimeout("The camera gave no preview.")
+        raise CaptureTimeoutError("The camera gave no preview.")
 
     monkeypatch.setattr(walk.camera, "preview", fail)
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     while walk.camera.looks < 4:
         pass
     saved, _ = walk.after(Shoot(), Saved)
     before = walk.heard.events[: walk.heard.events.index(saved)]
-    assert sum(isinstance(event, CameraTrouble) for event in before) == 1
+    assert sum(isinstance(event, CameraFailed) for event in before) == 1
 
 
 TROUBLES: dict[str, FieldcamError] = {
-    "unplugged": CameraUnplugged("The camera is unplugged.", "Check its cable."),
-    "slow": CaptureTimeout("The camera gave no pair within 5 s.", "Take it again."),
+    "unplugged": CameraUnpluggedError("The camera is unplugged.", "Check its cable."),
+    "slow": CaptureTimeoutError("The camera gave no pair within 5 s.", "Take it again."),
 }
 
 
@@ -150,13 +155,13 @@ def test_trouble_in_the_middle_of_a_picture_loses_nothing(
 
     with monkeypatch.context() as patch:
         patch.setattr(walk.camera, "capture", fail)
-        walk.live.do(Shoot())
-        assert walk.heard.next(CameraTrouble).error is TROUBLES[name]
+        walk.live.submit(Shoot())
+        assert walk.heard.next(CameraFailed).error is TROUBLES[name]
     assert walk.heard.next(CameraReady).missed
     state = walk.heard.until(lambda state: state.camera is CameraState.READY)
     assert state.shown is not None and state.shown.living == 5
     walk.shoot(read(11))
-    assert len(visit_captures(walk.store.database, walk.visit)) == 2
+    assert len(list_visit_captures(walk.store.database, walk.visit)) == 2
 
 
 def test_the_cameras_own_shutter_takes_the_picture(walk: Walked) -> None:
@@ -166,10 +171,10 @@ def test_the_cameras_own_shutter_takes_the_picture(walk: Walked) -> None:
 
 
 def test_the_preview_lies_beside_its_cue_while_somebody_aims(walk: Walked, tmp_path: Path) -> None:
-    folder = preview_folder(walk.store.folder.path)
+    folder = get_preview_folder(walk.store.folder.path)
     assert folder.is_relative_to(tmp_path / "run")
     walk.start()
-    walk.live.do(StartPreview())
+    walk.live.submit(StartPreview())
     walk.heard.next(Previewed)
     walk.heard.next(Previewed)
     image = decode_raw((folder / IMAGE_NAME).read_bytes(), IMAGE_NAME)
@@ -197,9 +202,9 @@ def test_without_a_runtime_folder_the_data_folder_is_used(
 ) -> None:
     for configured in ("", "relative"):
         monkeypatch.setenv("XDG_RUNTIME_DIR", configured)
-        assert preview_folder(tmp_path) == tmp_path / "runtime"
+        assert get_preview_folder(tmp_path) == tmp_path / "runtime"
     monkeypatch.setenv("XDG_RUNTIME_DIR", "/run/user/1000")
-    assert preview_folder(tmp_path / "a") != preview_folder(tmp_path / "b")
+    assert get_preview_folder(tmp_path / "a") != get_preview_folder(tmp_path / "b")
 
 
 class Aimed:
@@ -208,7 +213,7 @@ class Aimed:
     def __init__(self, folder: Path) -> None:
         self.analysis, self.told = ToldAnalysis(), list[Previewed]()
         self.aiming = Aiming(PreviewFile(folder), self.analysis, self._hear)
-        self.aiming.due = 11
+        self.aiming.expected_tag = 11
 
     def _hear(self, event: LiveEvent) -> None:
         assert isinstance(event, Previewed)
@@ -225,13 +230,13 @@ def test_a_busy_analysis_does_not_hold_up_the_picture(aimed: Aimed) -> None:
         aimed.aiming.show(PREVIEW)
     assert [told.cue.problem for told in aimed.told] == ["The analysis is busy."] * 2
     aimed.analysis.glances[0].set_result((tag(11),))
-    assert aimed.told[-1].cue.read == (11,)
+    assert aimed.told[-1].cue.visible_tags == (11,)
     assert len(aimed.analysis.looked) == 1
 
 
 FAILURES: dict[str, Callable[[Future[Any]], object]] = {
     "The analysis is off. Start it.": lambda glance: glance.set_exception(
-        AnalysisOff("The analysis is off.", "Start it.")
+        WorkerStoppedError("The analysis is off.", "Start it.")
     ),
     "": lambda glance: glance.cancel(),
 }

@@ -14,28 +14,28 @@ from made.readings import CAMERA, made_reading
 from recorded_pairs import AtOnce, Encoding
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.analysis.work import DirectAnalyst
-from fieldcam.app.rig import with_cards_of
-from fieldcam.cli.card_size import tag_size_of
+from fieldcam.analysis.work import CaptureAnalyzer
+from fieldcam.app.rig import with_block_tag_size
+from fieldcam.cli.card_size import resolve_tag_size
 from fieldcam.errors import ExitCode
-from fieldcam.session.importing import ImportTerms, import_pairs
-from fieldcam.session.over_days.growing import cluster_rows, visits_read
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.store.connection import rows
-from fieldcam.store.queries.blocks import block_named, settings, tag_size_mm
+from fieldcam.session.importing import ImportOptions, import_pairs
+from fieldcam.session.over_days.growing import load_cluster_rows, load_visits
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.blocks import find_block, get_settings, get_tag_size_mm
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store
 from fieldcam.values import (
     TAG_SIZE_MM,
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     Expectation,
     Setting,
     Settings,
     StereoPair,
 )
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 from fieldcam.vision.pipeline import Pipeline
 
 
@@ -48,9 +48,9 @@ def store(tmp_path: Path) -> Iterator[Store]:
 def size_in(data: Path, block: str) -> float | None:
     """What is set up; None where nothing is."""
     with closing(open_read_only(data)) as found:
-        known = block_named(found.database, block)
+        known = find_block(found.database, block)
         assert known is not None
-        return settings(found.database, known.id).get(Setting.TAG_SIZE_MM)
+        return get_settings(found.database, known.id).get(Setting.TAG_SIZE_MM)
 
 
 class Noting:
@@ -65,7 +65,7 @@ class Noting:
         calibration: Calibration,
         expectation: Expectation,
         settings: Settings,
-    ) -> ClusterReading:
+    ) -> AnalysisResult:
         self.sizes_mm.append(settings.tag_size_mm)
         return made_reading()
 
@@ -73,13 +73,13 @@ class Noting:
 def test_a_picture_is_read_with_the_cards_of_its_block(store: Store) -> None:
     """As they are set up when it is read, whoever has it read."""
     walk, noting = MadeWalk(store), Noting()
-    other = store.visit(store.block(Block("South")), FIRST_DAY)
+    other = store.ensure_visit(store.ensure_block(Block("South")), FIRST_DAY)
     pictures = [walk.take(walk.visit(), 11), walk.take(other, 11)]
-    analyst = DirectAnalyst(cast(Pipeline, noting), CAMERA, Settings())
+    analyst = CaptureAnalyzer(cast(Pipeline, noting), CAMERA, Settings())
     for size_mm in (30.0, 32.5):
         store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, size_mm))
         for picture in pictures:
-            analyst.analyse(picture, Expectation())
+            analyst.analyze(picture, Expectation())
     assert noting.sizes_mm == [30.0, TAG_SIZE_MM, 32.5, TAG_SIZE_MM]
 
 
@@ -87,29 +87,29 @@ def test_cards_that_were_taken_for_others_are_followed_as_what_they_are(store: S
     """Their range is by their size; what was read is kept as it is."""
     walk = MadeWalk(store)
     walk.accept(walk.visit(), 11)
-    before = cluster_rows(store.database, walk.block, 11)
+    before = load_cluster_rows(store.database, walk.block, 11)
     store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 2 * TAG_SIZE_MM))
-    after = cluster_rows(store.database, walk.block, 11)
+    after = load_cluster_rows(store.database, walk.block, 11)
     assert after != before, "it is followed anew"
     near, far = (
-        visits_read(store.database, each)[0].views[0].reading.tag for each in (before, after)
+        load_visits(store.database, each)[0].views[0].result.tag for each in (before, after)
     )
     assert near is not None and far is not None
     assert near.range_mm is not None and far.range_mm == 2 * near.range_mm
 
 
 def test_previews_are_looked_at_for_the_cards_of_the_block(store: Store) -> None:
-    setup, walk = SetUp(store, lambda: FIRST_DAY), MadeWalk(store)
+    setup, walk = WalkSetup(store, lambda: FIRST_DAY), MadeWalk(store)
     setup.block = walk.block
     setup.open_visit(FIRST_DAY)
     assert setup.visit is not None
-    before = setup.walked
-    setup.set_number(Setting.TAG_SIZE_MM, 30.0)
-    assert setup.walked != before, "another walk begins"
-    found = with_cards_of(Setup(None), store.database, setup.visit)
+    before = setup.walk_key
+    setup.set_setting(Setting.TAG_SIZE_MM, 30.0)
+    assert setup.walk_key != before, "another walk begins"
+    found = with_block_tag_size(WorkerConfig(None), store.database, setup.visit)
     assert found.settings.tag_size_mm == 30.0
     setup.undo()
-    assert setup.walked == before and tag_size_mm(store.database, walk.block) == TAG_SIZE_MM
+    assert setup.walk_key == before and get_tag_size_mm(store.database, walk.block) == TAG_SIZE_MM
 
 
 def test_printing_the_cards_of_a_block_sets_their_size_up(tmp_path: Path, capsys: Capture) -> None:
@@ -129,17 +129,17 @@ def test_printing_the_cards_of_a_block_sets_their_size_up(tmp_path: Path, capsys
 
 
 def test_an_import_sets_it_up_once(store: Store) -> None:
-    analyst = Encoding(DirectAnalyst(cast(Pipeline, Noting()), CAMERA, Settings()))
+    analyst = Encoding(CaptureAnalyzer(cast(Pipeline, Noting()), CAMERA, Settings()))
     for _ in range(2):
         assert (
             list(
                 import_pairs(
-                    store, Block("North"), AtOnce(analyst), [], ImportTerms(tag_size_mm=30.0)
+                    store, Block("North"), AtOnce(analyst), [], ImportOptions(tag_size_mm=30.0)
                 )
             )
             == []
         )
-    assert len(rows(store.database, "SELECT id FROM block_setting")) == 1
+    assert len(fetch_rows(store.database, "SELECT id FROM block_setting")) == 1
     assert size_in(store.folder.path, "North") == 30.0
 
 
@@ -153,7 +153,7 @@ def test_one_pair_is_sized_with_the_cards_of_its_block(
     walk = MadeWalk(store)
     store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 30.0))
     arguments = Namespace(tag_size_mm=said_mm, block=block, data=store.folder.path)
-    assert tag_size_of(arguments) == counts_mm
+    assert resolve_tag_size(arguments) == counts_mm
 
 
 def test_cards_that_cannot_be_printed_set_nothing_up(tmp_path: Path, capsys: Capture) -> None:
@@ -161,7 +161,7 @@ def test_cards_that_cannot_be_printed_set_nothing_up(tmp_path: Path, capsys: Cap
     argv = ("--data", data, "tags-print", out, "--block", "North", "--tag-size-mm", "900")
     assert run(capsys, *argv)[0] == ExitCode.BAD_INPUT
     with closing(open_read_only(data)) as found:
-        assert block_named(found.database, "North") is None
+        assert find_block(found.database, "North") is None
 
 
 @pytest.mark.parametrize(("size_mm", "told"), [("30", True), (str(TAG_SIZE_MM), False)])

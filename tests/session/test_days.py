@@ -6,9 +6,13 @@ from pathlib import Path
 import pytest
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
-from fieldcam.session.over_days.days import block_days, cluster_days
-from fieldcam.store.queries.history import capture_record, said
-from fieldcam.store.queries.usage import bytes_per_capture, last_camera, newest_readings
+from fieldcam.session.over_days.days import load_block_days, load_cluster_days
+from fieldcam.store.queries.history import find_capture_record, list_annotations
+from fieldcam.store.queries.usage import (
+    estimate_bytes_per_capture,
+    find_last_camera,
+    list_recent_results,
+)
 from fieldcam.store.rows.judgements import (
     Decision,
     FruitletMark,
@@ -17,7 +21,7 @@ from fieldcam.store.rows.judgements import (
     TagCorrection,
     TargetCorrection,
 )
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.values import Action, Answer, MarkKind, SavedCapture
 
 
@@ -40,8 +44,8 @@ def test_the_sizes_of_a_day_are_those_of_the_accepted_pictures(walk: MadeWalk) -
     few, many = walk.accept(visit, 11, 3), walk.accept(visit, 11, 5)
     walk.accept(visit, 12, 6)
     walk.take(later, 11)
-    first, second = cluster_days(walk.store.database, walk.block, 11)
-    assert (first.day, len(first.pictures), len(second.pictures)) == (FIRST_DAY, 3, 1)
+    first, second = load_cluster_days(walk.store.database, walk.block, 11)
+    assert (first.day, len(first.captures), len(second.captures)) == (FIRST_DAY, 3, 1)
     assert [picture.id for picture in first.counted] == [few, many]
     assert first.sizes_mm == (9.0, 10.0, 11.0, 12.0, 13.0)
     assert (second.counted, second.sizes_mm) == ((), ())
@@ -51,13 +55,13 @@ def test_of_equal_pictures_the_last_two_count(walk: MadeWalk) -> None:
     visit = walk.visit()
     walk.accept(visit, 11)
     last = [walk.accept(visit, 11) for _ in range(2)]
-    (day,) = cluster_days(walk.store.database, walk.block, 11)
+    (day,) = load_cluster_days(walk.store.database, walk.block, 11)
     assert [picture.id for picture in day.counted] == last
 
 
 def test_what_is_struck_has_no_size_and_what_is_added_has_one(walk: MadeWalk) -> None:
     capture = walk.accept(walk.visit(), 11, 3)
-    record = capture_record(walk.store.database, capture)
+    record = find_capture_record(walk.store.database, capture)
     assert record is not None and record.result is not None
     reading = record.result.id
     by_hand = MarkKind.ADDED_BY_HAND
@@ -66,7 +70,7 @@ def test_what_is_struck_has_no_size_and_what_is_added_has_one(walk: MadeWalk) ->
         FruitletMark(by_hand, result=reading, diameter_mm=9.5),
         FruitletMark(by_hand, result=reading, count=2),
     )
-    (day,) = cluster_days(walk.store.database, walk.block, 11)
+    (day,) = load_cluster_days(walk.store.database, walk.block, 11)
     assert day.sizes_mm == (9.5, 10.0, 11.0)
     (picture,) = day.counted
     assert picture.result is not None
@@ -76,11 +80,11 @@ def test_what_is_struck_has_no_size_and_what_is_added_has_one(walk: MadeWalk) ->
 
 def test_the_last_king_is_the_king_until_it_is_undone(walk: MadeWalk) -> None:
     capture = walk.accept(walk.visit(), 11, 3)
-    record = capture_record(walk.store.database, capture)
+    record = find_capture_record(walk.store.database, capture)
     assert record is not None and record.result is not None
 
     def kings() -> list[int]:
-        now = capture_record(walk.store.database, capture)
+        now = find_capture_record(walk.store.database, capture)
         assert now is not None and now.result is not None
         return [f.id for f in now.result.fruitlets if MarkKind.KING in f.marks]
 
@@ -104,8 +108,8 @@ def test_a_block_is_counted_by_day(walk: MadeWalk) -> None:
     walk.visit(3)
     replaced = walk.take(visit, 12).key
     walk.store.save(raw_pair(99), visit=visit, tag_expected=12, retake_of=replaced)
-    day, second = block_days(walk.store.database, walk.block)
-    assert (day.accepted, day.retaken, day.skipped, day.unread) == (2, 3, 1, 3)
+    day, second = load_block_days(walk.store.database, walk.block)
+    assert (day.accepted, day.retaken, day.skipped, day.unanalyzed) == (2, 3, 1, 3)
     assert day.sizes_mm == (9.0, 9.0, 10.0, 10.0, 11.0, 12.0)
     assert (second.accepted, second.sizes_mm) == (1, (9.0,))
     assert day.times.duration_s is not None and day.times.duration_s > 0
@@ -130,7 +134,7 @@ def test_every_word_has_its_who_and_when(walk: MadeWalk) -> None:
         store.append(saying, why="so")
     store.append(Skip(visit, 22), Note("Elsewhere.", other))
     store.undo(store.append(Note("Not this.", capture))[0])
-    words = said(store.database, walk.block, 11)
+    words = list_annotations(store.database, walk.block, 11)
     assert [word.text for word in words] == [
         "accepted, fewer as fallen",
         "2 fallen",
@@ -151,33 +155,33 @@ def test_a_picture_that_was_corrected_away_is_told_where_it_went(walk: MadeWalk)
     visit = walk.visit()
     capture = walk.accept(visit, 11)
     walk.store.append(TagCorrection(capture, 12))
-    assert said(walk.store.database, walk.block, 11) == ()
-    assert len(said(walk.store.database, walk.block, 12)) == 2
+    assert list_annotations(walk.store.database, walk.block, 11) == ()
+    assert len(list_annotations(walk.store.database, walk.block, 12)) == 2
 
 
 def test_what_pictures_cost_and_which_camera_took_them(walk: MadeWalk) -> None:
     database = walk.store.database
-    assert bytes_per_capture(database) is None and last_camera(database) is None
+    assert estimate_bytes_per_capture(database) is None and find_last_camera(database) is None
     capture = walk.take(walk.visit(), 11).key
-    row = capture_record(database, capture)
+    row = find_capture_record(database, capture)
     assert row is not None
-    before = bytes_per_capture(database)
+    before = estimate_bytes_per_capture(database)
     assert before is not None
     sizes = [
         walk.store.objects.path(name).stat().st_size for name in (row.left_file, row.right_file)
     ]
     assert before == sum(sizes)
     reading = walk.read(capture, 11)
-    assert (bytes_per_capture(database) or 0) > before
-    camera = last_camera(database)
+    assert (estimate_bytes_per_capture(database) or 0) > before
+    camera = find_last_camera(database)
     assert camera is not None
     assert (camera.left_serial, camera.right_serial) == ("L1", "R1")
-    assert newest_readings(database, 3) == (reading,)
+    assert list_recent_results(database, 3) == (reading,)
 
 
 @pytest.mark.parametrize(("free", "left"), [(999, 0), (1000, 1), (1099, 1), (1100, 2)])
 def test_room_is_counted_in_captures(
     free: int, left: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Space, "free_bytes", free)
-    assert Space(tmp_path, needed=1000).captures_left(100.0) == left
+    monkeypatch.setattr(DiskSpace, "free_bytes", free)
+    assert DiskSpace(tmp_path, needed=1000).captures_left(100.0) == left

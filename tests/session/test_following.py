@@ -13,8 +13,8 @@ from made.cues import good_cue
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import StorageError
-from fieldcam.session.aim.preview_file import PreviewFile, preview_folder
-from fieldcam.session.following import Follower, NotAiming, NothingToFollow, Sight
+from fieldcam.session.aim.preview_file import PreviewFile, get_preview_folder
+from fieldcam.session.following import MonitorUpdate, NoWalk, PreviewStopped, WalkMonitor
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.read_only import open_read_only
@@ -29,10 +29,10 @@ class Watched:
     """A follower that asks often, and what it told."""
 
     def __init__(self, folder: Path) -> None:
-        self._told: Queue[Sight] = Queue()
-        self.follower = Follower(folder, self._told.put, poll_s=0.005, retry_s=0.005)
+        self._told: Queue[MonitorUpdate] = Queue()
+        self.follower = WalkMonitor(folder, self._told.put, poll_s=0.005, retry_s=0.005)
 
-    def until(self, right: Callable[[Sight], bool]) -> Sight:
+    def until(self, right: Callable[[MonitorUpdate], bool]) -> MonitorUpdate:
         """The next sight that is right."""
         while not right(sight := self._told.get(timeout=PATIENCE_S)):
             pass
@@ -49,7 +49,7 @@ class Watched:
         return found
 
     def unseen(self, part: str) -> None:
-        self.until(lambda sight: isinstance(sight, NothingToFollow) and part in sight.sentence)
+        self.until(lambda sight: isinstance(sight, NoWalk) and part in sight.message)
 
 
 @contextmanager
@@ -90,31 +90,31 @@ def test_what_the_camera_sees_is_followed_until_it_is_old(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
-    file = PreviewFile(preview_folder(tmp_path))
+    file = PreviewFile(get_preview_folder(tmp_path))
     picture = np.arange(12, dtype=np.uint8).reshape(3, 4)
     with small_store(tmp_path) as store, watched(tmp_path) as seen:
         MadeWalk(store).visit()
         for cue in (good_cue(12), Cue(12, (12, 12)), Cue(12, problem="It is busy.")):
-            file.keep_image(picture)
-            file.keep_cue(cue)
+            file.write_image(picture)
+            file.write_cue(cue)
             preview = seen.preview()
-            np.testing.assert_array_equal(preview.picture, picture)
+            np.testing.assert_array_equal(preview.image, picture)
             assert preview.cue == cue
         file.remove()
-        seen.until(lambda sight: isinstance(sight, NotAiming))
-        file.keep_image(picture)
-        seen_again = file.keep_cue(good_cue(12))
+        seen.until(lambda sight: isinstance(sight, PreviewStopped))
+        file.write_image(picture)
+        seen_again = file.write_cue(good_cue(12))
         assert seen.preview().cue.ready
         os.utime(seen_again, (1e9, 1e9))
-        seen.until(lambda sight: isinstance(sight, NotAiming))
+        seen.until(lambda sight: isinstance(sight, PreviewStopped))
 
 
 @pytest.mark.parametrize("content", [b"", b"[]", b"{}", b'{"place_mm": 3}'])
 def test_a_preview_that_cannot_be_read_is_passed_over(content: bytes, tmp_path: Path) -> None:
     file = PreviewFile(tmp_path)
-    file.keep_image(np.zeros((3, 4), np.uint8))
-    file.keep_cue(good_cue(12)).write_bytes(content)
-    assert file.load() is None and file.written_s() is not None
+    file.write_image(np.zeros((3, 4), np.uint8))
+    file.write_cue(good_cue(12)).write_bytes(content)
+    assert file.load() is None and file.get_mtime_s() is not None
 
 
 def test_a_folder_that_comes_later_is_found(tmp_path: Path) -> None:

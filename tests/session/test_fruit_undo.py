@@ -6,21 +6,21 @@ from pathlib import Path
 import pytest
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.session.deciding.decide import decide
-from fieldcam.session.doubt import NotNow
+from fieldcam.session.deciding.decide import apply_command
+from fieldcam.session.doubt import CommandRefusedError
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.connection import rows
-from fieldcam.values import EntryId, MatchWord, Place
+from fieldcam.store.connection import fetch_rows
+from fieldcam.values import EntryId, FruitletRef, MatchAnnotation
 from fieldcam.values.commands import (
     AddByHand,
-    CrownKing,
     GoTo,
+    MarkKing,
     MatchFruit,
     NameFruit,
     Strike,
     UndoFruit,
     UndoMatch,
-    Writing,
+    WriteCommand,
 )
 
 
@@ -34,23 +34,25 @@ class Cluster:
         self.pictures = [made.accept(day, tag) for tag in (11, 12) for day in (first, self.visit)]
         self._view = WalkView(self.store, self.visit)
 
-    def do(self, command: Writing) -> str:
-        return decide(self._view, command)
+    def do(self, command: WriteCommand) -> str:
+        return apply_command(self._view, command)
 
     def match(self, tag_id: int, fruitlet: int) -> None:
         at = 2 * (tag_id - 11)
         one, other = (self._reading(capture) for capture in self.pictures[at : at + 2])
-        self.do(MatchFruit(MatchWord(Place(one, fruitlet), Place(other, fruitlet))))
+        self.do(
+            MatchFruit(MatchAnnotation(FruitletRef(one, fruitlet), FruitletRef(other, fruitlet)))
+        )
 
     def standing(self) -> list[str]:
         kinds = "'decision', 'fruitlet_match', 'caliper_size', 'fruitlet_name'"
         marks = f"{kinds}, 'fruitlet_mark'"
         sql = f"SELECT kind FROM active_entry WHERE kind IN ({marks}) ORDER BY logical_time"
-        return [row["kind"] for row in rows(self.store.database, sql)]
+        return [row["kind"] for row in fetch_rows(self.store.database, sql)]
 
     def _reading(self, capture: EntryId) -> EntryId:
         sql = "SELECT result FROM current_capture WHERE id = ?"
-        reading: EntryId = rows(self.store.database, sql, capture)[0]["result"]
+        reading: EntryId = fetch_rows(self.store.database, sql, capture)[0]["result"]
         return reading
 
 
@@ -69,7 +71,7 @@ def test_only_matches_of_this_cluster_are_taken_back(cluster: Cluster) -> None:
 
     told = [cluster.do(UndoMatch(11)) for _ in range(2)]
     assert told == ["Undone: the match on tag 11."] * 2
-    with pytest.raises(NotNow, match="No match of tag 11 is left to undo here"):
+    with pytest.raises(CommandRefusedError, match="No match of tag 11 is left to undo here"):
         cluster.do(UndoMatch(11))
     left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
     assert cluster.standing() == [*before, *left]
@@ -78,10 +80,10 @@ def test_only_matches_of_this_cluster_are_taken_back(cluster: Cluster) -> None:
 def test_names_sizes_and_the_king_are_taken_back_and_no_decision(cluster: Cluster) -> None:
     before = cluster.standing()
     picture, other = cluster.pictures[1], cluster.pictures[3]
-    said_of: list[Writing] = [
+    said_of: list[WriteCommand] = [
         NameFruit(other, 1, "fl9"),
         NameFruit(picture, 2, "fl3", 9.5),
-        CrownKing(picture, 0),
+        MarkKing(picture, 0),
         AddByHand(picture, 8.0),
         GoTo(11),
         Strike(3),
@@ -94,6 +96,6 @@ def test_names_sizes_and_the_king_are_taken_back_and_no_decision(cluster: Cluste
         "Undone: the mark on tag 11.",
         "Undone: the fruit's name and the caliper size on tag 11.",
     ]
-    with pytest.raises(NotNow, match="No size, name or king of tag 11 is left"):
+    with pytest.raises(CommandRefusedError, match="No size, name or king of tag 11 is left"):
         cluster.do(UndoFruit(11))
     assert cluster.standing() == [*before, "fruitlet_name", "fruitlet_mark"]

@@ -10,14 +10,14 @@ import pytest
 from synced_folders import Laptop, give_each_folder_its_disk, images
 from walks.live import PATIENCE_S, walked
 
-from fieldcam.session.doubt import NotNow
-from fieldcam.session.going_home import GoingHome, home_facts
-from fieldcam.session.looking_up import look_up
+from fieldcam.session.doubt import CommandRefusedError
+from fieldcam.session.going_home import BackgroundSync, summarize_sync
+from fieldcam.session.looking_up import run_query
 from fieldcam.store.folder import DataFolder
-from fieldcam.sync.sending import SyncProgress
-from fieldcam.tui.text.news import news
+from fieldcam.sync.sending import PushProgress
+from fieldcam.tui.text.news import to_notice
 from fieldcam.values import DataKind
-from fieldcam.values.commands import BringHome
+from fieldcam.values.commands import StartSync
 from fieldcam.values.events import Done, SyncEnded, SyncOutcome, SyncResult
 
 
@@ -36,12 +36,12 @@ def laptop(tmp_path: Path) -> Laptop:
 def sync(laptop: Laptop, target: str = "") -> tuple[SyncResult, ...]:
     """Run a sync to its end and return the reported results."""
     events: Queue[SyncEnded] = Queue()
-    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), lambda: None, events.put)
+    home = BackgroundSync(DataFolder(laptop.path, DataKind.FIELD), lambda: None, events.put)
     with closing(home):
         home.start(target)
         results = events.get(timeout=PATIENCE_S).results
     assert not home.state.running and events.empty()
-    assert all(each.error in home.state.trouble for each in results)
+    assert all(each.error in home.state.error for each in results)
     return results
 
 
@@ -55,13 +55,13 @@ def test_an_unreachable_remote_does_not_block_the_others(laptop: Laptop, tmp_pat
     outcomes = {each.target: each.outcome for each in sync(laptop)}
     assert outcomes == {str(stick): SyncOutcome.FAILED, str(disk): SyncOutcome.SENT}
     assert images(disk) == images(laptop.path)
-    assert look_up(laptop.path, home_facts).waiting == 0
+    assert run_query(laptop.path, summarize_sync).waiting == 0
 
 
 def test_a_new_remote_gets_the_photos_once(laptop: Laptop, tmp_path: Path) -> None:
     stick = tmp_path / "stick"
     assert sync(laptop, str(stick)) == (SyncResult(str(stick), SyncOutcome.SENT, 1),)
-    assert look_up(laptop.path, home_facts).target == str(stick)
+    assert run_query(laptop.path, summarize_sync).target == str(stick)
     assert images(stick) == images(laptop.path)
     assert sync(laptop) == (SyncResult(str(stick), SyncOutcome.NO_NEW_PHOTOS),)
 
@@ -78,7 +78,7 @@ def test_an_unexpected_error_ends_the_sync(
     laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("fieldcam.session.going_home.send", Mock(side_effect=error))
+    monkeypatch.setattr("fieldcam.session.going_home.push_folder", Mock(side_effect=error))
     (result,) = sync(laptop, str(tmp_path / "stick"))
     assert result.outcome is SyncOutcome.FAILED
 
@@ -86,9 +86,11 @@ def test_an_unexpected_error_ends_the_sync(
 def test_closing_reports_a_canceled_sync(
     laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.session.going_home.send", lambda *_: repeat(SyncProgress(0, 1)))
+    monkeypatch.setattr(
+        "fieldcam.session.going_home.push_folder", lambda *_: repeat(PushProgress(0, 1))
+    )
     events: Queue[SyncEnded] = Queue()
-    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), lambda: None, events.put)
+    home = BackgroundSync(DataFolder(laptop.path, DataKind.FIELD), lambda: None, events.put)
     home.start(str(tmp_path / "stick"))
     home.close()
     assert [each.outcome for each in events.get_nowait().results] == [SyncOutcome.CANCELED]
@@ -97,21 +99,21 @@ def test_closing_reports_a_canceled_sync(
 def test_the_walk_reports_the_end_after_the_start(tmp_path: Path) -> None:
     with walked(tmp_path / "data") as walk:
         walk.start()
-        _, state = walk.after(BringHome(str(tmp_path / "stick")), SyncEnded)
-        assert not state.homeward.running
+        _, state = walk.after(StartSync(str(tmp_path / "stick")), SyncEnded)
+        assert not state.sync.running
         assert any(isinstance(event, Done) for event in walk.heard.events)
 
 
 @pytest.mark.parametrize("outcome", SyncOutcome)
 def test_every_outcome_has_a_message(outcome: SyncOutcome) -> None:
-    message = news(SyncEnded((SyncResult("/media/stick", outcome),)))
-    assert message is not None and "/media/stick" in message.sentence
+    message = to_notice(SyncEnded((SyncResult("/media/stick", outcome),)))
+    assert message is not None and "/media/stick" in message.text
     assert message.bad == (outcome is SyncOutcome.FAILED)
 
 
 def test_without_a_place_nothing_begins(laptop: Laptop) -> None:
-    home = GoingHome(DataFolder(laptop.path, DataKind.FIELD), lambda: None, lambda event: None)
-    with pytest.raises(NotNow, match="run `fieldcam sync TARGET` once"):
+    home = BackgroundSync(DataFolder(laptop.path, DataKind.FIELD), lambda: None, lambda event: None)
+    with pytest.raises(CommandRefusedError, match="run `fieldcam sync TARGET` once"):
         home.start()
     home.close()
-    assert look_up(laptop.path, home_facts).reached_at is None
+    assert run_query(laptop.path, summarize_sync).reached_at is None

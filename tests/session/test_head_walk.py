@@ -12,15 +12,15 @@ from walks.live import Heard, ToldAnalysis, read
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.session import shutter
-from fieldcam.session.calibrating import MISSING, OwnCalibration
+from fieldcam.session.calibrating import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.session.live import LiveWalk
-from fieldcam.store.calibrations import next_calibration
+from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.captures import load_raw
-from fieldcam.store.connection import rows
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.walk import ObjectRole
 from fieldcam.store.store import Store
 from fieldcam.values.commands import Accept, RestartAnalysis, Shoot
-from fieldcam.values.events import CameraReady, CameraTrouble, Changed, Saved, VerdictReady
+from fieldcam.values.events import CameraFailed, CameraReady, Changed, Saved, VerdictReady
 
 CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)
 
@@ -32,7 +32,7 @@ class HeadWalk:
         made = MadeWalk(store)
         self.store, self.bench = store, bench
         self.heard, self.analysis = Heard(), ToldAnalysis()
-        self.calibration = OwnCalibration(store)
+        self.calibration = LatestCalibration(store)
         self.live = LiveWalk(
             store,
             made.visit(),
@@ -43,12 +43,12 @@ class HeadWalk:
         )
 
     def calibrate(self, content: str = CALIBRATION) -> None:
-        folder = next_calibration(self.bench.folder, date(2026, 5, 21))
+        folder = get_next_calibration_path(self.bench.folder, date(2026, 5, 21))
         folder.mkdir(parents=True)
         (folder / "calibration.yml").write_text(content)
 
     def shoot(self) -> Saved:
-        self.live.do(Shoot())
+        self.live.submit(Shoot())
         return self.heard.next(Saved)
 
 
@@ -75,17 +75,17 @@ def test_pictures_of_the_head_are_saved_with_its_calibration_and_read(walk: Head
         assert raw.trigger_ordinal == ordinal
         assert saved.calibration is not None and saved.calibration.read_text() == CALIBRATION
         walk.heard.next(VerdictReady)
-        walk.live.do(Accept())
-    roles = rows(walk.store.database, "SELECT file, role FROM object_file")
+        walk.live.submit(Accept())
+    roles = fetch_rows(walk.store.database, "SELECT file, role FROM object_file")
     assert [row["role"] for row in roles] == [ObjectRole.CALIBRATION]
 
 
 def test_without_a_calibration_pictures_wait_and_are_read_with_the_first(walk: HeadWalk) -> None:
-    assert MISSING in walk.heard.next(CameraReady).notes
+    assert UNCALIBRATED_MESSAGE in walk.heard.next(CameraReady).notes
     saved = walk.shoot().capture
     assert saved.calibration is None
     state = walk.heard.next(Changed).state
-    assert (state.uncalibrated, state.waiting) == (MISSING, 1)
+    assert (state.uncalibrated, state.waiting) == (UNCALIBRATED_MESSAGE, 1)
     # Of the calibration is told as long as it is missing, of the camera until it is opened anew.
     (note,) = state.camera_notes
     assert "is taken for the left camera" in note
@@ -95,7 +95,7 @@ def test_without_a_calibration_pictures_wait_and_are_read_with_the_first(walk: H
     assert walk.heard.next(Changed).state.uncalibrated.startswith("Pictures are saved and wait: ")
     walk.calibrate()
     walk.analysis.outcomes += [read(11), read(11)]
-    walk.live.do(RestartAnalysis())
+    walk.live.submit(RestartAnalysis())
     walk.heard.next(VerdictReady)
     walk.heard.next(VerdictReady)
     assert {asked.calibration for asked, _ in walk.analysis.asked} == {walk.calibration.file}
@@ -105,8 +105,8 @@ def test_a_pulled_plug_costs_one_picture_and_no_walk(walk: HeadWalk) -> None:
     walk.calibrate()
     walk.shoot()
     walk.bench.emulated.unplug()
-    walk.live.do(Shoot())
-    assert walk.heard.next(CameraTrouble).error.message == "The camera is gone."
+    walk.live.submit(Shoot())
+    assert walk.heard.next(CameraFailed).error.message == "The camera is gone."
     walk.bench.emulated.plug()
     assert walk.heard.next(CameraReady).missed == "The camera is gone."
     assert walk.shoot().capture.calibration is not None
@@ -115,11 +115,11 @@ def test_a_pulled_plug_costs_one_picture_and_no_walk(walk: HeadWalk) -> None:
 def test_a_head_that_nobody_uses_is_missed_and_found_again(
     walk: HeadWalk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(shutter, "ATTEND_EVERY_S", 0.05)
+    monkeypatch.setattr(shutter, "POLL_EVERY_S", 0.05)
     for _ in range(2):
         walk.shoot()
         walk.bench.emulated.unplug()
-        assert walk.heard.next(CameraTrouble).error.message == "The camera is gone."
+        assert walk.heard.next(CameraFailed).error.message == "The camera is gone."
         walk.bench.emulated.plug()
         assert not walk.heard.next(CameraReady).missed
 

@@ -26,32 +26,36 @@ from recorded_pairs import (
 )
 from walks.stored import raw_pair, small_store
 
-from fieldcam.analysis.work import DirectAnalyst
-from fieldcam.codec.readings import EncodedReading
+from fieldcam.analysis.work import CaptureAnalyzer
+from fieldcam.codec.readings import EncodedResult
 from fieldcam.errors import (
-    AnalysisFailed,
-    AnalysisOff,
-    AnalysisTimeout,
-    CalibrationInvalid,
+    AnalysisError,
+    AnalysisTimeoutError,
+    CalibrationError,
     StorageError,
+    WorkerStoppedError,
 )
 from fieldcam.exchange.capture_folder import read_capture_folder
 from fieldcam.exchange.images import read_image
-from fieldcam.session.importing import ImportTerms, Outcome, import_pairs
-from fieldcam.session.intake import Fate
-from fieldcam.store.connection import rows
-from fieldcam.store.queries.blocks import blocks, visits
-from fieldcam.store.queries.history import cluster_history
-from fieldcam.store.queries.resuming import resume, saved_capture, waiting_for_analysis
+from fieldcam.session.importing import ImportOptions, ImportOutcome, import_pairs
+from fieldcam.session.intake import StorageOutcome
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.blocks import list_blocks, list_visits
+from fieldcam.store.queries.history import list_cluster_captures
+from fieldcam.store.queries.resuming import (
+    find_saved_capture,
+    list_pending_captures,
+    load_resume_state,
+)
 from fieldcam.store.recovery.integrity import full_check, rehash
-from fieldcam.store.recovery.startup import startup_check
+from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store, open_store
 from fieldcam.values import (
     Action,
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     DataKind,
     Expectation,
     SavedCapture,
@@ -66,17 +70,17 @@ THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
 
 def run(
     store: Store, folder: Path, analyst: FakeAnalyst | Encoding, block: str = "North"
-) -> list[Outcome]:
+) -> list[ImportOutcome]:
     found = read_capture_folder(folder).captures
     return list(import_pairs(store, Block(block), AtOnce(analyst), found))
 
 
-def fates(outcomes: list[Outcome]) -> Counter[str]:
-    return Counter(str(outcome.fate) for outcome in outcomes)
+def fates(outcomes: list[ImportOutcome]) -> Counter[str]:
+    return Counter(str(outcome.storage) for outcome in outcomes)
 
 
 def entries(store: Store) -> int:
-    return int(rows(store.database, "SELECT count(*) AS n FROM entry")[0]["n"])
+    return int(fetch_rows(store.database, "SELECT count(*) AS n FROM entry")[0]["n"])
 
 
 @pytest.fixture
@@ -94,14 +98,14 @@ def test_each_pair_lies_under_its_day_block_and_tag(store: Store, folder: Path) 
     outcomes = run(store, folder, analyst)
     assert fates(outcomes) == {"added": 3}
     assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
-    (block,) = blocks(store.database)
+    (block,) = list_blocks(store.database)
     assert (block.name, block.clusters, block.visits) == ("North", 2, 2)
-    first, second = cluster_history(store.database, block.id, 17)
+    first, second = list_cluster_captures(store.database, block.id, 17)
     assert [first.day, second.day] == [date(2026, 5, 21), date(2026, 5, 25)]
     assert (first.tag_expected, first.view, first.action) == (17, 1, Action.ACCEPT)
     assert analyst.asked[2][1] == Expectation(17, 3)
-    assert [visit.accepted for visit in visits(store.database, block.id)] == [2, 1]
-    names = {row["name"] for row in rows(store.database, "SELECT name FROM operator")}
+    assert [visit.accepted for visit in list_visits(store.database, block.id)] == [2, 1]
+    names = {row["name"] for row in fetch_rows(store.database, "SELECT name FROM operator")}
     assert names == {"import"}
 
 
@@ -109,22 +113,22 @@ def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path
     day_own = write_calibration(folder / "2026-05-25" / "calibration.yml", 61.0)
     outcomes = run(store, folder, FakeAnalyst())
     for waiting, outcome in zip(captures(store), outcomes, strict=True):
-        saved = saved_capture(store.database, waiting)
+        saved = find_saved_capture(store.database, waiting)
         assert saved is not None and saved.calibration is not None
         assert saved.left.read_bytes() == outcome.file.left.read_bytes()
         assert saved.right.read_bytes() == outcome.file.right.read_bytes()
         assert saved.calibration.read_bytes() == cast(Path, outcome.file.calibration).read_bytes()
     sql = "SELECT calibration FROM capture JOIN entry USING (id) ORDER BY logical_time"
-    newest = rows(store.database, sql)[-1]["calibration"]
+    newest = fetch_rows(store.database, sql)[-1]["calibration"]
     assert store.objects.path(newest).read_bytes() == day_own.read_bytes()
     full_check(store.database)
     assert rehash(store.database, store.objects) == ()
-    assert startup_check(store).sentences == ()
+    assert run_startup_check(store).messages == ()
 
 
 def captures(store: Store) -> list[str]:
     sql = "SELECT id FROM capture JOIN entry USING (id) ORDER BY logical_time"
-    return [row["id"] for row in rows(store.database, sql)]
+    return [row["id"] for row in fetch_rows(store.database, sql)]
 
 
 def test_a_second_run_adds_nothing(store: Store, folder: Path) -> None:
@@ -136,7 +140,7 @@ def test_a_second_run_adds_nothing(store: Store, folder: Path) -> None:
 
 
 def test_a_pair_without_a_reading_is_analysed_at_the_next_run(store: Store, folder: Path) -> None:
-    failing = FakeAnalyst(error=AnalysisFailed("The analysis ended in the middle."))
+    failing = FakeAnalyst(error=AnalysisError("The analysis ended in the middle."))
     outcomes = run(store, folder, failing)
     assert fates(outcomes) == {"added": 3}
     assert all("not analysed" in outcome.problem for outcome in outcomes)
@@ -144,30 +148,30 @@ def test_a_pair_without_a_reading_is_analysed_at_the_next_run(store: Store, fold
     run(store, folder, failing)
     assert entries(store) == before
     assert {outcome.status for outcome in run(store, folder, FakeAnalyst())} == {Status.ACCEPT}
-    assert waiting_for_analysis(store.database) == ()
+    assert list_pending_captures(store.database) == ()
 
 
 def test_an_analysis_that_is_off_ends_the_run(store: Store, folder: Path) -> None:
-    with pytest.raises(AnalysisOff):
-        run(store, folder, FakeAnalyst(error=AnalysisOff("The analysis is off.")))
+    with pytest.raises(WorkerStoppedError):
+        run(store, folder, FakeAnalyst(error=WorkerStoppedError("The analysis is off.")))
     assert len(captures(store)) == 1
 
 
 def test_what_needs_a_retake_is_kept_and_not_accepted(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst(status=Status.RETAKE))
-    assert rows(store.database, "SELECT * FROM decision") == []
-    assert len(rows(store.database, "SELECT id FROM result")) == 3
+    assert fetch_rows(store.database, "SELECT * FROM decision") == []
+    assert len(fetch_rows(store.database, "SELECT id FROM result")) == 3
 
 
 def test_an_imported_visit_is_over_and_a_walked_one_goes_on(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
-    assert resume(store.database) is None
-    block = store.block(Block("South"))
-    walked = store.visit(block, date(2026, 5, 21))
+    assert load_resume_state(store.database) is None
+    block = store.ensure_block(Block("South"))
+    walked = store.ensure_visit(block, date(2026, 5, 21))
     store.save(raw_pair(), visit=walked, tag_expected=3)
     south = write_pairs(folder.parent / "south", ["2026-05-21/4_1"], ".jpg")
     run(store, south, FakeAnalyst(), "South")
-    found = resume(store.database)
+    found = load_resume_state(store.database)
     assert found is not None and found.visit == walked
 
 
@@ -189,7 +193,7 @@ def test_the_authors_tree_keeps_its_times(store: Store, tmp_path: Path) -> None:
         write_image(tree / "17_2023-05-20-03-10-00" / "COLOR" / f"0_{side}.png", seed)
     write_calibration(tree / "2023_05_19.yml")
     assert fates(run(store, tree, FakeAnalyst())) == {"added": 1}
-    (row,) = rows(store.database, "SELECT taken_at, day FROM capture JOIN visit"
+    (row,) = fetch_rows(store.database, "SELECT taken_at, day FROM capture JOIN visit"
                   " ON visit.id = capture.visit")  # fmt: skip
     assert row["taken_at"].startswith("2023-05-20T03:10:00")
     assert row["day"] == "2023-05-19"
@@ -219,7 +223,7 @@ def test_bad_pairs_are_skipped_and_the_rest_is_not(
     found = read_capture_folder(folder).captures
     spoil(folder / "2026-05-21")
     bad, *good = import_pairs(store, Block("North"), AtOnce(FakeAnalyst()), found)
-    assert bad.fate is Fate.SKIPPED and words in bad.problem
+    assert bad.storage is StorageOutcome.SKIPPED and words in bad.problem
     assert fates(good) == {"added": 2}
     assert len(captures(store)) == 2
 
@@ -227,11 +231,11 @@ def test_bad_pairs_are_skipped_and_the_rest_is_not(
 def test_pairs_that_are_all_refused_make_no_block(store: Store, folder: Path) -> None:
     (folder / "calibration.yml").write_text("nonsense")
     assert fates(run(store, folder, FakeAnalyst())) == {"skipped": 3}
-    assert blocks(store.database) == ()
+    assert list_blocks(store.database) == ()
     good = write_pairs(folder.parent / "good", THREE, ".jpg")
     run(store, good, FakeAnalyst())
     assert fates(run(store, good, FakeAnalyst(), "South")) == {"skipped": 3}
-    assert [block.name for block in blocks(store.database)] == ["North"]
+    assert [block.name for block in list_blocks(store.database)] == ["North"]
 
 
 def test_a_calibration_that_is_none_spoils_its_day_only(store: Store, folder: Path) -> None:
@@ -247,7 +251,7 @@ class SeeingPipeline:
 
     def analyse(
         self, pair: StereoPair, calibration: Calibration, expectation: Expectation, _: Settings
-    ) -> ClusterReading:
+    ) -> AnalysisResult:
         self.seen.append((pair, calibration))
         return made_reading(expectation=expectation)
 
@@ -256,7 +260,7 @@ class SeeingPipeline:
 def test_the_analysis_reads_what_the_store_keeps(store: Store, tmp_path: Path, suffix: str) -> None:
     folder = write_pairs(tmp_path / "season", THREE[:1], suffix)
     pipeline = SeeingPipeline()
-    analyst = DirectAnalyst(cast(Pipeline, pipeline), None, Settings())
+    analyst = CaptureAnalyzer(cast(Pipeline, pipeline), None, Settings())
     (outcome,) = run(store, folder, Encoding(analyst))
     ((pair, calibration),) = pipeline.seen
     np.testing.assert_array_equal(pair.left, read_image(outcome.file.left))
@@ -272,7 +276,7 @@ def test_raw_pairs_are_rectified_by_their_own_file(store: Store, tmp_path: Path)
     lines += [f"R: {rotation}", "T: [-0.06, 0, 0]"]
     (folder / "calibration.yml").write_text("\n".join(lines))
     pipeline = SeeingPipeline()
-    run(store, folder, Encoding(DirectAnalyst(cast(Pipeline, pipeline), None, Settings())))
+    run(store, folder, Encoding(CaptureAnalyzer(cast(Pipeline, pipeline), None, Settings())))
     ((pair, calibration),) = pipeline.seen
     assert pair.size_px == (WIDTH, HEIGHT)
     assert calibration.baseline_mm == pytest.approx(60.0)
@@ -280,9 +284,9 @@ def test_raw_pairs_are_rectified_by_their_own_file(store: Store, tmp_path: Path)
 
 def test_a_pair_without_any_calibration_is_one_sentence(store: Store) -> None:
     saved = store.save(raw_pair())
-    analyst = DirectAnalyst(cast(Pipeline, SeeingPipeline()), None, Settings())
-    with pytest.raises(CalibrationInvalid, match="without a calibration"):
-        analyst.analyse(saved, Expectation())
+    analyst = CaptureAnalyzer(cast(Pipeline, SeeingPipeline()), None, Settings())
+    with pytest.raises(CalibrationError, match="without a calibration"):
+        analyst.analyze(saved, Expectation())
 
 
 def test_what_a_crash_left_without_a_row_is_imported_all_the_same(
@@ -291,10 +295,10 @@ def test_what_a_crash_left_without_a_row_is_imported_all_the_same(
     folder = write_pairs(tmp_path / "season", THREE[:1], ".ppm")
     (file,) = read_capture_folder(folder).captures
     for path in (file.left, file.right):
-        store.objects.keep(path.read_bytes(), ".ppm")
-    assert len(startup_check(store).taken_up.captures) == 1
+        store.objects.save(path.read_bytes(), ".ppm")
+    assert len(run_startup_check(store).cleanup.captures) == 1
     assert fates(run(store, folder, FakeAnalyst())) == {"added": 1}
-    assert waiting_for_analysis(store.database) == ()
+    assert list_pending_captures(store.database) == ()
     assert fates(run(store, folder, FakeAnalyst())) == {"known": 1}
 
 
@@ -322,10 +326,10 @@ def test_a_run_that_is_killed_is_gone_on_with(tmp_path: Path) -> None:
         os.kill(child, signal.SIGKILL)
         os.waitpid(child, 0)
         with small_store(data) as store:
-            startup_check(store)
+            run_startup_check(store)
     with small_store(data) as store:
         run(store, folder, FakeAnalyst())
-        counted = rows(
+        counted = fetch_rows(
             store.database,
             "SELECT count(*) AS pairs, count(DISTINCT left_file) AS files FROM current_capture"
             " WHERE action = 'accept' AND result IS NOT NULL",
@@ -344,14 +348,14 @@ def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
     assert [os.waitpid(child, 0)[1] for child in children] == [0, 0, 0]
     with small_store(data) as store:
         assert len(captures(store)) == 12
-        assert blocks(store.database)[0].clusters == 12
+        assert list_blocks(store.database)[0].clusters == 12
 
 
 def test_a_simulated_folder_takes_no_recorded_pairs(tmp_path: Path, folder: Path) -> None:
     with open_store(tmp_path / "demo", DataKind.SIMULATED) as demo:
         with pytest.raises(StorageError, match="simulated captures only"):
             run(demo, folder, FakeAnalyst())
-        assert captures(demo) == [] and list(demo.objects.names()) == []
+        assert captures(demo) == [] and list(demo.objects.iter_paths()) == []
 
 
 SUMS = {
@@ -391,7 +395,7 @@ def test_a_file_that_is_not_the_listed_one_is_skipped(
             Block("North"),
             AtOnce(FakeAnalyst()),
             found.captures,
-            ImportTerms(found.checksums),
+            ImportOptions(found.checksums),
         )
     )
     assert fates(outcomes) == {"added": 1, "skipped": 1}
@@ -400,15 +404,15 @@ def test_a_file_that_is_not_the_listed_one_is_skipped(
 
 def test_the_good_original_mends_the_damaged_copy(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
-    copy = saved_capture(store.database, captures(store)[0])
+    copy = find_saved_capture(store.database, captures(store)[0])
     assert copy is not None
     whole = copy.left.read_bytes()
     copy.left.write_bytes(whole[:100] + bytes(len(whole) - 100))
     outcomes = run(store, folder, FakeAnalyst())
-    assert [(each.fate, each.mended) for each in outcomes] == [
-        (Fate.KNOWN, 1),
-        (Fate.KNOWN, 0),
-        (Fate.KNOWN, 0),
+    assert [(each.storage, each.repaired) for each in outcomes] == [
+        (StorageOutcome.KNOWN, 1),
+        (StorageOutcome.KNOWN, 0),
+        (StorageOutcome.KNOWN, 0),
     ]
     assert copy.left.read_bytes() == whole
     assert rehash(store.database, store.objects) == ()
@@ -421,10 +425,10 @@ class BusyAnalyst(FakeAnalyst):
         super().__init__()
         self.failures = failures
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedReading:
+    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         if self.failures:
             self.failures -= 1
-            raise AnalysisTimeout("The analysis did not answer in time.")
+            raise AnalysisTimeoutError("The analysis did not answer in time.")
         return super().analyse(saved, expectation)
 
 
@@ -432,11 +436,11 @@ def test_what_a_busy_machine_left_unread_is_tried_again(store: Store, folder: Pa
     outcomes = run(store, folder, BusyAnalyst(2))
     assert [outcome.file.tag_id for outcome in outcomes] == [17, 17, 18]
     assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
-    assert rows(store.database, "SELECT * FROM analysis_failure") == []
+    assert fetch_rows(store.database, "SELECT * FROM analysis_failure") == []
 
 
 def test_what_stays_unread_is_said(store: Store, folder: Path) -> None:
     outcomes = run(store, folder, BusyAnalyst(100))
-    assert [outcome.unread for outcome in outcomes] == [True] * 3
-    assert len(rows(store.database, "SELECT * FROM analysis_failure")) == 3
+    assert [outcome.analysis_failed for outcome in outcomes] == [True] * 3
+    assert len(fetch_rows(store.database, "SELECT * FROM analysis_failure")) == 3
     assert fates(run(store, folder, FakeAnalyst())) == {"known": 3}

@@ -9,12 +9,12 @@ import pytest
 from recorded_pairs import write_calibration
 from walks.live import Walked, read, walked
 
-from fieldcam.cli.doctor import Health, calibration_check
+from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.session import shutter
-from fieldcam.session.calibrating import MISSING, OwnCalibration
-from fieldcam.store.calibrations import next_calibration
-from fieldcam.store.connection import rows
-from fieldcam.store.queries.resuming import saved_capture
+from fieldcam.session.calibrating import UNCALIBRATED_MESSAGE, LatestCalibration
+from fieldcam.store.calibrations import get_next_calibration_path
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.resuming import find_saved_capture
 from fieldcam.values.commands import Accept, Shoot, StartPreview
 from fieldcam.values.events import CameraReady, Previewed, Saved
 from fieldcam.values.state import CameraState
@@ -22,7 +22,7 @@ from fieldcam.values.state import CameraState
 
 def calibrate(walk: Walked, comment: str = "") -> bytes:
     """Put the data folder's next calibration into use; gives its content."""
-    folder = next_calibration(walk.store.folder.path, date(2026, 5, 21))
+    folder = get_next_calibration_path(walk.store.folder.path, date(2026, 5, 21))
     folder.mkdir(parents=True)
     path = write_calibration(folder / "calibration.yml")
     path.write_text(f"{path.read_text()}\n# {comment}\n")
@@ -33,7 +33,7 @@ def kept_with(walk: Walked) -> bytes | None:
     """The calibration file of the next picture, as a later start finds it."""
     walk.analysis.outcomes.append(read(11))
     saved, _ = walk.after(Shoot(), Saved)
-    found = saved_capture(walk.store.database, saved.capture.key)
+    found = find_saved_capture(walk.store.database, saved.capture.key)
     assert found is not None and found.calibration == saved.capture.calibration
     return None if found.calibration is None else found.calibration.read_bytes()
 
@@ -41,18 +41,18 @@ def kept_with(walk: Walked) -> bytes | None:
 def test_a_picture_names_the_calibration_that_was_in_use(tmp_path: Path) -> None:
     with walked(tmp_path) as walk:
         first = calibrate(walk)
-        walk.start(OwnCalibration(walk.store))
+        walk.start(LatestCalibration(walk.store))
         assert kept_with(walk) == first
         second = calibrate(walk, "made while the app runs")
-        walk.live.do(Accept())
+        walk.live.submit(Accept())
         assert kept_with(walk) == second
-        assert len(rows(walk.store.database, "SELECT file FROM object_file")) == 2
+        assert len(fetch_rows(walk.store.database, "SELECT file FROM object_file")) == 2
 
 
 def test_a_picture_without_a_calibration_names_none(tmp_path: Path) -> None:
     with walked(tmp_path) as walk:
-        state = walk.start(OwnCalibration(walk.store))
-        assert state.uncalibrated == MISSING
+        state = walk.start(LatestCalibration(walk.store))
+        assert state.uncalibrated == UNCALIBRATED_MESSAGE
         assert kept_with(walk) is None
 
 
@@ -62,9 +62,9 @@ def test_aiming_needs_no_new_start_for_a_first_calibration(
     monkeypatch.setattr(shutter, "PREVIEW_EVERY_S", 0.01)
     with walked(tmp_path) as walk:
         walk.analysis.sights = [()]
-        own = OwnCalibration(walk.store)
+        own = LatestCalibration(walk.store)
         walk.start(own)
-        walk.live.do(StartPreview())
+        walk.live.submit(StartPreview())
         walk.heard.next(Previewed)
         assert walk.analysis.looked_with[-1] is None
         calibrate(walk)
@@ -79,7 +79,7 @@ def test_calibrations_that_cannot_be_read_hold_up_nothing(
     with walked(tmp_path) as walk:
         first = calibrate(walk)
         monkeypatch.setattr(Path, "iterdir", unreadable)
-        state = walk.start(OwnCalibration(walk.store))
+        state = walk.start(LatestCalibration(walk.store))
         assert "calibrations cannot be read: Permission denied." in state.uncalibrated
         walk.after(Shoot(), Saved)
         monkeypatch.undo()
@@ -96,13 +96,13 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
         calibrate(walk)
         data = walk.store.folder.path
         (file,) = data.glob("calibrations/*/calibration.yml")
-        assert OwnCalibration(walk.store).problem == ""
-        checked = calibration_check(data)
+        assert LatestCalibration(walk.store).problem == ""
+        checked = check_calibration(data)
         assert checked.health is Health.GOOD
         assert "baseline 60.00 mm" in checked.text and "rectified already" in checked.text
         file.write_text("P: [")
-        assert OwnCalibration(walk.store).problem
-        assert calibration_check(data).health is Health.BAD
+        assert LatestCalibration(walk.store).problem
+        assert check_calibration(data).health is Health.BAD
 
 
 @pytest.mark.parametrize(
@@ -123,7 +123,7 @@ def test_a_calibration_of_another_head_is_told(
         if serials is not None:
             named = f'left_serial: "{serials[0]}"\nright_serial: "{serials[1]}"\n'
             file.write_text(file.read_text() + named)
-        if walk.start(OwnCalibration(walk.store)).camera is not CameraState.READY:
+        if walk.start(LatestCalibration(walk.store)).camera is not CameraState.READY:
             walk.heard.until(lambda state: state.camera is CameraState.READY)
         (ready,) = (event for event in walk.heard.events if isinstance(event, CameraReady))
         notes = ready.notes
@@ -136,6 +136,6 @@ def test_a_damaged_calibration_is_not_used_and_said(tmp_path: Path) -> None:
         calibrate(walk)
         (file,) = walk.store.folder.path.glob("calibrations/*/calibration.yml")
         file.write_text("P: [")
-        own = OwnCalibration(walk.store)
+        own = LatestCalibration(walk.store)
         assert own.name is None
         assert own.problem.startswith(f"Pictures are saved and wait: {file}")

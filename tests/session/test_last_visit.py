@@ -9,17 +9,17 @@ import pytest
 from made.clusters import GROWN, Pose, later, made_view, ring
 from walks.revisited import DAYS, GONE, LEAF, TAG, TURNED, Revisited, revisited, without
 
-from fieldcam.growth.second_look import cutoff_so_far
-from fieldcam.session.over_days.last_visit import last_visit
-from fieldcam.store.rows.fruit import CaliperIdentity, MissingWord
+from fieldcam.growth.second_look import estimate_cutoff
+from fieldcam.session.over_days.last_visit import load_last_visit
+from fieldcam.store.rows.fruit import CaliperIdentity, MissingFruitlet
 from fieldcam.store.rows.judgements import FruitletMark
 from fieldcam.tui.text.since_words import (
-    grown_words,
-    last_heading,
-    last_sizes,
-    missing_lines,
-    second_view_words,
-    sure_rates,
+    format_growth_by_id,
+    format_last_heading,
+    format_last_sizes,
+    format_missing_lines,
+    format_second_view_hint,
+    get_reliable_rates,
 )
 from fieldcam.values import Answer, MarkKind, Presence
 
@@ -32,22 +32,24 @@ def cluster(tmp_path: Path) -> Iterator[Revisited]:
 
 def test_before_the_shutter_the_last_visit_is_there(cluster: Revisited) -> None:
     last = cluster.look_back()
-    assert last_heading(last) == "Last visit, 21 May: 6 fruitlets"
-    assert last_sizes(last) == ("Last visit, 21 May, mm:\nA 9.0 B 8.0 C 7.5 D 8.5 E 6.5 F 7.0")
-    assert (last.grown, last.missing, last.reading) == ({}, (), None)
+    assert format_last_heading(last) == "Last visit, 21 May: 6 fruitlets"
+    assert format_last_sizes(last) == (
+        "Last visit, 21 May, mm:\nA 9.0 B 8.0 C 7.5 D 8.5 E 6.5 F 7.0"
+    )
+    assert (last.growth, last.missing, last.result_id) == ({}, (), None)
 
 
 def test_a_first_visit_has_nothing_to_look_back_to(cluster: Revisited) -> None:
     database, state = cluster.made.store.database, cluster.state
-    assert last_visit(database, replace(state, tag_id=12)) is None
-    assert last_visit(database, replace(state, tag_id=None)) is None
+    assert load_last_visit(database, replace(state, tag_id=12)) is None
+    assert load_last_visit(database, replace(state, tag_id=None)) is None
 
 
 def test_each_fruitlet_is_told_what_it_grew_before_anybody_decides(cluster: Revisited) -> None:
     cluster.photograph(cluster.visit, later(ring()), TURNED)
     last = cluster.look_back()
-    assert grown_words(last) == dict.fromkeys(range(6), f"+{GROWN:.2f} mm +0.23/day")
-    assert sure_rates(last) == pytest.approx([GROWN / DAYS] * 6, abs=1e-6)
+    assert format_growth_by_id(last) == dict.fromkeys(range(6), f"+{GROWN:.2f} mm +0.23/day")
+    assert get_reliable_rates(last) == pytest.approx([GROWN / DAYS] * 6, abs=1e-6)
     assert last.missing == ()
     assert cluster.look_back(last) is last
 
@@ -66,22 +68,22 @@ def test_who_is_missing_is_marked_where_it_should_hang(
     cluster.photograph(cluster.visit, without(later(ring())), pose)
     state, last = cluster.state, cluster.look_back()
     (missing,) = last.missing
-    whole = made_view("", later(ring()), pose).reading
+    whole = made_view("", later(ring()), pose).result
     hangs = next(fruitlet for fruitlet in whole.fruitlets if fruitlet.id == GONE)
     assert (missing.presence, missing.diameter_mm) == (presence, 8.0)
     assert missing.outline is not None
     assert dist(missing.outline.center_px, hangs.center_px) < missing.outline.major_px / 2
     assert state.shown is not None
-    assert second_view_words(last, state.shown, None) == asked
+    assert format_second_view_hint(last, state.shown, None) == asked
 
 
 def test_what_was_told_of_it_stands_there_and_asks_no_more(cluster: Revisited) -> None:
     cluster.photograph(cluster.visit, without(later(ring())), LEAF)
-    said = MissingWord(cluster.visit, TAG, cluster.first, GONE, Answer.HIDDEN)
+    said = MissingFruitlet(cluster.visit, TAG, cluster.first, GONE, Answer.HIDDEN)
     cluster.made.store.append(said, FruitletMark.on_cluster(MarkKind.HIDDEN, cluster.visit, TAG))
     state, last = cluster.state, cluster.look_back()
-    assert list(missing_lines(last)) == ["  3?   8.00 mm: hidden, told by hand"]
-    assert state.shown is not None and second_view_words(last, state.shown, None) == ""
+    assert list(format_missing_lines(last)) == ["  3?   8.00 mm: hidden, told by hand"]
+    assert state.shown is not None and format_second_view_hint(last, state.shown, None) == ""
 
 
 def test_a_second_view_counts_beside_the_first_and_is_asked_for_once(cluster: Revisited) -> None:
@@ -90,8 +92,8 @@ def test_a_second_view_counts_beside_the_first_and_is_asked_for_once(cluster: Re
     cluster.photograph(cluster.visit, without(later(ring()), 4), TURNED, view=2)
     shown, last = cluster.state.shown, cluster.look_back()
     assert shown is not None and shown.record.view == 2
-    assert last.missing == () and sorted(last.grown) == [0, 1, 2, 3, 5]
-    assert second_view_words(last, shown, None) == ""
+    assert last.missing == () and sorted(last.growth) == [0, 1, 2, 3, 5]
+    assert format_second_view_hint(last, shown, None) == ""
 
 
 def test_what_was_struck_out_since_is_no_match(cluster: Revisited) -> None:
@@ -99,8 +101,8 @@ def test_what_was_struck_out_since_is_no_match(cluster: Revisited) -> None:
     struck = FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, cluster.first, GONE)
     cluster.made.store.append(struck)
     last = cluster.look_back()
-    assert sorted(last.grown) == [0, 2, 3, 4, 5]
-    assert last_heading(last) == "Last visit, 21 May: 5 fruitlets"
+    assert sorted(last.growth) == [0, 2, 3, 4, 5]
+    assert format_last_heading(last) == "Last visit, 21 May: 5 fruitlets"
 
 
 def test_names_say_who_is_who(cluster: Revisited) -> None:
@@ -114,7 +116,7 @@ def test_names_say_who_is_who(cluster: Revisited) -> None:
             for fruitlet, name in enumerate(of_reading)
         )
     )
-    grown = cluster.look_back().grown
+    grown = cluster.look_back().growth
     first, second = grown[0].growth, grown[1].growth
     assert first is not None and second is not None
     assert (first.start_mm, second.start_mm) == (8.0, 9.0)
@@ -128,11 +130,16 @@ def test_a_size_that_is_little_known_near_the_cutoff_is_worth_another_view(
     shown, last = cluster.state.shown, cluster.look_back()
     assert shown is not None
     assert (
-        second_view_words(last, shown, 0.25) == "S, a second view, may decide: A near the cutoff."
+        format_second_view_hint(last, shown, 0.25)
+        == "S, a second view, may decide: A near the cutoff."
     )
-    assert second_view_words(last, shown, 0.9) == second_view_words(last, shown, None) == ""
+    assert (
+        format_second_view_hint(last, shown, 0.9)
+        == format_second_view_hint(last, shown, None)
+        == ""
+    )
 
 
 def test_there_is_no_cutoff_before_twenty_fruitlets_have_a_rate() -> None:
-    assert cutoff_so_far([0.5] * 19) is None
-    assert cutoff_so_far([0.5] * 20 + [0.1] * 30) == pytest.approx(0.25)
+    assert estimate_cutoff([0.5] * 19) is None
+    assert estimate_cutoff([0.5] * 20 + [0.1] * 30) == pytest.approx(0.25)

@@ -10,9 +10,9 @@ from walks.live import Walked, read
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.store.rows.orchard import Cluster, Route
-from fieldcam.values import ClusterReading, ReasonCode, Status
+from fieldcam.values import AnalysisResult, ReasonCode, Status
 from fieldcam.values.commands import Accept, CorrectTag, GoTo, NextTree, Retake, Shoot, UndoLast
-from fieldcam.values.events import Done, Doubted, Instead, Refused, VerdictReady
+from fieldcam.values.events import Alternative, ConfirmationRequested, Done, Refused, VerdictReady
 from fieldcam.values.state import WalkState
 
 RETAKE = Status.RETAKE
@@ -49,9 +49,9 @@ def test_each_new_tag_joins_the_tree_that_is_walked(walk: Walked) -> None:
     take(walk, 5)
     take(walk, 3)
     done, state = walk.after(NextTree(), Done)
-    assert (done.sentence, state.tree) == ("Tree 2: each tag you take joins the route.", "2")
+    assert (done.message, state.tree) == ("Tree 2: each tag you take joins the route.", "2")
     refused, _ = walk.after(NextTree(), Refused)
-    assert refused.sentence == "Tree 2 has no cluster yet."
+    assert refused.message == "Tree 2 has no cluster yet."
     state = take(walk, 8)
     assert places(state) == [("1", 5), ("1", 3), ("2", 8)]
     assert (state.tag_id, state.learning, state.tree) == (None, True, "2")
@@ -62,7 +62,7 @@ def test_tags_of_unknown_trees_have_no_next_tree(walk: Walked) -> None:
     before = walk.start()
     refused, state = walk.after(NextTree(), Refused)
     sentence = "Nothing says which tree these tags hang in."
-    assert refused == Refused(sentence, Instead.GIVE_TREES)
+    assert refused == Refused(sentence, Alternative.ASSIGN_TREES)
     assert (state.tag_id, state.route) == (before.tag_id, before.route)
 
 
@@ -72,11 +72,11 @@ def test_a_new_tag_shows_its_verdict_and_is_decided_on_like_any_other(walk: Walk
     assert state.tag_id is None and state.shown is not None
     refused, _ = walk.after(Accept(), Refused)
     sentence = "Which tag this picture shows is not known yet."
-    assert refused == Refused(sentence, Instead.SAY_TAG_OR_RETAKE)
+    assert refused == Refused(sentence, Alternative.SET_TAG_OR_RETAKE)
     walk.analysis.waiting[0].set_result(encoded(read(7)))
     assert walk.heard.next(VerdictReady).tag_id == 7
     done, state = walk.after(Accept(), Done)
-    assert done.sentence == "Tag 7 accepted."
+    assert done.message == "Tag 7 accepted."
 
 
 def test_a_late_reading_joins_the_tree_where_it_was_taken(walk: Walked) -> None:
@@ -109,12 +109,12 @@ def test_a_picture_without_a_tag_is_taken_again_or_told_its_tag(walk: Walked) ->
     state = walk.shoot(untagged(no_tag))
     assert state.shown is not None and state.shown.record.retake_of is not None
     done, state = walk.after(Retake(), Done)
-    assert (done.sentence, state.tag_id) == ("Take it again.", None)
+    assert (done.message, state.tag_id) == ("Take it again.", None)
     walk.analysis.outcomes.append(read(9))
     _, state = walk.after(CorrectTag(9), VerdictReady)
     assert (state.tag_id, places(state)) == (9, [("1", 9)])
     refused, _ = walk.after(CorrectTag(587), Refused)
-    assert refused.sentence == "There is no tag 587: they go from 0 to 586."
+    assert refused.message == "There is no tag 587: they go from 0 to 586."
 
 
 def test_a_tag_that_was_taken_already_is_said(walk: Walked) -> None:
@@ -127,10 +127,10 @@ def test_a_tag_that_was_taken_already_is_said(walk: Walked) -> None:
 
 def test_a_tag_beside_a_planned_route_is_asked_about(walk: Walked) -> None:
     take_planned(walk)
-    doubt, _ = walk.after(CorrectTag(40), Doubted)
-    assert doubt.sentence.startswith("Tag 40 is not on this route.")
+    doubt, _ = walk.after(CorrectTag(40), ConfirmationRequested)
+    assert doubt.message.startswith("Tag 40 is not on this route.")
     walk.analysis.outcomes.append(read(40))
-    _, state = walk.after(doubt.insist, VerdictReady)
+    _, state = walk.after(doubt.confirm, VerdictReady)
     assert [tag for _, tag in places(state)] == [5, 40, 6]
     _, state = walk.after(UndoLast(), Done)
     assert [tag for _, tag in places(state)] == [5, 6]
@@ -147,11 +147,11 @@ def take_planned(walk: Walked) -> None:
     take_all_the_same(walk, read(40, status=RETAKE, code=ReasonCode.WRONG_TAG))
 
 
-def take_all_the_same(walk: Walked, reading: ClusterReading) -> None:
+def take_all_the_same(walk: Walked, reading: AnalysisResult) -> None:
     """Another picture where the operator stands before a cluster that is done."""
-    doubt, _ = walk.after(Shoot(), Doubted)
+    doubt, _ = walk.after(Shoot(), ConfirmationRequested)
     walk.analysis.outcomes.append(reading)
-    walk.after(doubt.insist, VerdictReady)
+    walk.after(doubt.confirm, VerdictReady)
 
 
 def test_a_learned_route_is_walked_again_in_its_order(walk: Walked) -> None:
@@ -165,8 +165,8 @@ def test_a_learned_route_is_walked_again_in_its_order(walk: Walked) -> None:
     state = walk.start()
     assert (state.tag_id, state.next_tag) == (5, 3)
     done, state = walk.after(NextTree(), Done)
-    assert (done.sentence, state.tag_id) == ("Tree 2.", 8)
+    assert (done.message, state.tag_id) == ("Tree 2.", 8)
 
 
-def untagged(reading: ClusterReading) -> ClusterReading:
+def untagged(reading: AnalysisResult) -> AnalysisResult:
     return replace(reading, tag=None)

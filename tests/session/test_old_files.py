@@ -7,10 +7,10 @@ import pytest
 from walks.live import walked
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.session.old_files import tell_old_damage
+from fieldcam.session.old_files import verify_old_files
 from fieldcam.store.recovery.integrity import NEWEST
-from fieldcam.store.recovery.startup import startup_check
-from fieldcam.tui.text.news import news
+from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.tui.text.news import to_notice
 from fieldcam.values import events
 
 
@@ -27,7 +27,7 @@ def season(folder: Path) -> Path:
 
 def told_of(folder: Path) -> list[events.LiveEvent]:
     heard: list[events.LiveEvent] = []
-    tell_old_damage(folder, heard.append, threading.Event(), pause_s=0.0)
+    verify_old_files(folder, heard.append, threading.Event(), pause_s=0.0)
     return heard
 
 
@@ -41,11 +41,11 @@ def test_the_oldest_damage_is_told(tmp_path: Path, missing: bool) -> None:
         content[-1] ^= 1
         image.write_bytes(content)
         with small_store(tmp_path) as store:
-            assert startup_check(store).problems == ()
+            assert run_startup_check(store).problems == ()
     (event,) = told_of(tmp_path)
-    assert isinstance(event, events.Damaged)
-    assert f"tag 11 of {FIRST_DAY:%d %b %Y}" in event.sentence
-    told = news(event)
+    assert isinstance(event, events.CorruptionFound)
+    assert f"tag 11 of {FIRST_DAY:%d %b %Y}" in event.message
+    told = to_notice(event)
     assert told is not None and told.bad and not told.unsaved
 
 

@@ -11,8 +11,8 @@ from walks.live import ToldCamera, Walked, read, walked
 from walks.stored import FIRST_DAY
 
 from fieldcam.camera.port import FlashStereoDevice
-from fieldcam.store.queries.blocks import tree_of_tags
-from fieldcam.store.queries.history import visit_captures
+from fieldcam.store.queries.blocks import get_tree_by_tag
+from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.rows.orchard import Block
 from fieldcam.values import Answer, CaptureRecord, ClusterState, RawPair
 from fieldcam.values.commands import (
@@ -22,18 +22,18 @@ from fieldcam.values.commands import (
     CorrectTag,
     GoTo,
     NextTree,
-    OtherTarget,
     Retake,
     SecondView,
     Shoot,
     SkipCluster,
     Step,
     Strike,
+    SwitchTarget,
 )
 from fieldcam.values.events import (
-    AnotherDay,
     Changed,
-    DayDoubted,
+    DateChange,
+    DateConfirmationRequested,
     Done,
     Refused,
     Saved,
@@ -85,7 +85,7 @@ def exposing(walk: Walked) -> Iterator[None]:
     assert isinstance(camera, SlowCamera)
     camera.begun.clear()
     camera.go_on.clear()
-    walk.live.do(Shoot())
+    walk.live.submit(Shoot())
     assert camera.begun.wait(60)
     walk.heard.until(lambda state: state.camera is CameraState.EXPOSING)
     yield
@@ -93,7 +93,7 @@ def exposing(walk: Walked) -> Iterator[None]:
 
 
 def taken(walk: Walked) -> list[CaptureRecord]:
-    return list(visit_captures(walk.store.database, walk.visit))
+    return list(list_visit_captures(walk.store.database, walk.visit))
 
 
 def saved(walk: Walked) -> WalkState:
@@ -106,14 +106,14 @@ def test_presses_do_not_queue(walk: Walked) -> None:
     walk.start()
     with exposing(walk):
         for press in (Shoot(), Shoot(), walk.camera.press, SecondView()):
-            assert walk.after(press, Refused)[0].sentence == BUSY
+            assert walk.after(press, Refused)[0].message == BUSY
         walk.analysis.outcomes.append(read(11))
     walk.heard.next(VerdictReady)
     walk.after(Accept(), Done)
     refused, state = walk.after(Accept(), Refused)
-    assert refused.sentence == "There is no picture of this cluster yet."
+    assert refused.message == "There is no picture of this cluster yet."
     assert (state.tag_id, [record.tag_id for record in taken(walk)]) == (12, [11])
-    stop = state.route.stop(11)
+    stop = state.route.find_stop(11)
     assert stop is not None and stop.state is ClusterState.ACCEPTED
 
 
@@ -122,7 +122,7 @@ DECISIONS: dict[str, Command] = {
     "retake": Retake(),
     "fallen": AnswerQuestion(Answer.FALLEN),
     "hidden": AnswerQuestion(Answer.HIDDEN),
-    "target": OtherTarget(),
+    "target": SwitchTarget(),
     "strike": Strike(0),
     "tag": CorrectTag(12),
 }
@@ -134,7 +134,7 @@ def test_nothing_is_decided_while_the_picture_is_taken_anew(walk: Walked, name: 
     walk.shoot(read(11))
     with exposing(walk):
         refused, _ = walk.after(DECISIONS[name], Refused)
-        assert refused.sentence == "A picture is being taken here: decide when it is shown."
+        assert refused.message == "A picture is being taken here: decide when it is shown."
     state = saved(walk)
     assert state.tag_id == 11 and all(record.action is None for record in taken(walk))
 
@@ -151,7 +151,7 @@ def test_a_picture_that_comes_late_takes_nobody_back(walk: Walked, name: str) ->
     walk.start()
     with exposing(walk):
         done, _ = walk.after(MOVES[name], Done)
-        assert "not taken" not in done.sentence
+        assert "not taken" not in done.message
     state = saved(walk)
     assert state.tag_id == 12
     assert [record.tag_expected for record in taken(walk)] == [11]
@@ -176,10 +176,10 @@ def test_moving_on_drops_what_waits(tmp_path: Path, name: str) -> None:
         camera = walk.camera = LateCamera()
         walk.start()
         assert camera.asked.wait(60)
-        walk.live.do(Shoot())
+        walk.live.submit(Shoot())
         walk.heard.until(lambda state: state.camera is CameraState.EXPOSING)
         done, state = walk.after(MOVES[name], Done)
-        assert done.sentence.endswith("The picture of tag 11 that waited was not taken.")
+        assert done.message.endswith("The picture of tag 11 that waited was not taken.")
         assert state.camera is not CameraState.EXPOSING
         camera.go_on.set()
         walk.heard.until(lambda state: state.camera is CameraState.READY)
@@ -190,30 +190,30 @@ def test_moving_on_drops_what_waits(tmp_path: Path, name: str) -> None:
 def test_a_new_tag_joins_the_tree_where_it_was_fired(tmp_path: Path) -> None:
     """Not the one that the operator has reached when it is saved."""
     with walked(tmp_path) as walk:
-        block = walk.store.block(Block("South"))
-        walk.visit = walk.store.visit(block, FIRST_DAY)
+        block = walk.store.ensure_block(Block("South"))
+        walk.visit = walk.store.ensure_visit(block, FIRST_DAY)
         walk.camera = SlowCamera()
         walk.start()
         walk.shoot(read(5))
         walk.after(Accept(), Done)
         with exposing(walk):
             done, _ = walk.after(NextTree(), Done)
-            assert done.sentence.startswith("Tree 2")
+            assert done.message.startswith("Tree 2")
             walk.analysis.outcomes.append(read(6))
         walk.heard.next(VerdictReady)
         walk.heard.next(Changed)
-        assert tree_of_tags(walk.store.database, block) == {5: "1", 6: "1"}
+        assert get_tree_by_tag(walk.store.database, block) == {5: "1", 6: "1"}
         walk.shoot(read(7))
-        assert tree_of_tags(walk.store.database, block)[7] == "2"
+        assert get_tree_by_tag(walk.store.database, block)[7] == "2"
 
 
 def test_a_picture_of_another_day_waits_for_an_answer(walk: Walked) -> None:
     """The camera's own button is no way around it."""
-    day = AnotherDay(FIRST_DAY, FIRST_DAY + timedelta(days=1))
+    day = DateChange(FIRST_DAY, FIRST_DAY + timedelta(days=1))
     asked = [day, day, None]
     walk.start(another_day=lambda: asked.pop(0))
     for press in (Shoot(), lambda: walk.camera.press()):
-        doubt, _ = walk.after(press, DayDoubted)
+        doubt, _ = walk.after(press, DateConfirmationRequested)
         assert doubt.day == day
     assert taken(walk) == []
     walk.after(Shoot(), Saved)

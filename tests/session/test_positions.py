@@ -8,11 +8,11 @@ from emulated_gps import TRACK, told
 from walks.live import Walked, walked
 
 from fieldcam.positioning.fixes import Fix, Source
-from fieldcam.store.queries.history import capture_record
-from fieldcam.tui.text.telling import progress
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.tui.text.telling import format_progress
 from fieldcam.values import Position
 from fieldcam.values.commands import Refresh, Shoot
-from fieldcam.values.events import Changed, Done, Saved, Unlocated
+from fieldcam.values.events import Changed, Done, PositionLost, Saved
 
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.5, str(n)) for n, at in enumerate(TRACK)]
 
@@ -20,7 +20,7 @@ WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.5, str(n)) for n, at in enumera
 def shot(walk: Walked) -> Position | None:
     """Where the next picture was taken, as its row says."""
     saved = walk.after(Shoot(), Saved)[0].capture
-    record = capture_record(walk.store.database, saved.key)
+    record = find_capture_record(walk.store.database, saved.key)
     assert record is not None
     return record.position
 
@@ -29,7 +29,7 @@ def test_a_picture_has_the_position_of_its_shutter(tmp_path: Path) -> None:
     with walked(tmp_path) as walk:
         state = walk.start(find_gps=lambda: told(WALK))
         while state.gps is None or state.gps.position is None:
-            walk.live.do(Refresh())
+            walk.live.submit(Refresh())
             state = walk.heard.next(Changed).state
         position = shot(walk)
     assert position is not None
@@ -46,13 +46,13 @@ def test_without_a_fix_the_walk_goes_on_and_says_so_once(tmp_path: Path) -> None
         over.wait()
 
     with walked(tmp_path) as walk:
-        assert "no position" not in progress(walk.start(find_gps=lambda: without_fix))
+        assert "no position" not in format_progress(walk.start(find_gps=lambda: without_fix))
         begun.set()
-        assert "no fix" in walk.heard.next(Unlocated).sentence
-        assert "no position" in progress(walk.heard.next(Changed).state)
+        assert "no fix" in walk.heard.next(PositionLost).message
+        assert "no position" in format_progress(walk.heard.next(Changed).state)
         assert shot(walk) is None
         over.set()
-        assert sum(isinstance(event, Unlocated) for event in walk.heard.events) == 1
+        assert sum(isinstance(event, PositionLost) for event in walk.heard.events) == 1
 
 
 def test_the_end_of_a_trouble_is_said_too(tmp_path: Path) -> None:
@@ -65,10 +65,10 @@ def test_the_end_of_a_trouble_is_said_too(tmp_path: Path) -> None:
 
     with walked(tmp_path) as walk:
         state = walk.start(find_gps=lambda: below_a_roof)
-        assert "no position" in progress(state) or walk.heard.next(Unlocated)
+        assert "no position" in format_progress(state) or walk.heard.next(PositionLost)
         sky.set()
-        assert walk.heard.next(Done).sentence == "The GPS receiver knows where it is again."
-        assert "no position" not in progress(walk.heard.next(Changed).state)
+        assert walk.heard.next(Done).message == "The GPS receiver knows where it is again."
+        assert "no position" not in format_progress(walk.heard.next(Changed).state)
 
 
 def test_a_receiver_may_be_plugged_in_during_the_walk(tmp_path: Path) -> None:
@@ -76,7 +76,7 @@ def test_a_receiver_may_be_plugged_in_during_the_walk(tmp_path: Path) -> None:
     with walked(tmp_path) as walk:
         assert walk.start(find_gps=lambda: plugged[0] if plugged else None).gps is None
         plugged.append(told(WALK))
-        walk.live.do(Refresh())
+        walk.live.submit(Refresh())
         assert walk.heard.until(lambda state: state.gps is not None and bool(state.gps.position))
 
 

@@ -10,14 +10,14 @@ from made.tracks import tracked_by_id
 from walks.grown import GROWN, LATER_DAYS, grown_field, photograph
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.app.ahead import FollowingAhead, follow_ordered
-from fieldcam.growth.outlook import Outlook
+from fieldcam.app.ahead import Precomputer, process_requests
+from fieldcam.growth.outlook import GrowthReport
 from fieldcam.growth.places import Association, ClusterVisit, Track
 from fieldcam.growth.size_rule import SizeRule
 from fieldcam.session.over_days import block_growth, remembered
-from fieldcam.session.over_days.block_growth import Grown, KnownCluster
+from fieldcam.session.over_days.block_growth import CachedCluster, ForecastOutcome
 from fieldcam.session.over_days.growing import ClusterRows
-from fieldcam.session.over_days.remembered import grown_again
+from fieldcam.session.over_days.remembered import forecast_block_cached
 from fieldcam.session.viewing import VisitView
 from fieldcam.store.store import Store
 from fieldcam.values import ClusterState
@@ -38,15 +38,15 @@ def followed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
         found.append(rows.tag_id)
         return tracked_by_id(rows, visits, method)
 
-    monkeypatch.setattr(block_growth, "tracks_of", tracks_of)
+    monkeypatch.setattr(block_growth, "compute_tracks", tracks_of)
     return found
 
 
-def asked(store: Store, before: dict[int, KnownCluster] | None = None) -> Grown:
-    def heard(cluster: KnownCluster, done: int, clusters: int) -> bool:
+def asked(store: Store, before: dict[int, CachedCluster] | None = None) -> ForecastOutcome:
+    def heard(cluster: CachedCluster, done: int, clusters: int) -> bool:
         return True
 
-    return grown_again(store.database, MadeWalk(store).block, before or {}, None, heard)
+    return forecast_block_cached(store.database, MadeWalk(store).block, before or {}, None, heard)
 
 
 def test_only_clusters_with_news_are_followed_again(tmp_path: Path, followed: list[int]) -> None:
@@ -56,8 +56,8 @@ def test_only_clusters_with_news_are_followed_again(tmp_path: Path, followed: li
         followed.clear()
         again = asked(store)
         assert followed == []
-        assert isinstance(first.growth, Outlook) and isinstance(again.growth, Outlook)
-        assert again.growth.found.fruitlets == first.growth.found.fruitlets
+        assert isinstance(first.growth, GrowthReport) and isinstance(again.growth, GrowthReport)
+        assert again.growth.forecast.fruitlets == first.growth.forecast.fruitlets
         photograph(MadeWalk(store, range(500, 600)), MadeWalk(store).visit(8), 12, GROWN[12])
         asked(store)
         assert followed == [12, 12]
@@ -68,19 +68,19 @@ def test_an_accepted_cluster_is_followed_before_anybody_asks(
 ) -> None:
     """What is ordered of the other process; here it is carried out in this one."""
     theirs, orders = Pipe(duplex=False)
-    monkeypatch.setattr(FollowingAhead, "_begin", lambda ahead: setattr(ahead, "_orders", orders))
+    monkeypatch.setattr(Precomputer, "_start", lambda ahead: setattr(ahead, "_orders", orders))
     with small_store(grown_field(tmp_path)) as store:
         made = MadeWalk(store)
-        after = VisitView(store, made.visit(LATER_DAYS)).state()
+        after = VisitView(store, made.visit(LATER_DAYS)).build_state()
         stops = (replace(stop, state=ClusterState.TODO) for stop in after.route.stops)
         before = replace(after, route=replace(after.route, stops=tuple(stops)))
-        hear = FollowingAhead().beside(lambda event: None)
+        hear = Precomputer().wrap(lambda event: None)
         for state in (before, after, after):
             hear(Changed(state))
         orders.close()
-        follow_ordered(theirs)
+        process_requests(theirs)
         assert followed == [11, 11, 12, 12]
-        assert sorted(remembered.remembered(made.block)) == [11, 12]
+        assert sorted(remembered.load_cache(made.block)) == [11, 12]
 
 
 @pytest.mark.parametrize("spoilt", [b"", b"{", b'[{"rows": 1}]'])
@@ -89,11 +89,11 @@ def test_a_spoilt_cache_costs_only_time(
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with small_store(grown_field(tmp_path / "field")) as store:
-        remembered.remember(MadeWalk(store).block, ())
+        remembered.save_cache(MadeWalk(store).block, ())
         (file,) = (tmp_path / "cache").rglob("*.json")
         file.write_bytes(spoilt)
         assert asked(store).growth is not None
-        assert len(followed) == 4 and len(remembered.remembered(MadeWalk(store).block)) == 2
+        assert len(followed) == 4 and len(remembered.load_cache(MadeWalk(store).block)) == 2
 
 
 def test_other_sources_follow_anew(
@@ -101,6 +101,6 @@ def test_other_sources_follow_anew(
 ) -> None:
     with small_store(grown_field(tmp_path)) as store:
         asked(store)
-        monkeypatch.setattr(remembered, "_sources", lambda: "other")
+        monkeypatch.setattr(remembered, "_hash_growth_source", lambda: "other")
         asked(store)
         assert len(followed) == 8

@@ -7,10 +7,10 @@ import pytest
 from walks.live import Walked, read, walked
 from walks.stored import raw_pair
 
-from fieldcam.session.over_days.days import block_days
-from fieldcam.session.summary import walk_summary
+from fieldcam.session.over_days.days import load_block_days
+from fieldcam.session.summary import summarize_walk
 from fieldcam.store.queries.resuming import count_failed
-from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.judgements import Decision, TagCorrection
 from fieldcam.store.rows.walk import AnalysisFailure
 from fieldcam.values import Action, EntryId, ReasonCode, Status
@@ -26,8 +26,8 @@ def walk(tmp_path: Path) -> Iterator[Walked]:
 
 def count_retaken(walk: Walked) -> int:
     database = walk.store.database
-    (day,) = block_days(database, walk.made.block)
-    assert walk_summary(database, walk_route(database, walk.visit)).retaken == day.retaken
+    (day,) = load_block_days(database, walk.made.block)
+    assert summarize_walk(database, load_route(database, walk.visit)).retaken == day.retaken
     return day.retaken
 
 

@@ -7,12 +7,12 @@ import pytest
 from called_commands import Capture, run
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.errors import BadInput, ExitCode
-from fieldcam.session.deciding.moving import next_tree
-from fieldcam.session.doubt import ConfirmationRequired
-from fieldcam.session.set_up.setting_up import SetUp
+from fieldcam.errors import ExitCode, InputError
+from fieldcam.session.deciding.moving import go_to_next_tree
+from fieldcam.session.doubt import SetupConfirmationError
+from fieldcam.session.set_up.setting_up import WalkSetup
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.queries.blocks import tree_of_tags
+from fieldcam.store.queries.blocks import get_tree_by_tag
 from fieldcam.store.store import Store
 from fieldcam.values import PlannedRoute, PlannedStop, Setting
 
@@ -26,9 +26,9 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 @pytest.fixture
-def setup(store: Store) -> SetUp:
-    made = SetUp(store, lambda: FIRST_DAY)
-    made.new_block("North")
+def setup(store: Store) -> WalkSetup:
+    made = WalkSetup(store, lambda: FIRST_DAY)
+    made.create_block("North")
     return made
 
 
@@ -38,27 +38,29 @@ def make_route(labels: str, first_tag: int = 0) -> PlannedRoute:
     return PlannedRoute(tuple(stops), ())
 
 
-def enter_bloom_counts(setup: SetUp) -> None:
-    for count, tree in enumerate(setup.state().trees, 60):
-        setup.set_number(Setting.BLOOM_CLUSTERS_PER_TREE, count, tree.id)
+def enter_bloom_counts(setup: WalkSetup) -> None:
+    for count, tree in enumerate(setup.get_state().trees, 60):
+        setup.set_setting(Setting.BLOOM_CLUSTERS_PER_TREE, count, tree.id)
 
 
-def get_bloom_counts(setup: SetUp) -> dict[str, float | None]:
-    return {tree.label: tree.bloom_clusters for tree in setup.state().trees}
+def get_bloom_counts(setup: WalkSetup) -> dict[str, float | None]:
+    return {tree.label: tree.bloom_clusters for tree in setup.get_state().trees}
 
 
-def import_with_confirmation(setup: SetUp, route: PlannedRoute) -> None:
+def import_with_confirmation(setup: WalkSetup, route: PlannedRoute) -> None:
     before = get_bloom_counts(setup)
-    with pytest.raises(ConfirmationRequired) as pending:
+    with pytest.raises(SetupConfirmationError) as pending:
         setup.plan_route(route)
     assert get_bloom_counts(setup) == before
     pending.value.apply()
 
 
 @pytest.mark.parametrize("labels", ["ABC", "123", "456", "ABCDEFG"])
-def test_trees_without_values_are_replaced_without_a_question(setup: SetUp, labels: str) -> None:
+def test_trees_without_values_are_replaced_without_a_question(
+    setup: WalkSetup, labels: str
+) -> None:
     setup.set_trees(5)
-    setup.set_number(Setting.BLOOM_CLUSTERS_PER_TREE, 70)
+    setup.set_setting(Setting.BLOOM_CLUSTERS_PER_TREE, 70)
     setup.plan_route(make_route(labels))
     assert get_bloom_counts(setup) == dict.fromkeys(labels, 70)
 
@@ -72,7 +74,7 @@ def test_trees_without_values_are_replaced_without_a_question(setup: SetUp, labe
     ],
 )
 def test_counts_end_up_on_the_route_and_undo_restores_them(
-    setup: SetUp, labels: str, expected: dict[str, float | None]
+    setup: WalkSetup, labels: str, expected: dict[str, float | None]
 ) -> None:
     setup.set_trees(5)
     enter_bloom_counts(setup)
@@ -93,7 +95,7 @@ def test_counts_end_up_on_the_route_and_undo_restores_them(
     ids=["renamed", "split", "merged", "other tags"],
 )
 def test_counts_follow_the_tags_only_if_that_is_unambiguous(
-    setup: SetUp, labels: str, first_tag: int, expected: dict[str, float | None]
+    setup: WalkSetup, labels: str, first_tag: int, expected: dict[str, float | None]
 ) -> None:
     setup.plan_route(make_route("AABC"))
     enter_bloom_counts(setup)
@@ -101,45 +103,45 @@ def test_counts_follow_the_tags_only_if_that_is_unambiguous(
     assert get_bloom_counts(setup) == expected
 
 
-def test_a_shorter_route_removes_tags_and_a_longer_one_restores_counts(setup: SetUp) -> None:
+def test_a_shorter_route_removes_tags_and_a_longer_one_restores_counts(setup: WalkSetup) -> None:
     setup.plan_route(make_route("ABC"))
     enter_bloom_counts(setup)
     setup.plan_route(make_route("ABC"))
     import_with_confirmation(setup, make_route("AB"))
-    block = setup.state().block
+    block = setup.get_state().block
     assert block is not None and (block.trees, block.clusters) == (2, 2)
     setup.plan_route(make_route("ABC"))
     assert get_bloom_counts(setup) == {"A": 60, "B": 61, "C": 62}
 
 
-def test_photographed_tags_keep_their_trees(store: Store, setup: SetUp) -> None:
+def test_photographed_tags_keep_their_trees(store: Store, setup: WalkSetup) -> None:
     made = MadeWalk(store)
     made.accept(made.visit(), 21)
     setup.plan_route(make_route("A"))
-    assert tree_of_tags(store.database, made.block) == {0: "A", 21: "tree 2"}
+    assert get_tree_by_tag(store.database, made.block) == {0: "A", 21: "tree 2"}
     assert set(get_bloom_counts(setup)) == {"A", "tree 2"}
 
 
-def test_trees_cannot_be_added_outside_a_route(setup: SetUp) -> None:
+def test_trees_cannot_be_added_outside_a_route(setup: WalkSetup) -> None:
     setup.plan_route(make_route("ABC"))
-    with pytest.raises(BadInput):
+    with pytest.raises(InputError):
         setup.set_trees(5)
     assert list(get_bloom_counts(setup)) == ["A", "B", "C"]
 
 
-def test_the_walk_continues_after_its_tree_was_removed(store: Store, setup: SetUp) -> None:
+def test_the_walk_continues_after_its_tree_was_removed(store: Store, setup: WalkSetup) -> None:
     setup.set_trees(2)
     setup.open_visit(FIRST_DAY)
     assert setup.visit is not None
     view = WalkView(store, setup.visit)
-    next_tree(view)
+    go_to_next_tree(view)
     setup.plan_route(make_route("AB"))
-    next_tree(view)
-    assert view.standing() == 0
+    go_to_next_tree(view)
+    assert view.get_current_tag() == 0
 
 
 def test_the_command_needs_a_flag_to_move_counts(
-    capsys: Capture, tmp_path: Path, setup: SetUp
+    capsys: Capture, tmp_path: Path, setup: WalkSetup
 ) -> None:
     setup.set_trees(5)
     enter_bloom_counts(setup)

@@ -16,13 +16,17 @@ from made.readings import TAG, encoded, made_fruitlet, made_reading
 from walks.grown import DAYS, LATER_DAYS, grown_field
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.codec.forms import FruitletForm
-from fieldcam.growth.size_rule import SizeRule, sighting_of
-from fieldcam.session.over_days.days import cluster_days
-from fieldcam.store.connection import rows
-from fieldcam.store.queries.calipers import caliper_sizes, measured_twice, named_fruitlets
-from fieldcam.store.queries.history import capture_record
-from fieldcam.store.readings import reading_row
+from fieldcam.codec.forms import FruitletSchema
+from fieldcam.growth.size_rule import SizeRule, combine_views
+from fieldcam.session.over_days.days import load_cluster_days
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.calipers import (
+    list_caliper_sizes,
+    list_named_fruitlets,
+    pair_measurements,
+)
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.values import Action, EntryId, Fruitlet
@@ -47,17 +51,19 @@ def read(walk: MadeWalk, visit: EntryId, sizes: Sequence[Known]) -> tuple[EntryI
     capture = walk.take(visit, 11).key
     fruitlets = [seen(n, known) for n, known in enumerate(sizes)]
     reading = made_reading(fruitlets, tag=replace(TAG, id=11))
-    return capture, walk.store.append(reading_row(capture, encoded(reading), 400.0))[0]
+    return capture, walk.store.append(build_result_row(capture, encoded(reading), 400.0))[0]
 
 
 def test_a_reading_keeps_it_for_the_screens(walk: MadeWalk) -> None:
     sizes = ((9.0, 0.11), (8.0, None), (None, None))
     capture, reading = read(walk, walk.visit(), sizes)
-    record = capture_record(walk.store.database, capture)
+    record = find_capture_record(walk.store.database, capture)
     assert record is not None and record.result is not None
     assert tuple((each.diameter_mm, each.sd_mm) for each in record.result.target) == sizes
     sql = "SELECT diameter_mm, sd_mm FROM current_fruitlet WHERE result = ? ORDER BY fruitlet"
-    assert tuple(tuple(row.values()) for row in rows(walk.store.database, sql, reading)) == sizes
+    assert (
+        tuple(tuple(row.values()) for row in fetch_rows(walk.store.database, sql, reading)) == sizes
+    )
 
 
 def test_beside_calipers_the_better_known_size_stands(walk: MadeWalk) -> None:
@@ -68,9 +74,9 @@ def test_beside_calipers_the_better_known_size_stands(walk: MadeWalk) -> None:
     measured = [CaliperSize(walk.block, 11, FIRST_DAY, f"fl{n}", 7.9) for n in range(2)]
     walk.store.append(*measured)
     database = walk.store.database
-    named = named_fruitlets(database, walk.block)
+    named = list_named_fruitlets(database, walk.block)
     assert [each.sd_mm for each in named] == [0.11, None, 0.09, 0.3]
-    both = measured_twice(caliper_sizes(database, walk.block), named)
+    both = pair_measurements(list_caliper_sizes(database, walk.block), named)
     assert [each.camera_mm for each in both] == [8.0, 7.0]
 
 
@@ -79,15 +85,15 @@ def test_a_file_that_knew_no_errors_has_unknown_ones(
 ) -> None:
     """Its fruitlets are counted as before."""
 
-    def without(fruitlet: FruitletForm) -> dict[str, Any]:
+    def without(fruitlet: FruitletSchema) -> dict[str, Any]:
         return {"id": fruitlet.id, "in_target": fruitlet.in_target, "diameter_mm": 9.0}
 
     with monkeypatch.context() as patch:
-        patch.setattr("fieldcam.store.readings._size", without)
+        patch.setattr("fieldcam.store.readings._summarize_fruitlet", without)
         capture, _ = read(walk, walk.visit(), [(9.0, 0.1), (9.0, 0.2)])
-    found = rows(walk.store.database, "SELECT diameter_mm, sd_mm FROM current_fruitlet")
+    found = fetch_rows(walk.store.database, "SELECT diameter_mm, sd_mm FROM current_fruitlet")
     assert found == [{"diameter_mm": 9.0, "sd_mm": None}] * 2
-    (count,) = rows(walk.store.database, "SELECT * FROM current_count")
+    (count,) = fetch_rows(walk.store.database, "SELECT * FROM current_count")
     assert count == {"capture": capture, "living": 2}
 
 
@@ -104,14 +110,14 @@ def test_growth_and_screens_take_the_same_view(capsys: Capture, tmp_path: Path) 
             replace(sphere, sd_mm=sd)
             for sphere, (_, sd) in zip(ring(mm for mm, _ in SECOND_VIEW), SECOND_VIEW, strict=True)
         ]
-        reading = made_view("", spheres).reading
+        reading = made_view("", spheres).result
         assert reading.tag is not None
         reading = replace(reading, tag=replace(reading.tag, id=11))
         capture = walk.take(walk.visit(LATER_DAYS), 11).key
         store.append(
-            reading_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
+            build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
         )
-        day = cluster_days(store.database, walk.block, 11)[1]
+        day = load_cluster_days(store.database, walk.block, 11)[1]
         assert sorted(day.sizes_mm) == sorted(mm for mm, _ in COUNT)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     of_cluster = [each for each in json.loads(out)["fruitlets"] if each["tag"] == 11]
@@ -149,13 +155,13 @@ def test_what_counts_is_one_of_the_views(views: list[Known]) -> None:
     sized = [each for each in fruitlets if each.diameter_mm is not None]
     known = [each.sd_mm for each in sized if each.sd_mm is not None]
     for rule in SizeRule:
-        chosen = rule.chosen(fruitlets)
+        chosen = rule.choose(fruitlets)
         assert (chosen is None) is (not sized)
-        counts = sighting_of(fruitlets, rule)
+        counts = combine_views(fruitlets, rule)
         assert chosen is None or chosen in sized
         assert counts.diameter_mm == (None if chosen is None else chosen.diameter_mm)
         assert counts.sd_mm == (None if chosen is None else chosen.sd_mm)
-    better, larger = (rule.chosen(fruitlets) for rule in SizeRule)
+    better, larger = (rule.choose(fruitlets) for rule in SizeRule)
     if better is not None and larger is not None:
         assert better.sd_mm == min(known, default=None)
         assert larger.diameter_mm == max(each.diameter_mm or 0.0 for each in sized)

@@ -12,13 +12,13 @@ from walks.grown import DAYS, LATER_DAYS, grown_field, photograph
 from walks.stored import MadeWalk, raw_pair, small_store
 
 from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
-from fieldcam.calibration.rectified_file import rectified_file
-from fieldcam.errors import BadInput, ExitCode
-from fieldcam.exchange.calipers.wide import wide_table
-from fieldcam.session.over_days.days import block_days, cluster_days
+from fieldcam.calibration.rectified_file import format_rectified_calibration
+from fieldcam.errors import ExitCode, InputError
+from fieldcam.exchange.calipers.wide import format_wide_table
+from fieldcam.session.over_days.days import load_block_days, load_cluster_days
 from fieldcam.simulator.plan import BlockPlan as PlannedBlock
-from fieldcam.store.calibrations import next_calibration
-from fieldcam.store.queries.blocks import blocks
+from fieldcam.store.calibrations import get_next_calibration_path
+from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block
 from fieldcam.values import Action, SizeSource
@@ -28,9 +28,9 @@ from fieldcam.values import Action, SizeSource
 def field(tmp_path: Path) -> Path:
     """With the calibration that its pictures were read with, as their images need it."""
     folder = grown_field(tmp_path / "field")
-    in_use = next_calibration(folder, DAYS[0]) / CALIBRATION_NAMES[0]
+    in_use = get_next_calibration_path(folder, DAYS[0]) / CALIBRATION_NAMES[0]
     in_use.parent.mkdir(parents=True)
-    in_use.write_bytes(rectified_file(CAMERA))
+    in_use.write_bytes(format_rectified_calibration(CAMERA))
     return folder
 
 
@@ -68,8 +68,8 @@ def test_block_and_cluster_have_the_sizes_behind_the_forecast(
     with small_store(field) as store:
         walk = MadeWalk(store)
         photograph(walk, walk.visit(LATER_DAYS), 11, SECOND_VIEWS[name])
-        (block,) = block_days(store.database, walk.block)[1:]
-        of_clusters = [cluster_days(store.database, walk.block, tag)[1] for tag in (11, 12)]
+        (block,) = load_block_days(store.database, walk.block)[1:]
+        of_clusters = [load_cluster_days(store.database, walk.block, tag)[1] for tag in (11, 12)]
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     day = str(DAYS[1])
     sizes = sorted(
@@ -86,8 +86,8 @@ def test_without_a_name_it_is_the_newest_block_with_two_visits(
     capsys: Capture, field: Path
 ) -> None:
     with small_store(field) as store:
-        store.visit(store.block(Block("South, upper", "Home", "Gala", 2026)), DAYS[1])
-        store.block(Block("East", "Home", "Gala", 2026))
+        store.ensure_visit(store.ensure_block(Block("South, upper", "Home", "Gala", 2026)), DAYS[1])
+        store.ensure_block(Block("East", "Home", "Gala", 2026))
     _, out, err = run(capsys, "growth", "--data", field, "--json")
     assert json.loads(out)["block"] == "North"
     assert 'Using "North", one of 3 blocks.' in err
@@ -100,13 +100,13 @@ def test_of_several_blocks_of_one_name_a_fuller_name_says_which(
     capsys: Capture, field: Path
 ) -> None:
     with small_store(field) as store:
-        known = store.block(Block("North"))
+        known = store.ensure_block(Block("North"))
         store.append(Block("North", "Home", "Fuji", 2025), Block("North", "Home", "Fuji", 2024))
-        (facts,) = (block for block in blocks(store.database) if block.id == known)
+        (facts,) = (block for block in list_blocks(store.database) if block.id == known)
         full = f"North, {facts.variety}, {facts.season}"
-        with pytest.raises(BadInput, match="3 blocks are named"):
-            store.block(Block("North"))
-        assert store.block(Block(full)) == known
+        with pytest.raises(InputError, match="3 blocks are named"):
+            store.ensure_block(Block("North"))
+        assert store.ensure_block(Block(full)) == known
     _, out, err = run(capsys, "growth", "--data", field, "--json")
     assert f'Using "{full}"' in err
     assert json.loads(out)["block"] == full
@@ -172,7 +172,7 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
     record = measured_block(
         PlannedBlock.plan(61, 20), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 61
     )
-    table.write_text(wide_table(record))
+    table.write_text(format_wide_table(record))
     page = tmp_path / "gala.html"
     plan = ("--bloom-clusters", 100, "--target", 1, "--sprayed", "2026-05-11")
     code, _, _ = run(capsys, "growth", "--calipers", table, *plan, "--report", page)

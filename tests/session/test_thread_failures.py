@@ -8,7 +8,7 @@ import pytest
 from screens import SMALL, Driven, drive
 from walks.live import Walked, read, walked
 
-from fieldcam.errors import InternalError, ReadingDamaged, StorageError
+from fieldcam.errors import CorruptResultError, InternalError, StorageError
 from fieldcam.session.viewing import WalkView
 from fieldcam.values import events
 from fieldcam.values.commands import Refresh, RestartAnalysis, Shoot, StartPreview, WriteNote
@@ -27,7 +27,7 @@ def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
 
 def assert_shutter_works(walk: Walked) -> None:
     walk.analysis.outcomes.append(read(11))
-    walk.live.do(Shoot())
+    walk.live.submit(Shoot())
     walk.heard.next(events.VerdictReady)
     assert walk.live.is_responsive
 
@@ -35,7 +35,7 @@ def assert_shutter_works(walk: Walked) -> None:
 def test_failed_command_is_reported_and_logged(walk: Walked, tmp_path: Path) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("fieldcam.session.live.decide", fail)
+        patch.setattr("fieldcam.session.live.apply_command", fail)
         failed, _ = walk.after(WriteNote("note"), events.TaskFailed)
     assert isinstance(failed.error, InternalError)
     assert "ZeroDivisionError" in (tmp_path / "state/fieldcam/fieldcam.log").read_text()
@@ -53,16 +53,16 @@ def test_capture_can_be_analyzed_after_a_failed_submission(walk: Walked) -> None
 
 def test_storage_error_while_repairing_a_result_is_reported(walk: Walked) -> None:
     def raise_damaged(*args: object) -> NoReturn:
-        raise ReadingDamaged("Damaged.", reading="reading")
+        raise CorruptResultError("Damaged.", result_id="reading")
 
     def raise_storage_error(*args: object, **kwargs: object) -> NoReturn:
         raise StorageError("The disk is read-only.")
 
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("fieldcam.session.live.decide", raise_damaged)
+        patch.setattr("fieldcam.session.live.apply_command", raise_damaged)
         patch.setattr(walk.store, "undo", raise_storage_error)
-        walk.after(WriteNote("note"), events.StorageTrouble)
+        walk.after(WriteNote("note"), events.StorageFailed)
     assert_shutter_works(walk)
 
 
@@ -72,9 +72,9 @@ def test_camera_is_reopened_after_a_failed_capture(walk: Walked, methods: tuple[
     with pytest.MonkeyPatch.context() as patch:
         for method in methods:
             patch.setattr(walk.camera, method, fail)
-        walk.live.do(Shoot())
+        walk.live.submit(Shoot())
         for _ in methods:
-            assert isinstance(walk.heard.next(events.CameraTrouble).error, InternalError)
+            assert isinstance(walk.heard.next(events.CameraFailed).error, InternalError)
     assert_shutter_works(walk)
     assert walk.camera.opened == 2
 
@@ -83,7 +83,7 @@ def test_failed_preview_is_reported(walk: Walked) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.camera, "preview", fail)
-        walk.after(StartPreview(), events.CameraTrouble)
+        walk.after(StartPreview(), events.CameraFailed)
     assert_shutter_works(walk)
 
 
@@ -91,8 +91,8 @@ def test_failed_first_open_is_reported(walk: Walked) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.camera, "watch_shutter", fail)
         walk.start()
-        if not any(isinstance(event, events.CameraTrouble) for event in walk.heard.events):
-            walk.heard.next(events.CameraTrouble)
+        if not any(isinstance(event, events.CameraFailed) for event in walk.heard.events):
+            walk.heard.next(events.CameraFailed)
     assert_shutter_works(walk)
 
 
@@ -100,7 +100,7 @@ def test_failed_save_is_reported_as_not_saved(walk: Walked) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.store, "save", fail)
-        walk.after(Shoot(), events.StorageTrouble)
+        walk.after(Shoot(), events.StorageFailed)
     assert_shutter_works(walk)
 
 
@@ -108,8 +108,8 @@ def test_walk_that_cannot_publish_its_state_crashes(
     walk: Walked, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     walk.start()
-    monkeypatch.setattr(WalkView, "state", fail)
-    walk.live.do(Refresh())
+    monkeypatch.setattr(WalkView, "build_state", fail)
+    walk.live.submit(Refresh())
     assert isinstance(walk.heard.next(events.WalkCrashed).error, InternalError)
     walk.live.close()
     assert not walk.live.is_responsive

@@ -2,8 +2,8 @@
 
 import pytest
 
-from fieldcam.errors import BadInput
-from fieldcam.session.set_up.trunks import girth_mm, usual_load
+from fieldcam.errors import InputError
+from fieldcam.session.set_up.trunks import format_typical_load, parse_girth_mm
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from fieldcam.session.set_up.trunks import girth_mm, usual_load
     ],
 )
 def test_girths_and_diameters_with_their_unit(written: str, expected_mm: float) -> None:
-    assert girth_mm(written) == pytest.approx(expected_mm, abs=0.01)
+    assert parse_girth_mm(written) == pytest.approx(expected_mm, abs=0.01)
 
 
 @pytest.mark.parametrize(
@@ -38,10 +38,10 @@ def test_girths_and_diameters_with_their_unit(written: str, expected_mm: float) 
     ],
 )
 def test_nothing_is_guessed(written: str, why: str) -> None:
-    with pytest.raises(BadInput, match=why):
-        girth_mm(written)
+    with pytest.raises(InputError, match=why):
+        parse_girth_mm(written)
 
 
 def test_what_a_variety_usually_carries_is_only_a_hint() -> None:
-    assert usual_load("Royal gala") == " Usual on young Gala trees: 6."
-    assert usual_load("Unknown") == ""
+    assert format_typical_load("Royal gala") == " Usual on young Gala trees: 6."
+    assert format_typical_load("Unknown") == ""

@@ -16,15 +16,15 @@ from walks.stored import FIRST_DAY, MadeWalk, small_store
 from walks.untagged import CLUSTERS, NAME, untagged_block, untagged_field
 
 from fieldcam.errors import ExitCode
-from fieldcam.session.doubt import NotNow
-from fieldcam.session.set_up.setting_up import SetUp
+from fieldcam.session.doubt import CommandRefusedError
+from fieldcam.session.set_up.setting_up import WalkSetup
 from fieldcam.session.viewing import VisitView
-from fieldcam.store.queries.blocks import block_named, visits
+from fieldcam.store.queries.blocks import find_block, list_visits
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.rows.orchard import Spray
 from fieldcam.tui.text.setup_telling import Subject
-from fieldcam.tui.text.telling import banner, progress
-from fieldcam.values import UNTAGGED_FROM, ClusterReading, Status
+from fieldcam.tui.text.telling import build_banner, format_progress
+from fieldcam.values import FIRST_UNTAGGED_ID, AnalysisResult, Status
 from fieldcam.values.commands import Accept, CorrectTag, SecondView, UndoLast
 from fieldcam.values.events import Done, Refused
 
@@ -34,7 +34,7 @@ def free(tmp_path: Path) -> Iterator[Walked]:
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
         block = untagged_block(store)
-        found = Walked(made, store.visit(block, FIRST_DAY))
+        found = Walked(made, store.ensure_visit(block, FIRST_DAY))
         try:
             yield found
         finally:
@@ -46,21 +46,21 @@ def field(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return untagged_field(tmp_path_factory.mktemp("free"))
 
 
-def without_tag(status: Status = Status.ACCEPT) -> ClusterReading:
+def without_tag(status: Status = Status.ACCEPT) -> AnalysisResult:
     return replace(read(17, status=status), tag=None, tags_seen=())
 
 
 def test_each_picture_is_of_another_cluster(free: Walked) -> None:
     state = free.start()
-    assert state.route.without_tags and "Any cluster" in banner(state).sentence
+    assert state.route.without_tags and "Any cluster" in build_banner(state).message
     first = free.shoot(without_tag())
-    assert (banner(first).word, progress(first).split("  ")[:2]) == (
+    assert (build_banner(first).headline, format_progress(first).split("  ")[:2]) == (
         "ACCEPT",
         ["cluster 1", "1 cluster taken"],
     )
     _, state = free.after(Accept(), Done)
     assert state.tag_id is None and state.shown is None
-    assert "119 more clusters" in banner(state).sentence
+    assert "119 more clusters" in build_banner(state).message
     second = free.shoot(without_tag())
     assert second.tag_id == (first.tag_id or 0) + 1
     expected = [expectation for _, expectation in free.analysis.asked]
@@ -70,32 +70,32 @@ def test_each_picture_is_of_another_cluster(free: Walked) -> None:
 def test_a_bad_picture_is_taken_again_and_a_decision_undone(free: Walked) -> None:
     free.start()
     first = free.shoot(without_tag(Status.RETAKE))
-    assert banner(first).word == "RETAKE"
+    assert build_banner(first).headline == "RETAKE"
     again = free.shoot(without_tag())
     assert again.tag_id == first.tag_id and len(again.route.stops) == 1
     free.after(Accept(), Done)
     done, undone = free.after(UndoLast(), Done)
-    assert done.sentence == "Undone: the decision on cluster 1."
+    assert done.message == "Undone: the decision on cluster 1."
     assert undone.tag_id == first.tag_id
 
 
 def test_what_needs_a_tag_says_so(free: Walked) -> None:
     free.start()
     refused, _ = free.after(SecondView(), Refused)
-    assert refused.sentence == "There is no picture of this cluster yet."
+    assert refused.message == "There is no picture of this cluster yet."
     free.shoot(without_tag())
     refused, _ = free.after(CorrectTag(17), Refused)
-    assert refused.sentence == "This block is walked without tags."
+    assert refused.message == "This block is walked without tags."
 
 
 def test_set_up_says_that_nobody_tagged_a_block(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        made, setup = MadeWalk(store), SetUp(store, lambda: FIRST_DAY)
+        made, setup = MadeWalk(store), WalkSetup(store, lambda: FIRST_DAY)
         setup.block = made.block
-        with pytest.raises(NotNow, match="This block has tags"):
-            setup.walk_without_tags(True)
+        with pytest.raises(CommandRefusedError, match="This block has tags"):
+            setup.set_untagged(True)
         setup.sign_in("Ana")
-        setup.new_block("Free")
+        setup.create_block("Free")
         setup.open_visit(FIRST_DAY)
 
         async def script(driven: Driven) -> None:
@@ -123,9 +123,9 @@ def test_a_spray_and_pictures_that_wait_are_told_of(capsys: Capture, tmp_path: P
     field = untagged_field(tmp_path)
     with small_store(field) as store:
         block = untagged_block(store)
-        last = visits(store.database, block)[-1]
+        last = list_visits(store.database, block)[-1]
         store.append(Spray(block, last.day, "6-BA"))
-        MadeWalk(store, range(900, 910)).take(last.id, 2 * UNTAGGED_FROM + 99)
+        MadeWalk(store, range(900, 910)).take(last.id, 2 * FIRST_UNTAGGED_ID + 99)
     _, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--json")
     codes = [each["code"] for each in json.loads(out)["warnings"]]
     assert codes[:2] == ["unread_pictures", "soon_after_spray"]
@@ -145,9 +145,9 @@ def test_nobody_is_followed_without_tags(capsys: Capture, field: Path) -> None:
 
 def test_the_growth_screen_has_it(field: Path) -> None:
     with closing(open_read_only(field)) as store:
-        block = block_named(store.database, NAME)
+        block = find_block(store.database, NAME)
         assert block is not None
-        state = VisitView(store, visits(store.database, block.id)[-1].id).state()
+        state = VisitView(store, list_visits(store.database, block.id)[-1].id).build_state()
 
     async def script(driven: Driven) -> None:
         await driven.tell(state)

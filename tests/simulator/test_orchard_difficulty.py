@@ -35,7 +35,7 @@ def association_score(seeds: range, clusters: int) -> tuple[float, float]:
 
 def visible_clouds(seed: int, clusters: int, index: int, day: float) -> dict[int, Points]:
     """True surface points of the target's visible fruitlets, from a quarter-size view."""
-    from fieldcam.simulator.capture import calibration_of, draw_shot
+    from fieldcam.simulator.capture import draw_shot, get_calibration
     from fieldcam.simulator.faults import Faults
     from fieldcam.simulator.plan import BlockPlan
     from fieldcam.simulator.render import Renderer
@@ -43,7 +43,7 @@ def visible_clouds(seed: int, clusters: int, index: int, day: float) -> dict[int
     from fieldcam.values import Region
 
     block = BlockPlan.plan(seed, clusters)
-    plan, full = block.clusters[index], calibration_of(block)
+    plan, full = block.clusters[index], get_calibration(block)
     scene = build_scene(plan, day)
     shot = draw_shot(plan, scene, day, 0, full, Faults())
     small = replace(

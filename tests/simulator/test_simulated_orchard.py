@@ -8,15 +8,15 @@ from hypothesis import strategies as st
 
 pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
-from fieldcam.simulator.capture import CALIBRATIONS, draw_shot, expose, raw_pair
-from fieldcam.simulator.faults import Faults, Spoiling
-from fieldcam.simulator.mesh import MeshPart, join
+from fieldcam.simulator.capture import CALIBRATIONS, draw_shot, expose, make_raw_pair
+from fieldcam.simulator.faults import FaultKind, Faults
+from fieldcam.simulator.mesh import MeshPart, join_meshes
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.simulator.render import EyeView, Renderer
+from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.simulator.scene import build_scene
-from fieldcam.simulator.shapes import fruitlet
+from fieldcam.simulator.shapes import make_fruitlet
 from fieldcam.simulator.texture import tag_image
-from fieldcam.simulator.truth import disparity, matched, true_fruitlets
+from fieldcam.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
 from fieldcam.values import Region
 from fieldcam.vision.tags.detection import detect_tags
 
@@ -30,7 +30,7 @@ def renderer() -> Renderer:
 
 
 @pytest.fixture(scope="module")
-def left(renderer: Renderer) -> EyeView:
+def left(renderer: Renderer) -> CameraView:
     return renderer.view(0.0, WINDOW)
 
 
@@ -67,7 +67,7 @@ def test_late_growth_tells_persisting_fruitlets_and_early_growth_does_not() -> N
 
 @pytest.mark.parametrize("view", [(0, 0, 1), (1, 0, 0), (0.6, 0.2, 0.77)])
 def test_short_axis_of_a_silhouette_is_the_diameter(view: tuple[float, float, float]) -> None:
-    mesh = fruitlet(12.0, 1.12, np.full((3, 3), 0.5, np.float32), 0.0, 0)
+    mesh = make_fruitlet(12.0, 1.12, np.full((3, 3), 0.5, np.float32), 0.0, 0)
     axis = np.array(view) / np.linalg.norm(view)
     first = np.cross(axis, [0.3, 0.9, 0.1])
     first /= np.linalg.norm(first)
@@ -78,27 +78,29 @@ def test_short_axis_of_a_silhouette_is_the_diameter(view: tuple[float, float, fl
 
 def test_scenes_stay_within_the_triangle_budget() -> None:
     counts = [
-        len(join(build_scene(BlockPlan.plan(s, 1).clusters[0], 0).meshes).triangles)
+        len(join_meshes(build_scene(BlockPlan.plan(s, 1).clusters[0], 0).meshes).triangles)
         for s in range(6)
     ]
     assert max(counts) <= 300_000
 
 
 def test_normals_point_out_of_a_fruitlet() -> None:
-    mesh = fruitlet(10.0, 1.1, np.full((3, 3), 0.5, np.float32), 0.0, 0)
+    mesh = make_fruitlet(10.0, 1.1, np.full((3, 3), 0.5, np.float32), 0.0, 0)
     assert (np.sum(mesh.normals * mesh.vertices_mm, axis=1) > 0).mean() > 0.95
 
 
 def test_disparity_finds_the_same_surface_in_the_other_eye(
-    renderer: Renderer, left: EyeView
+    renderer: Renderer, left: CameraView
 ) -> None:
-    d = disparity(renderer, left)
+    d = compute_disparity(renderer, left)
     whole_right = Region(0, WINDOW.y0, CALIBRATION.width_px, WINDOW.y1)
     right = renderer.view(CALIBRATION.baseline_mm, whole_right)
-    seen = matched(renderer, left, right)
+    seen = compute_covisibility(renderer, left, right)
     by_rays = np.zeros_like(seen)
     found = np.isfinite(left.depth_mm)
-    by_rays[found] = renderer.seen_from(renderer.points_mm(left)[found], CALIBRATION.baseline_mm)
+    by_rays[found] = renderer.is_visible_from(
+        renderer.points_mm(left)[found], CALIBRATION.baseline_mm
+    )
     assert (seen == by_rays).mean() > 0.999
     inner = cv2.erode((left.fruitlet >= 0).astype(np.uint8), np.ones((5, 5))).astype(bool) & seen
     rows, columns = np.nonzero(inner)
@@ -109,14 +111,14 @@ def test_disparity_finds_the_same_surface_in_the_other_eye(
 
 
 def test_visible_masks_lie_inside_whole_ones_and_do_not_overlap(
-    renderer: Renderer, left: EyeView
+    renderer: Renderer, left: CameraView
 ) -> None:
     taken = np.zeros((WINDOW.height, WINDOW.width), int)
     known = true_fruitlets(renderer, left)
     assert known
     for one in known:
         assert not (one.visible.window & ~one.whole.window).sum() > 0.02 * one.whole.area_px
-        taken += one.visible.over(WINDOW)
+        taken += one.visible.crop_to(WINDOW)
     assert taken.max() == 1
 
 
@@ -134,8 +136,10 @@ def test_equal_seeds_give_equal_pixels() -> None:
     assert np.array_equal(pictures[0][1], pictures[1][1])
 
 
-@pytest.mark.parametrize(("kind", "darker"), [(Spoiling.DARK, True), (Spoiling.OVEREXPOSED, False)])
-def test_faults_change_the_exposure_in_order_of_severity(kind: Spoiling, darker: bool) -> None:
+@pytest.mark.parametrize(
+    ("kind", "darker"), [(FaultKind.DARK, True), (FaultKind.OVEREXPOSED, False)]
+)
+def test_faults_change_the_exposure_in_order_of_severity(kind: FaultKind, darker: bool) -> None:
     plan = BlockPlan.plan(5, 1).clusters[0]
     scene = build_scene(plan, 0.0)
     exposures = [
@@ -147,7 +151,7 @@ def test_faults_change_the_exposure_in_order_of_severity(kind: Spoiling, darker:
 
 def test_no_two_pictures_of_a_day_have_the_same_time() -> None:
     eyes = (np.zeros((4, 6, 3), np.uint8),) * 2
-    times = {raw_pair(eyes, 2, n, view).taken_at for n in range(30) for view in range(10)}
+    times = {make_raw_pair(eyes, 2, n, view).taken_at for n in range(30) for view in range(10)}
     assert len(times) == 300
 
 

@@ -3,12 +3,12 @@
 import numpy as np
 import pytest
 
-from fieldcam.codec.readings import load_reading
-from fieldcam.simulator.capture import calibration_of, draw_shot, stand
+from fieldcam.codec.readings import load_result
+from fieldcam.simulator.capture import compute_camera_pose, draw_shot, get_calibration
 from fieldcam.simulator.faults import Faults
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.simulator.scene import build_scene, hung_cluster
-from fieldcam.simulator.sketch import ClusterSketch, SketchedVisit, sketches
+from fieldcam.simulator.scene import build_scene, lay_out_cluster
+from fieldcam.simulator.sketch import ClusterSketch, SketchedVisit, sketch_visits
 from fieldcam.values import Status
 from fieldcam.vision.tags.detection import detect_tags
 
@@ -17,20 +17,20 @@ BLOCK = BlockPlan.plan(seed=3, clusters=5)
 
 def drawn(cluster: int, *days: int) -> list[ClusterSketch]:
     tag_id = BLOCK.clusters[cluster].tag_id
-    return list(sketches(BLOCK, cluster, [SketchedVisit(day, tag_id) for day in days]))
+    return list(sketch_visits(BLOCK, cluster, [SketchedVisit(day, tag_id) for day in days]))
 
 
 def test_a_hung_cluster_is_the_one_that_is_rendered() -> None:
     plan = BLOCK.clusters[0]
-    hung, scene = hung_cluster(plan, 4), build_scene(plan, 4)
+    hung, scene = lay_out_cluster(plan, 4), build_scene(plan, 4)
     own = [each for each in scene.fruitlets if each.in_target]
     assert [each.id for each in hung.fruitlets] == [each.id for each in own]
     for one, other in zip(hung.fruitlets, own, strict=True):
         np.testing.assert_array_equal(one.center_mm, other.center_mm)
     np.testing.assert_array_equal(hung.tag_center_mm, scene.tag_center_mm)
-    camera = calibration_of(BLOCK)
+    camera = get_calibration(BLOCK)
     shot = draw_shot(plan, scene, 4, 0, camera, Faults())
-    pose = stand(plan, hung.tag_center_mm, 4, 0, camera)
+    pose = compute_camera_pose(plan, hung.tag_center_mm, 4, 0, camera)
     np.testing.assert_array_equal(pose.translation_mm, shot.pose.translation_mm)
 
 
@@ -38,7 +38,7 @@ def test_sizes_are_the_true_ones_with_the_cameras_errors() -> None:
     off, stated = [], []
     for cluster in range(5):
         (sketch,) = drawn(cluster, 4)
-        for seen, fruit in zip(load_reading(sketch.text).fruitlets, sketch.fruit, strict=True):
+        for seen, fruit in zip(load_result(sketch.text).fruitlets, sketch.fruit, strict=True):
             if seen.diameter_mm is not None and seen.sd_mm is not None:
                 off.append(seen.diameter_mm - fruit.diameter_mm(4))
                 stated.append(seen.sd_mm)
@@ -49,8 +49,8 @@ def test_sizes_are_the_true_ones_with_the_cameras_errors() -> None:
 def test_fewer_fruitlets_than_before_are_asked_about() -> None:
     before, after = drawn(4, 0, 11)
     assert len(after.fruit) < len(before.fruit)
-    assert load_reading(before.text).verdict.status is Status.ACCEPT
-    verdict = load_reading(after.text).verdict
+    assert load_result(before.text).verdict.status is Status.ACCEPT
+    verdict = load_result(after.text).verdict
     assert verdict.status is Status.CONFIRM
     assert f"last visit {len(before.fruit)}" in verdict.reasons[0].text
 
@@ -58,7 +58,7 @@ def test_fewer_fruitlets_than_before_are_asked_about() -> None:
 @pytest.mark.parametrize("eye", ["left", "right"])
 def test_the_tag_can_be_read_where_the_reading_says(eye: str) -> None:
     (sketch,) = drawn(1, 0)
-    reading = load_reading(sketch.text)
+    reading = load_result(sketch.text)
     assert reading.tag is not None
     (tag,) = detect_tags(getattr(sketch.raw, eye), reading.calibration)
     assert tag.id == BLOCK.clusters[1].tag_id

@@ -5,9 +5,9 @@ from datetime import date
 from made.readings import encoded, made_reading
 from walks.stored import FIRST_DAY, MadeWalk
 
-from fieldcam.store.connection import rows
-from fieldcam.store.readings import reading_row
-from fieldcam.store.rows.fruit import AssociationWord, CaliperIdentity, CaliperSize, MissingWord
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.readings import build_result_row
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch, MissingFruitlet
 from fieldcam.store.rows.judgements import (
     FruitletMark,
     Note,
@@ -16,16 +16,18 @@ from fieldcam.store.rows.judgements import (
     TargetCorrection,
     Undo,
 )
-from fieldcam.store.rows.orchard import BlockFacts, BlockSetting, DeviceName, Route, Spray
+from fieldcam.store.rows.orchard import BlockDetails, BlockSetting, DeviceName, Route, Spray
 from fieldcam.store.rows.row import Row
-from fieldcam.store.rows.walk import PicturePosition, VisitDay
+from fieldcam.store.rows.walk import CapturePosition, VisitDay
 from fieldcam.values import Answer, EntryId, MarkKind, Reason, ReasonCode, Setting, Status, Verdict
 
 HOSTILE = "'; DROP TABLE entry; --\0\t\\N \N{GREEN APPLE}"
 
 
 def reading_of(walk: MadeWalk, capture: EntryId) -> EntryId:
-    found = rows(walk.store.database, "SELECT result FROM current_capture WHERE id = ?", capture)
+    found = fetch_rows(
+        walk.store.database, "SELECT result FROM current_capture WHERE id = ?", capture
+    )
     return str(found[0]["result"])
 
 
@@ -36,11 +38,11 @@ def say_everything(walk: MadeWalk) -> None:
     other = walk.accept(first, 12)
     walk.take(later, 21)
     shown, again = reading_of(walk, one), reading_of(walk, two)
-    tree = rows(store.database, "SELECT id FROM tree ORDER BY rowid")[0]["id"]
+    tree = fetch_rows(store.database, "SELECT id FROM tree ORDER BY rowid")[0]["id"]
     target = Setting.TARGET_FRUIT_PER_TREE
     said: list[Row] = [
-        BlockFacts(walk.block, "Home", "Gala", 2025),
-        BlockFacts(walk.block, HOSTILE, "Fuji", 2026),
+        BlockDetails(walk.block, "Home", "Gala", 2025),
+        BlockDetails(walk.block, HOSTILE, "Fuji", 2026),
         Route(walk.block, (12, 11)),
         Route(walk.block, (21, 11, 12)),
         BlockSetting(walk.block, target, 80.0),
@@ -49,7 +51,7 @@ def say_everything(walk: MadeWalk) -> None:
         BlockSetting(walk.block, target, 60.0, tree),
         Spray(walk.block, FIRST_DAY, "6-BA"),
         Spray(walk.block, date(2026, 5, 24), "NAA", "10 ppm"),
-        PicturePosition(one, 42.2531234, -72.3601234, 2.5, 0.4),
+        CapturePosition(one, 42.2531234, -72.3601234, 2.5, 0.4),
         VisitDay(later, date(2026, 5, 26)),
         VisitDay(later, date(2026, 5, 25)),
         Skip(first, 21),
@@ -71,11 +73,11 @@ def say_everything(walk: MadeWalk) -> None:
         CaliperIdentity(shown, 0, "fl1"),
         CaliperIdentity(shown, 3, "fl1"),
         CaliperIdentity(shown, 3, "fl2"),
-        AssociationWord(shown, 0, again, 1),
-        AssociationWord(again, 1, shown, 2),
-        AssociationWord(shown, 4, again),
-        MissingWord(later, 11, shown, 4, Answer.FALLEN),
-        MissingWord(later, 11, shown, 3, Answer.HIDDEN),
+        ManualMatch(shown, 0, again, 1),
+        ManualMatch(again, 1, shown, 2),
+        ManualMatch(shown, 4, again),
+        MissingFruitlet(later, 11, shown, 4, Answer.FALLEN),
+        MissingFruitlet(later, 11, shown, 3, Answer.HIDDEN),
     ]
     written = [store.append(word)[0] for word in said]
     for undone in written[1::4]:
@@ -85,4 +87,4 @@ def say_everything(walk: MadeWalk) -> None:
     walk.read(one, 11, fruitlets=3)
     blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, "The picture is blurred."),))
     undecided = encoded(made_reading(verdict=blurred))
-    store.append(reading_row(walk.take(first, 22).key, undecided, 400.0))
+    store.append(build_result_row(walk.take(first, 22).key, undecided, 400.0))

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from walks.stored import small_store
 
-from fieldcam.store.recovery.verifying import verify
+from fieldcam.store.recovery.verifying import verify_folder
 from fieldcam.store.rows.orchard import Block
 
 
@@ -14,13 +14,13 @@ from fieldcam.store.rows.orchard import Block
 def test_the_folder_opens_with_all_that_was_committed(tmp_path: Path, written_bytes: int) -> None:
     running, killed = tmp_path / "running", tmp_path / "killed"
     with small_store(running) as store:
-        north = store.block(Block("North"))
+        north = store.ensure_block(Block("North"))
     shutil.copytree(running, killed)
     with small_store(running) as store:
-        store.block(Block("South"))
+        store.ensure_block(Block("South"))
         log = (running / "fieldcam.db-wal").read_bytes()
     (killed / "fieldcam.db-wal").write_bytes(log[:written_bytes])
     (killed / "fieldcam.db-shm").write_bytes(bytes(32_768))
-    assert verify(killed).is_sound
+    assert verify_folder(killed).is_ok
     with small_store(killed) as store:
-        assert store.block(Block("North")) == north
+        assert store.ensure_block(Block("North")) == north

@@ -14,17 +14,17 @@ from walks.live import read, walked
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.cli.main import main
-from fieldcam.errors import ExitCode, ReadingDamaged
-from fieldcam.store.connection import rows
+from fieldcam.errors import CorruptResultError, ExitCode
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.queries.resuming import waiting_for_analysis
+from fieldcam.store.queries.resuming import list_pending_captures
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.readings import reading_row, stored_reading
-from fieldcam.store.recovery.startup import startup_check
-from fieldcam.store.rows.walk import SEALED_COLUMNS, seal
-from fieldcam.store.seals import damaged_readings
+from fieldcam.store.readings import build_result_row, fetch_result
+from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, compute_checksum
+from fieldcam.store.seals import find_corrupt_results
 from fieldcam.values.commands import Accept, GoTo
-from fieldcam.values.events import Damaged, Done
+from fieldcam.values.events import CorruptionFound, Done
 from fieldcam.values.state import Stage
 
 Capture = pytest.CaptureFixture[str]
@@ -70,15 +70,15 @@ def test_a_damaged_reading_is_left_out_and_named(
     assert "tag 11 on 21 May 2026, view 1" in warnings["damaged_readings"]
     assert "unread_pictures" in warnings
     with small_store(folder) as store:
-        report = startup_check(store)
-        assert any("tag 11 on 21 May 2026, view 1" in each for each in report.sentences)
-        assert len(waiting_for_analysis(store.database)) == 1
-        assert startup_check(store).damaged == ()
+        report = run_startup_check(store)
+        assert any("tag 11 on 21 May 2026, view 1" in each for each in report.messages)
+        assert len(list_pending_captures(store.database)) == 1
+        assert run_startup_check(store).corrupt_results == ()
 
 
 def test_what_is_whole_needs_no_copy(tmp_path: Path) -> None:
     with closing(open_read_only(grown_field(tmp_path))) as store:
-        assert store.damaged == ()
+        assert store.corrupt == ()
         assert store.database.conn.execute("PRAGMA query_only").fetchone() == (1,)
 
 
@@ -86,12 +86,12 @@ def test_an_unsealed_reading_is_named_where_it_cannot_be_read(tmp_path: Path) ->
     folder = grown_field(tmp_path)
     sealed_anew(folder)
     with small_store(folder) as store:
-        assert damaged_readings(store.database) == ()
-        (first, *_) = rows(store.database, "SELECT id FROM result")
-        stored_reading(store.database, first["id"])
+        assert find_corrupt_results(store.database) == ()
+        (first, *_) = fetch_rows(store.database, "SELECT id FROM result")
+        fetch_result(store.database, first["id"])
     damage(folder, "document = '{}'", f"'{first['id']}'")
-    with small_store(folder) as store, pytest.raises(ReadingDamaged, match="view 1"):
-        stored_reading(store.database, first["id"])
+    with small_store(folder) as store, pytest.raises(CorruptResultError, match="view 1"):
+        fetch_result(store.database, first["id"])
 
 
 def test_damage_in_the_middle_of_a_walk_stops_no_screen(tmp_path: Path) -> None:
@@ -101,16 +101,16 @@ def test_damage_in_the_middle_of_a_walk_stops_no_screen(tmp_path: Path) -> None:
         walk.after(Accept(), Done)
         walk.shoot(read(12))
         damage(tmp_path, "document = '{}'")
-        walk.live.do(GoTo(11))
+        walk.live.submit(GoTo(11))
         state = walk.heard.until(
             lambda state: (
                 state.tag_id == 11
                 and state.shown is not None
-                and state.shown.stage is Stage.ANALYSING
+                and state.shown.stage is Stage.ANALYZING
             )
         )
         assert state.waiting == 1
-        told = [each.sentence for each in walk.heard.events if isinstance(each, Damaged)]
+        told = [each.message for each in walk.heard.events if isinstance(each, CorruptionFound)]
         assert told == [
             "The reading of tag 11 on 21 May 2026, view 1 is damaged. Its picture is read again."
         ]
@@ -118,18 +118,18 @@ def test_damage_in_the_middle_of_a_walk_stops_no_screen(tmp_path: Path) -> None:
 
 @given(st.integers(0, 2**31), st.integers(0, 7))
 def test_every_flipped_bit_of_a_row_is_seen(place: int, bit: int) -> None:
-    row = reading_row("capture", encoded(made_reading()), 400.0)
-    values = [str(getattr(row, name)).encode() for name in SEALED_COLUMNS]
+    row = build_result_row("capture", encoded(made_reading()), 400.0)
+    values = [str(getattr(row, name)).encode() for name in CHECKSUM_COLUMNS]
     joined = max(range(len(values)), key=lambda n: len(values[n]))
     changed = bytearray(values[joined])
     changed[place % len(changed)] ^= 1 << bit
     others = [*values[:joined], bytes(changed), *values[joined + 1 :]]
-    assert seal(values) != seal(others)
+    assert compute_checksum(values) != compute_checksum(others)
 
 
 def test_the_seal_is_that_of_the_stored_row(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         walk = MadeWalk(store)
-        whole_number = reading_row(walk.accept(walk.visit(), 11), encoded(made_reading()), 400)
+        whole_number = build_result_row(walk.accept(walk.visit(), 11), encoded(made_reading()), 400)
         store.append(whole_number)
-        assert damaged_readings(store.database) == ()
+        assert find_corrupt_results(store.database) == ()

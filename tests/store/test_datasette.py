@@ -9,7 +9,7 @@ from every_word import say_everything
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.store.connection import rows
+from fieldcam.store.connection import fetch_rows
 
 
 @pytest.fixture(scope="module")
@@ -26,8 +26,10 @@ def test_every_question_has_an_answer(capsys: Capture, office: Path) -> None:
     assert code == ExitCode.OK
     shown = json.loads(out)["databases"]["fieldcam"]
     with small_store(office) as store:
-        there = {row["name"] for row in rows(store.database, "SELECT name FROM sqlite_schema")}
+        there = {
+            row["name"] for row in fetch_rows(store.database, "SELECT name FROM sqlite_schema")
+        }
         assert shown["tables"].keys() <= there
         for name, question in shown["queries"].items():
             block = ["North"] if ":block" in question["sql"] else []
-            assert rows(store.database, question["sql"].replace(":block", "?"), *block), name
+            assert fetch_rows(store.database, question["sql"].replace(":block", "?"), *block), name

@@ -10,7 +10,7 @@ import pytest
 from fieldcam.cli import doctor
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, StorageError
-from fieldcam.store.connection import check_disk, storage_errors
+from fieldcam.store.connection import check_disk, translate_sqlite_errors
 from fieldcam.store.store import open_store
 from fieldcam.values import DataKind
 
@@ -50,7 +50,7 @@ def test_the_cause_is_named(tmp_path: Path, code: int) -> None:
     error.sqlite_errorcode = code
     with (
         pytest.raises(StorageError, match="cannot keep SQLite's write-ahead log"),
-        storage_errors(tmp_path),
+        translate_sqlite_errors(tmp_path),
     ):
         raise error
 
@@ -66,7 +66,7 @@ def test_the_first_opening_says_so(card: Path) -> None:
 def test_the_doctor_says_so(
     card: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(doctor, "all_checks", lambda data: iter([doctor.folder_check(data)]))
+    monkeypatch.setattr(doctor, "run_checks", lambda data: iter([doctor.check_data_folder(data)]))
     assert main(["--data", str(card), "doctor", "--json"]) == ExitCode.OK
     (check,) = json.loads(capsys.readouterr().out)["checks"]
     assert check["health"] == "bad" and "write-ahead log" in check["text"]

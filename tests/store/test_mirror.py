@@ -12,12 +12,12 @@ from every_word import say_everything
 from postgres_server import postgres
 from walks.stored import MadeWalk, small_store, unpack_old_version
 
-from fieldcam.errors import BadInput, ExitCode, RemoteError, RemoteUnreachable
-from fieldcam.store.connection import rows
+from fieldcam.errors import ExitCode, InputError, RemoteError, RemoteUnreachableError
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.journal import insert
-from fieldcam.store.mirror.sending import SCHEMA, Mirrored, mirror
+from fieldcam.store.mirror.sending import SCHEMA, MirrorResult, update_mirror
 from fieldcam.store.rows.judgements import Note
-from fieldcam.store.views import views
+from fieldcam.store.views import build_views
 from fieldcam.values import DataKind
 
 SECRET = "hunter2"
@@ -46,8 +46,8 @@ def walk(tmp_path: Path) -> Iterator[MadeWalk]:
         yield MadeWalk(store)
 
 
-def bring(walk: MadeWalk, address: str, kind: DataKind = DataKind.FIELD) -> Mirrored:
-    return mirror(walk.store.database, kind, address)
+def bring(walk: MadeWalk, address: str, kind: DataKind = DataKind.FIELD) -> MirrorResult:
+    return update_mirror(walk.store.database, kind, address)
 
 
 def as_kept(value: object, mirrored: object) -> object:
@@ -61,9 +61,9 @@ def as_kept(value: object, mirrored: object) -> object:
 def test_each_view_says_the_same(walk: MadeWalk, address: str) -> None:
     say_everything(walk)
     bring(walk, address)
-    assert mirror(walk.store.database, DataKind.FIELD, address, documents=True).new == 0
+    assert update_mirror(walk.store.database, DataKind.FIELD, address, documents=True).new == 0
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        for name in views():
+        for name in build_views():
             found = connection.execute(f"SELECT * FROM {name}".encode())
             assert found.description is not None
             columns = [column.name for column in found.description]
@@ -82,15 +82,15 @@ def test_each_view_says_the_same(walk: MadeWalk, address: str) -> None:
 def test_a_second_run_brings_only_what_is_new(walk: MadeWalk, address: str) -> None:
     first = bring(walk, address)
     assert first.new == first.rows > 0
-    assert bring(walk, address) == Mirrored(first.rows, 0)
+    assert bring(walk, address) == MirrorResult(first.rows, 0)
     walk.store.append(Note("Later."), Note("And later."))
-    assert bring(walk, address) == Mirrored(first.rows + 2, 2)
+    assert bring(walk, address) == MirrorResult(first.rows + 2, 2)
 
 
 def test_rows_that_come_late_fill_the_gap(walk: MadeWalk, address: str) -> None:
     """As at the office, where a stick may arrive days after the next one."""
     store = walk.store
-    entry = rows(store.database, "SELECT * FROM entry ORDER BY seq DESC LIMIT 1")[0]
+    entry = fetch_rows(store.database, "SELECT * FROM entry ORDER BY seq DESC LIMIT 1")[0]
 
     def arrive(seq: int) -> None:
         key = str(uuid4())
@@ -119,7 +119,7 @@ def test_rows_that_come_late_fill_the_gap(walk: MadeWalk, address: str) -> None:
 def test_a_password_in_the_address_is_refused_and_not_repeated(
     walk: MadeWalk, written: str
 ) -> None:
-    with pytest.raises(BadInput) as caught:
+    with pytest.raises(InputError) as caught:
         bring(walk, written)
     assert SECRET not in str(caught.value)
     assert caught.value.__cause__ is None
@@ -127,7 +127,7 @@ def test_a_password_in_the_address_is_refused_and_not_repeated(
 
 def test_a_server_that_does_not_answer_is_said(walk: MadeWalk) -> None:
     said = r"PostgreSQL at 127\.0\.0\.1 cannot be reached: Connection refused\."
-    with pytest.raises(RemoteUnreachable, match=said):
+    with pytest.raises(RemoteUnreachableError, match=said):
         bring(walk, "postgresql://me@127.0.0.1:9/orchard")
 
 
@@ -138,7 +138,7 @@ def test_a_database_that_is_not_there_is_said(walk: MadeWalk, server: str) -> No
 
 def test_real_and_simulated_captures_do_not_mix(walk: MadeWalk, address: str) -> None:
     bring(walk, address)
-    with pytest.raises(BadInput, match="of field captures and takes no simulated ones"):
+    with pytest.raises(InputError, match="of field captures and takes no simulated ones"):
         bring(walk, address, DataKind.SIMULATED)
 
 
@@ -190,7 +190,7 @@ def test_a_mirror_made_by_version_0_1_0_is_upgraded(tmp_path: Path, address: str
     with psycopg.connect(address, autocommit=True) as connection:
         connection.execute((tmp_path / "mirror.sql").read_bytes())
     with small_store(folder) as store:
-        mirror(store.database, DataKind.FIELD, address)
+        update_mirror(store.database, DataKind.FIELD, address)
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
         assert connection.execute("SELECT count(*) FROM measurements").fetchone() == (72,)
         assert connection.execute("SELECT to_regclass('reading')").fetchone() == (None,)

@@ -8,10 +8,10 @@ from called_commands import Capture, run
 from synced_folders import Laptop, Office
 from walks.stored import small_store
 
-from fieldcam.errors import BadInput, ExitCode
+from fieldcam.errors import ExitCode, InputError
 from fieldcam.exchange.route_table import read_route
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.store.queries.blocks import block_named, blocks, trees
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.store.queries.blocks import find_block, get_trees, list_blocks
 from fieldcam.store.rows.orchard import Block, Operator, Tree
 from fieldcam.store.store import Store
 from fieldcam.tui.questions import answers
@@ -30,28 +30,28 @@ def test_names_stored_unnormalized_are_found_by_every_spelling(store: Store) -> 
     block, operator = store.append(Block(NFD), Operator(NFD))
     (tree,) = store.append(Tree(block, NFD))
     for name in (NFC, *SPELLINGS):
-        assert store.block(Block(name)) == block
-        assert store.tree(block, name) == tree
+        assert store.ensure_block(Block(name)) == block
+        assert store.ensure_tree(block, name) == tree
         assert store.sign_in(name) == operator
 
 
 def test_two_stored_spellings_stay_reachable_and_are_not_guessed(store: Store) -> None:
     stored = store.append(Block(NFC), Block(NFD))
-    with pytest.raises(BadInput):
-        block_named(store.database, NFC)
-    found = [block_named(store.database, each.name) for each in blocks(store.database)]
+    with pytest.raises(InputError):
+        find_block(store.database, NFC)
+    found = [find_block(store.database, each.name) for each in list_blocks(store.database)]
     assert {each.id for each in found if each is not None} == set(stored)
 
 
 def test_setup_treats_every_spelling_as_one_name(store: Store) -> None:
-    setup = SetUp(store)
-    setup.new_block(NFC)
+    setup = WalkSetup(store)
+    setup.create_block(NFC)
     for name in SPELLINGS:
-        assert answers.name(name, "The block") == NFC
+        assert answers.parse_name(name, "The block") == NFC
         setup.sign_in(name)
-        with pytest.raises(BadInput):
-            setup.new_block(name)
-    assert (setup.state().blocks, setup.state().operators) == ((NFC,), (NFC,))
+        with pytest.raises(InputError):
+            setup.create_block(name)
+    assert (setup.get_state().blocks, setup.get_state().operators) == ((NFC,), (NFC,))
 
 
 def test_route_import_finds_the_block_and_tree(capsys: Capture, tmp_path: Path) -> None:
@@ -65,14 +65,14 @@ def test_route_import_finds_the_block_and_tree(capsys: Capture, tmp_path: Path) 
         code, _, _ = run(capsys, "route", "import", route, "--block", name, "--data", data)
         assert code == ExitCode.OK
     with small_store(data) as store:
-        assert [each.id for each in blocks(store.database)] == [block]
-        assert list(trees(store.database, block)) == [tree]
+        assert [each.id for each in list_blocks(store.database)] == [block]
+        assert list(get_trees(store.database, block)) == [tree]
 
 
 def test_an_invisible_tree_name_is_refused(tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n\u200b,1\n", encoding="utf-8")
-    with pytest.raises(BadInput):
+    with pytest.raises(InputError):
         read_route(route)
 
 
@@ -86,4 +86,4 @@ def test_the_office_merges_spellings_from_different_laptops(tmp_path: Path) -> N
         laptop.send(inbox)
     office.ingest(inbox)
     with office.opened() as store:
-        assert [each.name for each in blocks(store.database)] == [NFC]
+        assert [each.name for each in list_blocks(store.database)] == [NFC]

@@ -10,7 +10,7 @@ from walks.grown import grown_field
 from walks.stored import MadeWalk, small_store, unpack_old_version
 
 from fieldcam.errors import StorageError
-from fieldcam.store.connection import connect_read_only, rows
+from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.store import open_store
 from fieldcam.values import DataKind
@@ -18,7 +18,7 @@ from fieldcam.values import DataKind
 
 def pictures(folder: Path) -> int:
     with closing(open_read_only(folder)) as store:
-        return len(rows(store.database, "SELECT id FROM capture"))
+        return len(fetch_rows(store.database, "SELECT id FROM capture"))
 
 
 def test_a_whole_folder_is_looked_at(tmp_path: Path) -> None:

@@ -18,19 +18,25 @@ from recorded_pairs import AtOnce, FakeAnalyst, write_pairs
 from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.cli.main import main
-from fieldcam.errors import ExitCode, RowsLost, StorageBusy, StorageDamaged, StorageError
+from fieldcam.errors import (
+    CorruptDatabaseError,
+    ExitCode,
+    MissingRowsError,
+    StorageBusyError,
+    StorageError,
+)
 from fieldcam.exchange.capture_folder import read_capture_folder
-from fieldcam.session.catching_up import catch_up
+from fieldcam.session.catching_up import analyze_backlog
 from fieldcam.session.importing import import_pairs
 from fieldcam.store.clock import Moment
-from fieldcam.store.connection import rows
-from fieldcam.store.facts import CaptureFacts, dump_facts, load_facts
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.facts import Sidecar, dump_sidecar, load_sidecar
 from fieldcam.store.folder import DATABASE_NAME, MARKER_NAME
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.recovery.integrity import full_check, rehash
 from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.startup import startup_check
-from fieldcam.store.recovery.words import recovery_lines
+from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.recovery.words import format_recovery
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.rows.walk import Capture
@@ -55,7 +61,7 @@ def walk_of(folder: Path, pictures: int = 6) -> list[dict[str, Any]]:
     clock = SteppingClock()
     with small_store(folder, clock) as store:
         walk = MadeWalk(store)
-        calibration = store.keep_calibration(b"a calibration")
+        calibration = store.save_calibration(b"a calibration")
         for n in range(pictures):
             store.save(
                 raw_pair(n),
@@ -66,14 +72,14 @@ def walk_of(folder: Path, pictures: int = 6) -> list[dict[str, Any]]:
                 calibration=calibration,
                 position=Position(42.2531 + n * 1e-5, -72.3601, 2.5, 0.4) if n % 2 else None,
             )
-        return rows(store.database, KNOWN)
+        return fetch_rows(store.database, KNOWN)
 
 
 def known(folder: Path) -> list[dict[str, Any]]:
     with small_store(folder) as store:
         full_check(store.database)
         assert rehash(store.database, store.objects) == ()
-        return rows(store.database, KNOWN)
+        return fetch_rows(store.database, KNOWN)
 
 
 def contents(folder: Path) -> dict[Path, bytes]:
@@ -95,15 +101,15 @@ def test_a_lost_database_is_made_again(tmp_path: Path) -> None:
     before = walk_of(tmp_path)
     (tmp_path / DATABASE_NAME).unlink()
     found = recover(tmp_path)
-    assert (found.pictures, found.kept_as, found.mended) == (6, None, None)
+    assert (found.capture_count, found.backup_name, found.repair) == (6, None, None)
     assert known(tmp_path) == before
-    assert recover(tmp_path).pictures == 0
+    assert recover(tmp_path).capture_count == 0
 
 
 def test_blocks_of_one_name_stay_apart(tmp_path: Path) -> None:
     def seasons() -> list[dict[str, Any]]:
         with small_store(tmp_path) as store:
-            return rows(
+            return fetch_rows(
                 store.database,
                 "SELECT capture.id, season FROM capture JOIN visit ON visit.id = capture.visit"
                 " JOIN block ON block.id = visit.block ORDER BY capture.id",
@@ -112,7 +118,7 @@ def test_blocks_of_one_name_stay_apart(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         made = store.append(*(Block("North", "Home", "Gala", year) for year in (2025, 2026)))
         for seed, block in enumerate(made):
-            store.save(raw_pair(seed), visit=store.visit(block, FIRST_DAY), tag_expected=11)
+            store.save(raw_pair(seed), visit=store.ensure_visit(block, FIRST_DAY), tag_expected=11)
     before = seasons()
     (tmp_path / DATABASE_NAME).unlink()
     recover(tmp_path)
@@ -126,7 +132,7 @@ def test_nothing_is_written_where_the_database_is_lost(
     walk_of(tmp_path)
     (tmp_path / DATABASE_NAME).unlink()
     before = contents(tmp_path)
-    with pytest.raises(RowsLost, match="holds 6 pictures and no database"):
+    with pytest.raises(MissingRowsError, match="holds 6 pictures and no database"):
         opened(tmp_path)
     assert contents(tmp_path) == before
 
@@ -137,22 +143,22 @@ def test_a_copy_without_the_log_is_told_and_left_alone(
 ) -> None:
     with crashed(tmp_path / "data", tmp_path / "card") as card:
         before = contents(card)
-        with pytest.raises(RowsLost, match="-wal beside it"):
+        with pytest.raises(MissingRowsError, match="-wal beside it"):
             opened(card)
         assert contents(card) == before
         log = tmp_path / "data" / f"{DATABASE_NAME}-wal"
         shutil.copyfile(log, card / log.name)
         with closing(open_read_only(card)) as store:
-            assert len(rows(store.database, "SELECT * FROM current_result")) == 4
+            assert len(fetch_rows(store.database, "SELECT * FROM current_result")) == 4
 
 
 def test_a_copy_without_the_log_is_recovered_and_the_old_file_kept(tmp_path: Path) -> None:
     with crashed(tmp_path / "data", tmp_path / "card") as card:
         old = (card / DATABASE_NAME).read_bytes()
         found = recover(card)
-        assert found.pictures == 4
-        assert found.kept_as is not None
-        assert (card / found.kept_as).read_bytes() == old
+        assert found.capture_count == 4
+        assert found.backup_name is not None
+        assert (card / found.backup_name).read_bytes() == old
         days = {(row["day"], row["tag_expected"]) for row in known(card)}
         assert days == {(FIRST_DAY.isoformat(), 11)}
 
@@ -167,7 +173,7 @@ def test_the_last_rows_of_a_copy_are_missed_too(tmp_path: Path) -> None:
             store.save(raw_pair(200 + n))
         left = shutil.ignore_patterns("*-wal", "*-shm")
         shutil.copytree(tmp_path / "data", tmp_path / "card", ignore=left)
-    with pytest.raises(RowsLost, match="has no row for 3 of them"):
+    with pytest.raises(MissingRowsError, match="has no row for 3 of them"):
         open_store(tmp_path / "card", DataKind.FIELD)
 
 
@@ -185,7 +191,7 @@ def test_what_many_crashes_left_is_no_reason(
         left = shutil.ignore_patterns("*-shm")
         shutil.copytree(tmp_path / "data", tmp_path / "left", ignore=left)
     with open_store(tmp_path / "left", DataKind.FIELD) as store:
-        assert len(startup_check(store).taken_up.captures) == 4
+        assert len(run_startup_check(store).cleanup.captures) == 4
 
 
 def test_a_pair_that_a_crash_left_is_no_reason(
@@ -231,26 +237,26 @@ def test_what_can_be_read_of_a_damaged_database_is_kept(
     if not command:
         monkeypatch.setattr(shutil, "which", lambda name: None)
     found = recover(tmp_path)
-    assert found.mended is not None and found.mended.salvaged > 0
-    assert found.kept_as == f"{DATABASE_NAME}.old-1"
+    assert found.repair is not None and found.repair.salvaged > 0
+    assert found.backup_name == f"{DATABASE_NAME}.old-1"
     after = {row["id"]: row for row in known(tmp_path)}
     assert len(after) == 22
     assert [after[row["id"]]["day"] for row in before] == [row["day"] for row in before]
     with small_store(tmp_path) as store:
-        assert len(rows(store.database, "SELECT * FROM current_decision")) >= 5
+        assert len(fetch_rows(store.database, "SELECT * FROM current_decision")) >= 5
 
 
 def test_the_header_may_be_gone(tmp_path: Path) -> None:
     before = walk_of(tmp_path)
     (tmp_path / DATABASE_NAME).write_bytes(b"x" * 5000)
-    with pytest.raises(StorageDamaged, match="fieldcam recover"):
+    with pytest.raises(CorruptDatabaseError, match="fieldcam recover"):
         open_store(tmp_path, DataKind.FIELD)
-    assert recover(tmp_path).pictures == 6
+    assert recover(tmp_path).capture_count == 6
     assert known(tmp_path) == before
 
 
 def test_nobody_else_may_have_it_open(tmp_path: Path) -> None:
-    with small_store(tmp_path), pytest.raises(StorageBusy):
+    with small_store(tmp_path), pytest.raises(StorageBusyError):
         recover(tmp_path)
 
 
@@ -269,28 +275,28 @@ def test_pictures_without_a_reading_are_read_and_not_decided_on(
     with small_store(data) as store:
         list(import_pairs(store, Block("North"), AtOnce(FakeAnalyst()), captures))
         if rejected:
-            for row in rows(store.database, "SELECT id FROM capture"):
+            for row in fetch_rows(store.database, "SELECT id FROM capture"):
                 store.append(Decision(row["id"], Action.DISCARD))
     (data / DATABASE_NAME).unlink()
     recover(data)
     analyst = FakeAnalyst()
     with small_store(data) as store:
-        assert [each.problem for each in catch_up(store, AtOnce(analyst))] == ["", ""]
+        assert [each.problem for each in analyze_backlog(store, AtOnce(analyst))] == ["", ""]
         assert [saved.calibration is not None for saved, _ in analyst.asked] == [True, True]
-        assert rows(store.database, "SELECT * FROM decision") == []
-        assert list(catch_up(store, AtOnce(analyst))) == []
+        assert fetch_rows(store.database, "SELECT * FROM decision") == []
+        assert list(analyze_backlog(store, AtOnce(analyst))) == []
         list(import_pairs(store, Block("North"), AtOnce(analyst), captures))
         decided = (
             "SELECT decision.action, operator.name FROM decision JOIN entry USING (id)"
             " JOIN operator ON operator.id = entry.operator"
         )
-        assert rows(store.database, decided) == [{"action": "accept", "name": "import"}] * 2
+        assert fetch_rows(store.database, decided) == [{"action": "accept", "name": "import"}] * 2
 
 
 def test_a_database_of_which_nothing_can_be_read_is_told(tmp_path: Path) -> None:
     walk_of(tmp_path)
     (tmp_path / DATABASE_NAME).write_bytes(b"x" * 5000)
-    lines = "\n".join(recovery_lines(recover(tmp_path)))
+    lines = "\n".join(format_recovery(recover(tmp_path)))
     assert "what was decided, noted, marked and typed in is gone" in lines
     assert "0 lost" not in lines
 
@@ -328,7 +334,7 @@ def test_whoever_sits_there_is_asked_before_anything_is_written(
     monkeypatch.setattr(terminal, "isatty", lambda: True)
     monkeypatch.setattr("sys.stdin", terminal)
     monkeypatch.setattr(
-        "fieldcam.cli.keeping.recovering._read", lambda path: ()
+        "fieldcam.cli.keeping.recovering._analyze_pending", lambda path: ()
     )  # takes the networks
     assert main(["--data", str(tmp_path), "recover", *options]) == ExitCode.OK
     assert ("no database: is fieldcam.db" in capsys.readouterr().err) is not bool(options)
@@ -369,7 +375,7 @@ def test_a_folder_by_the_databases_name_is_told(tmp_path: Path) -> None:
             way()
         assert "Move this folder away" in told.value.hint
     file.rename(tmp_path / "elsewhere")
-    assert recover(tmp_path).pictures == 6
+    assert recover(tmp_path).capture_count == 6
 
 
 def test_a_foreign_database_is_left_as_it_is(tmp_path: Path) -> None:
@@ -402,11 +408,11 @@ def test_facts_round_trip(name: str, shutter: Moment | None, tree: str | None) -
         5, 7, name, "R", 3, False, None, "c.yml",
     )  # fmt: skip
     position = None if tree is None else Position(-33.5, 172.25, 2.5, 0.4)
-    facts = CaptureFacts("id", capture, shutter, None, Block(name), tree, position)
-    assert load_facts(dump_facts(facts)) == facts
+    facts = Sidecar("id", capture, shutter, None, Block(name), tree, position)
+    assert load_sidecar(dump_sidecar(facts)) == facts
 
 
 @pytest.mark.parametrize("content", [b"", b"{}", b"[]", b'{"schema": 2}', b'{"schema": 1}'])
 def test_what_are_no_facts_is_refused(content: bytes) -> None:
     with pytest.raises(ValueError, match=r"facts|Expecting"):
-        load_facts(content)
+        load_sidecar(content)

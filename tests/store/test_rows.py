@@ -9,12 +9,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.store.connection import connect, rows
+from fieldcam.store.connection import connect, fetch_rows
 from fieldcam.store.migrations import migrate
-from fieldcam.store.rows.kinds import KINDS, ON_READINGS, SET_UP, WORDS
-from fieldcam.store.rows.row import Row, columns, from_columns
-from fieldcam.store.rows.walk import Reading
-from fieldcam.store.views import views
+from fieldcam.store.rows.kinds import ANNOTATION_KINDS, KINDS, RESULT_COLUMNS, SETUP_KINDS
+from fieldcam.store.rows.row import Row, from_columns, to_columns
+from fieldcam.store.rows.walk import ResultRow
+from fieldcam.store.views import build_views
 from fieldcam.values import Action, MarkKind
 
 NUMBERS = st.floats(allow_nan=False, allow_infinity=False)
@@ -22,9 +22,9 @@ SIZES = st.tuples(st.fixed_dictionaries({"id": st.integers(0, 9), "diameter_mm":
 
 
 def rows_of(kind: type[Row]) -> st.SearchStrategy[Row]:
-    if kind is Reading:
+    if kind is ResultRow:
         texts = st.dictionaries(st.text(), st.text())
-        return st.builds(Reading, sizes=SIZES, models=texts, duration_ms=NUMBERS)
+        return st.builds(ResultRow, sizes=SIZES, models=texts, duration_ms=NUMBERS)
     return st.builds(kind)
 
 
@@ -33,7 +33,7 @@ def test_what_is_written_is_read_back(kind: type[Row]) -> None:
     @settings(max_examples=25)
     @given(rows_of(kind))
     def check(row: Row) -> None:
-        assert from_columns(kind, {"id": "of no field", **columns(row)}) == row
+        assert from_columns(kind, {"id": "of no field", **to_columns(row)}) == row
 
     check()
 
@@ -62,16 +62,16 @@ def test_columns_of_a_query_become_what_the_fields_are() -> None:
 
 def test_a_kind_with_a_subject_has_a_name() -> None:
     """Which the operator is told when one is undone."""
-    assert all(kind.named for kind in (*WORDS, *SET_UP))
+    assert all(kind.undo_label for kind in (*ANNOTATION_KINDS, *SETUP_KINDS))
 
 
 def test_no_word_on_a_reading_is_left_behind(tmp_path: Path) -> None:
     """What a table refers to is what its kind is known to name, when a picture is read again."""
     with small_store(tmp_path) as store:
         for kind in KINDS:
-            keys = rows(store.database, f"PRAGMA foreign_key_list({kind.table})")
+            keys = fetch_rows(store.database, f"PRAGMA foreign_key_list({kind.table})")
             columns_on = {key["from"] for key in keys if key["table"] == "result"}
-            assert columns_on == set(ON_READINGS.get(kind, ())), kind.table
+            assert columns_on == set(RESULT_COLUMNS.get(kind, ())), kind.table
 
 
 def test_views_of_another_version_are_replaced(tmp_path: Path) -> None:
@@ -83,9 +83,11 @@ def test_views_of_another_version_are_replaced(tmp_path: Path) -> None:
     database.execute("CREATE VIEW current_capture AS SELECT 1 AS another")
     database.execute("DROP VIEW current_note")
     migrate(database, tmp_path / "fieldcam.db")
-    found = rows(database, "SELECT name, sql FROM sqlite_schema WHERE type = 'view'")
-    assert {row["name"]: row["sql"] for row in found} == views()
-    assert [row["action"] for row in rows(database, "SELECT * FROM current_capture")] == ["accept"]
+    found = fetch_rows(database, "SELECT name, sql FROM sqlite_schema WHERE type = 'view'")
+    assert {row["name"]: row["sql"] for row in found} == build_views()
+    assert [row["action"] for row in fetch_rows(database, "SELECT * FROM current_capture")] == [
+        "accept"
+    ]
     changed = database.conn.total_changes
     migrate(database, tmp_path / "fieldcam.db")
     assert database.conn.total_changes == changed

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from walks.stored import START, raw_pair
 
 from fieldcam.disk.raw_images import decode_raw, encode_raw
-from fieldcam.errors import ImageUnreadable, StorageError
+from fieldcam.errors import ImageReadError, StorageError
 from fieldcam.store.captures import load_raw
-from fieldcam.store.connection import rows
-from fieldcam.store.folder import data_path, open_data_folder
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.folder import open_data_folder, resolve_data_path
 from fieldcam.store.store import open_store
 from fieldcam.values import DataKind, ImageU8, PixelFormat, RawPair
 
@@ -61,7 +61,7 @@ def test_the_row_is_written_after_both_images_and_their_facts(
     with open_store(tmp_path, DataKind.FIELD) as store:
 
         def remember(self: Path, target: Path) -> Path:
-            known = len(rows(store.database, "SELECT id FROM capture"))
+            known = len(fetch_rows(store.database, "SELECT id FROM capture"))
             written.append((target.suffix, known))
             return rename(self, target)
 
@@ -80,12 +80,12 @@ def test_a_damaged_marker_is_refused(tmp_path: Path, text: str) -> None:
 def test_where_the_data_folder_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "xdg"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
-    assert data_path(None) == tmp_path / "xdg/fieldcam"
-    assert data_path(None, DataKind.SIMULATED) == tmp_path / "xdg/fieldcam-demo"
+    assert resolve_data_path(None) == tmp_path / "xdg/fieldcam"
+    assert resolve_data_path(None, DataKind.SIMULATED) == tmp_path / "xdg/fieldcam-demo"
     monkeypatch.setenv("FIELDCAM_DATA", str(tmp_path / "row"))
-    assert data_path(None) == tmp_path / "row"
-    assert data_path(None, DataKind.SIMULATED) == tmp_path / "row-demo"
-    assert data_path(tmp_path / "option") == tmp_path / "option"
+    assert resolve_data_path(None) == tmp_path / "row"
+    assert resolve_data_path(None, DataKind.SIMULATED) == tmp_path / "row-demo"
+    assert resolve_data_path(tmp_path / "option") == tmp_path / "option"
 
 
 def test_a_capture_whose_files_are_gone_is_a_storage_error(tmp_path: Path) -> None:
@@ -113,7 +113,7 @@ def test_fuzz_raw_images_end_in_one_sentence(noise: bytes, cut: int) -> None:
     for content in (noise, whole[:cut] + noise[:1], b"P5\n" + noise):
         try:
             image = decode_raw(content, "image")
-        except ImageUnreadable as error:
+        except ImageReadError as error:
             assert "image" in error.message
         else:
             assert image.dtype == np.uint8
@@ -125,7 +125,7 @@ def test_a_damaged_copy_is_not_read(tmp_path: Path) -> None:
         content = bytearray(saved.right.read_bytes())
         content[-1] ^= 1
         saved.right.write_bytes(content)
-        with pytest.raises(ImageUnreadable, match="right image of this picture is damaged"):
+        with pytest.raises(ImageReadError, match="right image of this picture is damaged"):
             load_raw(saved)
         store.save(raw_pair())
         load_raw(saved)

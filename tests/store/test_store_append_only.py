@@ -13,7 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from walks.stored import MadeWalk, SteppingClock, small_store
 
-from fieldcam.store.connection import rows
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.judgements import Decision, Note, Undo
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store
@@ -34,7 +34,7 @@ with small_store(Path({folder!r})) as store:
 
 
 def numbers(store: Store) -> list[int]:
-    return [row["seq"] for row in rows(store.database, "SELECT seq FROM entry ORDER BY seq")]
+    return [row["seq"] for row in fetch_rows(store.database, "SELECT seq FROM entry ORDER BY seq")]
 
 
 @pytest.fixture(scope="module")
@@ -71,7 +71,9 @@ def test_the_last_decision_that_was_not_undone_counts(
             walk.store.append(Undo(target, undone=back))
             (undone.add if back else undone.discard)(target)
     standing = [action for entry, action in made if entry not in undone]
-    found = rows(walk.store.database, "SELECT action FROM current_capture WHERE id = ?", capture)
+    found = fetch_rows(
+        walk.store.database, "SELECT action FROM current_capture WHERE id = ?", capture
+    )
     assert found == [{"action": standing[-1] if standing else None}]
     assert numbers(walk.store) == list(range(1, len(numbers(walk.store)) + 1))
 
@@ -82,7 +84,7 @@ def test_two_writers_leave_no_gap(tmp_path: Path) -> None:
         writers = [subprocess.Popen([sys.executable, "-c", code]) for _ in range(2)]
         assert [writer.wait(60) for writer in writers] == [0, 0]
         assert numbers(store) == list(range(1, 103))
-        assert len(rows(store.database, "SELECT id FROM block")) == 1
+        assert len(fetch_rows(store.database, "SELECT id FROM block")) == 1
 
 
 def test_threads_share_a_store(tmp_path: Path) -> None:
@@ -98,7 +100,7 @@ def test_rows_are_never_changed_or_deleted(tmp_path: Path) -> None:
         store.append(Note("kept"))
         for table in store.database.table_names():
             for sql in (f"DELETE FROM {table}", f"UPDATE {table} SET rowid = rowid + 1"):
-                if rows(store.database, f"SELECT 1 FROM {table} LIMIT 1"):
+                if fetch_rows(store.database, f"SELECT 1 FROM {table} LIMIT 1"):
                     with pytest.raises(sqlite3.IntegrityError, match="never changed"):
                         store.database.execute(sql)
 
@@ -109,7 +111,7 @@ def test_who_when_and_why_go_with_each_row(tmp_path: Path) -> None:
         ann = store.sign_in("Ann")
         (after,) = store.append(Note("known"), why="asked")
         assert store.sign_in("Ann") == ann
-        found = {row["id"]: row for row in rows(store.database, "SELECT * FROM entry")}
+        found = {row["id"]: row for row in fetch_rows(store.database, "SELECT * FROM entry")}
         assert (found[before]["operator"], found[before]["reason"]) == (None, None)
         assert (found[after]["operator"], found[after]["reason"]) == (ann, "asked")
         assert found[after]["at_utc"] == "2026-05-21T09:00:40.000000+00:00"
@@ -133,13 +135,13 @@ def test_the_last_word_does_not_depend_on_the_clock(tmp_path: Path) -> None:
     walk.store.append(Decision(capture, Action.RETAKE))
     clock.wall -= timedelta(days=365)
     walk.store.append(Decision(capture, Action.ACCEPT))
-    found = rows(walk.store.database, "SELECT action FROM current_capture")
+    found = fetch_rows(walk.store.database, "SELECT action FROM current_capture")
     assert found == [{"action": "accept"}]
 
 
 def test_the_same_block_operator_and_visit_are_made_once(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         walk = MadeWalk(store)
-        assert store.block(Block("North")) == walk.block
+        assert store.ensure_block(Block("North")) == walk.block
         assert walk.visit() == walk.visit()
-        assert store.tree(walk.block, "tree 1") == store.tree(walk.block, "tree 1")
+        assert store.ensure_tree(walk.block, "tree 1") == store.ensure_tree(walk.block, "tree 1")

@@ -12,25 +12,25 @@ from hypothesis import strategies as st
 from made.readings import TAG, disc_mask, encoded, made_fruitlet, made_reading
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.session.over_days.growing import block_rows, cluster_rows, visits_read
-from fieldcam.store.clock import machine_id
-from fieldcam.store.connection import rows
+from fieldcam.session.over_days.growing import load_block_rows, load_cluster_rows, load_visits
+from fieldcam.store.clock import get_machine_id
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.identity import identify
 from fieldcam.store.journal import insert
 from fieldcam.store.queries.calipers import (
-    MeasuredTwice,
-    caliper_sizes,
-    measured_twice,
-    named_fruitlets,
-    names_in,
+    PairedMeasurement,
+    get_fruit_names,
+    list_caliper_sizes,
+    list_named_fruitlets,
+    pair_measurements,
 )
-from fieldcam.store.queries.counted import counted_visits, match_words
-from fieldcam.store.queries.history import said
-from fieldcam.store.readings import reading_row
-from fieldcam.store.rows.fruit import AssociationWord, CaliperIdentity, CaliperSize
+from fieldcam.store.queries.counted import list_cluster_visits, list_match_annotations
+from fieldcam.store.queries.history import list_annotations
+from fieldcam.store.readings import build_result_row
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
 from fieldcam.store.rows.judgements import Decision, FruitletMark, TargetCorrection
-from fieldcam.values import Action, EntryId, MarkKind, Place
-from fieldcam.values import MatchWord as Match
+from fieldcam.values import Action, EntryId, FruitletRef, MarkKind
+from fieldcam.values import MatchAnnotation as Match
 
 
 @pytest.fixture
@@ -41,7 +41,7 @@ def walk(tmp_path: Path) -> Iterator[MadeWalk]:
 
 def reading_of(walk: MadeWalk, capture: EntryId) -> EntryId:
     sql = "SELECT result FROM current_capture WHERE id = ?"
-    reading: EntryId = rows(walk.store.database, sql, capture)[0]["result"]
+    reading: EntryId = fetch_rows(walk.store.database, sql, capture)[0]["result"]
     return reading
 
 
@@ -57,13 +57,14 @@ def test_the_last_size_of_a_fruit_on_a_day_counts(walk: MadeWalk) -> None:
 
     def found() -> list[tuple[str, float]]:
         return [
-            (each.fruit, each.diameter_mm) for each in caliper_sizes(store.database, walk.block)
+            (each.fruit, each.diameter_mm)
+            for each in list_caliper_sizes(store.database, walk.block)
         ]
 
     assert found() == [("fl1", 9.5), ("fl2", 8.0), ("fl1", 11.0)]
     store.undo(again)
     assert found() == [("fl1", 9.0), ("fl2", 8.0), ("fl1", 11.0)]
-    assert caliper_sizes(store.database, walk.block)[2].source == "sizes.csv"
+    assert list_caliper_sizes(store.database, walk.block)[2].source == "sizes.csv"
 
 
 @pytest.mark.parametrize(
@@ -72,12 +73,12 @@ def test_the_last_size_of_a_fruit_on_a_day_counts(walk: MadeWalk) -> None:
         CaliperSize("", 11, FIRST_DAY, "fl1", 0.0),
         CaliperSize("", 11, FIRST_DAY, "", 9.0),
         CaliperIdentity("", 1, ""),
-        AssociationWord("same", 1, "same", 2),
+        ManualMatch("same", 1, "same", 2),
     ],
     ids=["no size", "no name", "no name of a fruitlet", "one picture"],
 )
 def test_rows_without_a_meaning_are_refused(
-    walk: MadeWalk, row: CaliperSize | CaliperIdentity | AssociationWord
+    walk: MadeWalk, row: CaliperSize | CaliperIdentity | ManualMatch
 ) -> None:
     with pytest.raises(sqlite3.IntegrityError, match="CHECK"):
         walk.store.append(row)
@@ -105,7 +106,7 @@ def test_a_fruitlet_has_one_name_and_a_name_one_fruitlet(
         for place, (fruitlet, fruit) in enumerate(standing)
         if not any(f == fruitlet or name == fruit for f, name in standing[place + 1 :])
     }
-    assert names_in(crowded.store.database, reading) == expected
+    assert get_fruit_names(crowded.store.database, reading) == expected
 
 
 @pytest.fixture(scope="module")
@@ -132,7 +133,7 @@ def test_fruit_is_compared_by_name_and_day(walk: MadeWalk) -> None:
         *(size(walk, fruit, 9.9) for fruit in ("fl1", "fl3", "fl4", "struck")),
         CaliperSize(walk.block, 12, FIRST_DAY, "fl1", 13.1),
     )
-    named = named_fruitlets(store.database, walk.block)
+    named = list_named_fruitlets(store.database, walk.block)
     assert [(n.tag_id, n.fruit, n.fruitlet, n.diameter_mm) for n in named] == [
         (11, "fl1", 0, 9.0),
         (11, "fl2", 2, 11.0),
@@ -140,9 +141,9 @@ def test_fruit_is_compared_by_name_and_day(walk: MadeWalk) -> None:
         (11, "fl1", 1, 10.0),
         (12, "fl1", 4, 13.0),
     ]
-    assert measured_twice(caliper_sizes(store.database, walk.block), named) == (
-        MeasuredTwice(11, FIRST_DAY, "fl1", 9.9, 10.0),
-        MeasuredTwice(12, FIRST_DAY, "fl1", 13.1, 13.0),
+    assert pair_measurements(list_caliper_sizes(store.database, walk.block), named) == (
+        PairedMeasurement(11, FIRST_DAY, "fl1", 9.9, 10.0),
+        PairedMeasurement(12, FIRST_DAY, "fl1", 13.1, 13.0),
     )
 
 
@@ -171,15 +172,15 @@ def test_matches_of_two_pictures_are_one_to_one(
         B: reading_of(walk, walk.accept(walk.visit(2), 11)),
     }
 
-    def row(one: str, fruitlet: int, other: str, partner: int | None) -> AssociationWord:
-        return AssociationWord(ids[one], fruitlet, ids[other], partner)
+    def row(one: str, fruitlet: int, other: str, partner: int | None) -> ManualMatch:
+        return ManualMatch(ids[one], fruitlet, ids[other], partner)
 
     entries = [walk.store.append(row(*word))[0] for word in words]
-    found = match_words(walk.store.database, ids.values())
-    assert found == tuple(row(*word).word for word in kept)
-    assert match_words(walk.store.database, [ids[A]]) == ()
+    found = list_match_annotations(walk.store.database, ids.values())
+    assert found == tuple(row(*word).annotation for word in kept)
+    assert list_match_annotations(walk.store.database, [ids[A]]) == ()
     walk.store.undo(entries[-1])
-    assert row(*words[0]).word in match_words(walk.store.database, ids.values())
+    assert row(*words[0]).annotation in list_match_annotations(walk.store.database, ids.values())
 
 
 def test_of_two_devices_that_did_not_know_of_each_other_the_later_clock_counts(
@@ -188,8 +189,8 @@ def test_of_two_devices_that_did_not_know_of_each_other_the_later_clock_counts(
     reading = reading_of(walk, walk.accept(walk.visit(), 11))
     database = walk.store.database
     (known,) = walk.store.append(CaliperIdentity(reading, 0, "known to both"))
-    (entry,) = rows(database, "SELECT * FROM entry WHERE id = ?", known)
-    other = identify(database, f"not {machine_id()}").device
+    (entry,) = fetch_rows(database, "SELECT * FROM entry WHERE id = ?", known)
+    other = identify(database, f"not {get_machine_id()}").device
     for device, hour, name in ((other, 12, "late"), (walk.store.identity.device, 10, "early")):
         new = {
             "id": name,
@@ -201,7 +202,7 @@ def test_of_two_devices_that_did_not_know_of_each_other_the_later_clock_counts(
         insert(database, "entry", {**entry, **new, **at})
         row = {"id": name, "result": reading, "fruitlet": 0, "fruit": name}
         insert(database, "fruitlet_name", row)
-    assert names_in(database, reading) == {0: "late"}
+    assert get_fruit_names(database, reading) == {0: "late"}
 
 
 def test_what_counts_of_a_cluster_on_each_visit(walk: MadeWalk) -> None:
@@ -222,19 +223,19 @@ def test_what_counts_of_a_cluster_on_each_visit(walk: MadeWalk) -> None:
         FruitletMark.on_cluster(MarkKind.FALLEN, third, 11, 3),
     )
     walk.accept(first, 12)
-    visits = counted_visits(store.database, walk.block, 11)
-    assert counted_visits(store.database, walk.block)[:3] == visits
-    assert [visit.tag_id for visit in counted_visits(store.database, walk.block)] == [
+    visits = list_cluster_visits(store.database, walk.block, 11)
+    assert list_cluster_visits(store.database, walk.block)[:3] == visits
+    assert [visit.tag_id for visit in list_cluster_visits(store.database, walk.block)] == [
         11,
         11,
         11,
         12,
     ]
     # With cluster 1 as its target the late picture shows three fruitlets, as the first does.
-    assert [[p.capture for p in visit.pictures] for visit in visits] == [[early, late], [later], []]
-    assert fewest not in {p.capture for p in visits[0].pictures}
-    assert [p.cluster for p in visits[0].pictures] == [None, 1]
-    (shown,) = visits[1].pictures
+    assert [[p.capture for p in visit.captures] for visit in visits] == [[early, late], [later], []]
+    assert fewest not in {p.capture for p in visits[0].captures}
+    assert [p.cluster for p in visits[0].captures] == [None, 1]
+    (shown,) = visits[1].captures
     assert (sorted(shown.struck_out), sorted(shown.fallen)) == ([2], [3])
     assert [(visit.fallen, visit.hidden) for visit in visits] == [(0, 0), (0, 3), (3, 0)]
 
@@ -244,8 +245,8 @@ def test_of_a_robots_many_views_the_two_with_the_largest_target_area_count(
 ) -> None:
     visit = walk.visit()
     captures = [accept_discs(walk, visit, sides_px) for sides_px in ROBOT_VIEWS_PX]
-    (counted,) = counted_visits(walk.store.database, walk.block, 11)
-    assert [picture.capture for picture in counted.pictures] == [captures[1], captures[3]]
+    (counted,) = list_cluster_visits(walk.store.database, walk.block, 11)
+    assert [picture.capture for picture in counted.captures] == [captures[1], captures[3]]
 
 
 ROBOT_VIEWS_PX = ((18.0,) * 5, (30.0, 30.0), (12.0,) * 6, (24.0,) * 3, (25.0,))
@@ -262,7 +263,7 @@ def accept_discs(walk: MadeWalk, visit: EntryId, sides_px: tuple[float, ...]) ->
     capture = walk.take(visit, 11).key
     reading = made_reading([*target, other], tag=replace(TAG, id=11))
     walk.store.append(
-        reading_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
+        build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
     )
     return capture
 
@@ -271,19 +272,22 @@ def test_a_cluster_is_followed_with_its_words(walk: MadeWalk) -> None:
     captures = [walk.accept(walk.visit(day), 11, 4) for day in (0, 2)]
     walk.accept(walk.visit(), 12)
     a, b = (reading_of(walk, capture) for capture in captures)
-    words = (Match(Place(a, 0), Place(b, 1)), Match(Place(b, 3), None, a))
-    walk.store.append(*(AssociationWord.of(word) for word in words))
+    words = (Match(FruitletRef(a, 0), FruitletRef(b, 1)), Match(FruitletRef(b, 3), None, a))
+    walk.store.append(*(ManualMatch.from_annotation(word) for word in words))
     database = walk.store.database
-    rows_11 = cluster_rows(database, walk.block, 11)
-    visits = visits_read(database, rows_11)
-    assert rows_11.words == words
+    rows_11 = load_cluster_rows(database, walk.block, 11)
+    visits = load_visits(database, rows_11)
+    assert rows_11.matches == words
     assert [[view.id for view in visit.views] for visit in visits] == [[a], [b]]
-    assert len(visits[1].views[0].reading.target) == 4
-    assert block_rows(database, walk.block) == (rows_11, cluster_rows(database, walk.block, 12))
-    assert cluster_rows(database, walk.block, 22).visits == ()
+    assert len(visits[1].views[0].result.target) == 4
+    assert load_block_rows(database, walk.block) == (
+        rows_11,
+        load_cluster_rows(database, walk.block, 12),
+    )
+    assert load_cluster_rows(database, walk.block, 22).visits == ()
     walk.read(captures[1], 11)
-    again = cluster_rows(database, walk.block, 11)
-    assert again != rows_11 and again.words == ()
+    again = load_cluster_rows(database, walk.block, 11)
+    assert again != rows_11 and again.matches == ()
 
 
 def test_words_on_fruit_are_among_what_was_said(walk: MadeWalk) -> None:
@@ -292,10 +296,10 @@ def test_words_on_fruit_are_among_what_was_said(walk: MadeWalk) -> None:
     sayings = (
         size(walk, "fl1", 9.0),
         CaliperIdentity(one, 0, "fl1"),
-        AssociationWord(other, 2, one),
+        ManualMatch(other, 2, one),
     )
     walk.store.append(size(walk, "fl1", 9.0, tag_id=12), *sayings)
-    words = said(walk.store.database, walk.block, 11)[-3:]
+    words = list_annotations(walk.store.database, walk.block, 11)[-3:]
     assert [word.text for word in words] == [
         "fl1 has 9.00 mm by caliper on 21 May",
         "fruitlet A is called fl1",

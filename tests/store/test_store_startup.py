@@ -13,16 +13,21 @@ from threading import Thread
 import pytest
 from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
-from fieldcam.errors import DatabaseTooNew, StorageDamaged, StorageError, StorageFull
+from fieldcam.errors import (
+    CorruptDatabaseError,
+    DatabaseVersionError,
+    StorageError,
+    StorageFullError,
+)
 from fieldcam.store.captures import load_raw
-from fieldcam.store.connection import connect_read_only, rows
+from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.identity import identify
 from fieldcam.store.migrations import SCHEMA_VERSION
-from fieldcam.store.queries.resuming import saved_capture, waiting_for_analysis
+from fieldcam.store.queries.resuming import find_saved_capture, list_pending_captures
 from fieldcam.store.recovery.integrity import FileFault, full_check, rehash
-from fieldcam.store.recovery.startup import startup_check
+from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.judgements import Note
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import open_store
 from fieldcam.values import DataKind
 
@@ -40,8 +45,8 @@ def test_a_sound_folder_has_nothing_to_say(tmp_path: Path) -> None:
     with small_store(tmp_path, clock) as store:
         walk = MadeWalk(store)
         walk.accept(walk.visit(), 11)
-        report = startup_check(store, clock)
-        assert report.sentences == ()
+        report = run_startup_check(store, clock)
+        assert report.messages == ()
         assert not report.in_use
         full_check(store.database)
         assert rehash(store.database, store.objects) == ()
@@ -52,22 +57,22 @@ def test_a_pair_without_a_row_is_taken_up(tmp_path: Path, monkeypatch: pytest.Mo
         known = store.save(raw_pair(1))
     write_pair_only(tmp_path, 2, monkeypatch)
     with small_store(tmp_path) as store:
-        report = startup_check(store)
-        (adopted,) = report.taken_up.captures
-        saved = saved_capture(store.database, adopted)
+        report = run_startup_check(store)
+        (adopted,) = report.cleanup.captures
+        saved = find_saved_capture(store.database, adopted)
         assert saved is not None
         assert (load_raw(saved).left == raw_pair(2).left).all()
         assert load_raw(saved).pixel_format == load_raw(known).pixel_format
-        assert report.sentences[0].startswith("Pictures taken up")
-        assert [w.saved.key for w in waiting_for_analysis(store.database)] == [known.key, adopted]
-        assert startup_check(store).taken_up.captures == ()
+        assert report.messages[0].startswith("Pictures taken up")
+        assert [w.saved.key for w in list_pending_captures(store.database)] == [known.key, adopted]
+        assert run_startup_check(store).cleanup.captures == ()
 
 
 def test_a_pair_without_a_row_waits_where_the_disk_is_full(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object, **__: object) -> None:
-        raise StorageFull("No room is left.")
+        raise StorageFullError("No room is left.")
 
     with small_store(tmp_path) as store:
         store.save(raw_pair(1))
@@ -75,24 +80,24 @@ def test_a_pair_without_a_row_waits_where_the_disk_is_full(
     with small_store(tmp_path) as store:
         with monkeypatch.context() as patch:
             patch.setattr(store, "append", full)
-            report = startup_check(store)
-        assert report.taken_up.left == 2
-        assert "The disk is full: 2 images" in report.sentences[0]
-        assert len(startup_check(store).taken_up.captures) == 1
+            report = run_startup_check(store)
+        assert report.cleanup.postponed == 2
+        assert "The disk is full: 2 images" in report.messages[0]
+        assert len(run_startup_check(store).cleanup.captures) == 1
 
 
 def test_files_that_make_no_pair_stay_as_they_are(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        single = store.objects.keep(b"P5\n1 1\n255\n0", ".pgm")
-        report = startup_check(store)
-        assert report.taken_up.loose == (single.name,)
-        assert startup_check(store).taken_up.loose == ()
+        single = store.objects.save(b"P5\n1 1\n255\n0", ".pgm")
+        report = run_startup_check(store)
+        assert report.cleanup.loose == (single.name,)
+        assert run_startup_check(store).cleanup.loose == ()
         assert single.exists()
-        store.objects.keep(b"a calibration", ".yml")
-        assert startup_check(store).taken_up.loose == ()
-        assert startup_check(store).sentences == ()
+        store.objects.save(b"a calibration", ".yml")
+        assert run_startup_check(store).cleanup.loose == ()
+        assert run_startup_check(store).messages == ()
         single.write_bytes(b"")
-        assert startup_check(store).problems[0].fault is FileFault.CHANGED
+        assert run_startup_check(store).problems[0].fault is FileFault.CHANGED
 
 
 def test_temporary_files_are_swept_unless_someone_writes(tmp_path: Path) -> None:
@@ -101,10 +106,10 @@ def test_temporary_files_are_swept_unless_someone_writes(tmp_path: Path) -> None
         left_over = next((tmp_path / "objects").iterdir()) / ".x.pgm.123.part"
         left_over.write_bytes(b"half")
         with small_store(tmp_path):
-            report = startup_check(store)
+            report = run_startup_check(store)
             assert report.in_use
             assert left_over.exists()
-        assert startup_check(store).taken_up.swept == 1
+        assert run_startup_check(store).cleanup.temp_files == 1
         assert not left_over.exists()
 
 
@@ -113,9 +118,9 @@ def test_a_file_without_a_row_that_is_broken_is_left_alone(tmp_path: Path) -> No
         broken = store.objects.path("ab" + "0" * 62 + ".pgm")
         broken.parent.mkdir(parents=True)
         broken.write_bytes(b"x")
-        report = startup_check(store)
-        assert [problem.name for problem in report.taken_up.broken] == [broken.name]
-        assert report.taken_up.loose == ()
+        report = run_startup_check(store)
+        assert [problem.name for problem in report.cleanup.corrupt] == [broken.name]
+        assert report.cleanup.loose == ()
 
 
 def delete(path: Path) -> None:
@@ -138,7 +143,7 @@ def test_a_missing_or_changed_image_is_reported(
     with small_store(tmp_path) as store:
         saved = store.save(raw_pair())
         harm(saved.left)
-        (problem,) = startup_check(store).problems
+        (problem,) = run_startup_check(store).problems
         assert (problem.entry, problem.name, problem.fault) == (saved.key, saved.left.name, fault)
         assert rehash(store.database, store.objects) == (problem,)
         store.save(raw_pair(9))
@@ -156,7 +161,7 @@ def test_pictures_without_their_files_are_named_by_tag_and_day(
             saved = made.take(made.visit(), tag_id)
             harm(saved.left)
             harm(saved.right)
-        (sentence,) = startup_check(store).sentences
+        (sentence,) = run_startup_check(store).messages
     day = f"{FIRST_DAY:%d %b %Y}"
     assert sentence.startswith(f"Image files that are {what}: 4, of tag 21 of {day}, tag 11 of")
     assert "Copy them back" in sentence and saved.left.name[:8] not in sentence
@@ -168,8 +173,8 @@ def test_only_the_first_of_many_hurt_files_are_named(tmp_path: Path) -> None:
         for days_later in (0, 1):
             for tag_id in made.tags:
                 made.take(made.visit(days_later), tag_id).left.unlink()
-        store.objects.path(store.keep_calibration(b"a camera")).unlink()
-        (sentence,) = startup_check(store).sentences
+        store.objects.path(store.save_calibration(b"a camera")).unlink()
+        (sentence,) = run_startup_check(store).messages
     assert "missing: 9, of a calibration, tag 22 of" in sentence and " and 4 more." in sentence
 
 
@@ -181,10 +186,10 @@ def test_a_damaged_page_is_one_sentence(tmp_path: Path) -> None:
     with path.open("r+b") as stream:
         stream.seek(path.stat().st_size - 3 * 4096)
         stream.write(b"\xff" * 4096)
-    with small_store(tmp_path) as store, pytest.raises(StorageDamaged, match="is damaged"):
-        startup_check(store)
+    with small_store(tmp_path) as store, pytest.raises(CorruptDatabaseError, match="is damaged"):
+        run_startup_check(store)
     path.write_bytes(b"no database" * 1000)
-    with pytest.raises(StorageDamaged, match="is damaged"):
+    with pytest.raises(CorruptDatabaseError, match="is damaged"):
         small_store(tmp_path)
 
 
@@ -193,7 +198,7 @@ def test_a_database_of_a_newer_version_is_refused(tmp_path: Path) -> None:
     with sqlite3.connect(tmp_path / "fieldcam.db") as connection:
         connection.execute(f"PRAGMA user_version={SCHEMA_VERSION + 1}")
     connection.close()
-    with pytest.raises(DatabaseTooNew, match="newer fieldcam"):
+    with pytest.raises(DatabaseVersionError, match="newer fieldcam"):
         small_store(tmp_path)
 
 
@@ -217,7 +222,7 @@ def test_every_connection_is_durable(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         settings = {"journal_mode": "wal", "synchronous": 2, "foreign_keys": 1}
         for name, value in settings.items():
-            assert rows(store.database, f"PRAGMA {name}") == [{name: value}]
+            assert fetch_rows(store.database, f"PRAGMA {name}") == [{name: value}]
 
 
 def test_a_closed_store_keeps_no_file_open(tmp_path: Path) -> None:
@@ -249,26 +254,26 @@ def test_a_clock_set_back_is_said(tmp_path: Path) -> None:
     with small_store(tmp_path, clock) as store:
         store.append(Note("newest"))
         clock.wall -= timedelta(days=365)
-        report = startup_check(store, clock)
+        report = run_startup_check(store, clock)
         assert report.clock_behind is not None
         assert report.clock_behind > timedelta(days=364)
-        assert any("clock" in sentence for sentence in report.sentences)
+        assert any("clock" in sentence for sentence in report.messages)
 
 
 def test_the_gate_and_the_reserve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    space = Space(tmp_path, needed=1 << 62, reserve=1 << 16)
+    space = DiskSpace(tmp_path, needed=1 << 62, reserve=1 << 16)
     with open_store(tmp_path, DataKind.FIELD, space=space) as store:
-        with pytest.raises(StorageFull, match="free"):
+        with pytest.raises(StorageFullError, match="free"):
             store.save(raw_pair())
         assert not (tmp_path / "objects").exists()
-        report = startup_check(store)
+        report = run_startup_check(store)
         assert not report.reserve
-        assert report.sentences[-1].endswith("Free some space before the next picture.")
-    roomy = Space(tmp_path, needed=1, reserve=1 << 16)
-    assert roomy.set_aside()
-    with open_store(tmp_path, DataKind.FIELD, space=Space(tmp_path, needed=1 << 62)) as store:
-        report = startup_check(store)
-        assert report.reserve and report.sentences == (report.no_room,)
+        assert report.messages[-1].endswith("Free some space before the next picture.")
+    roomy = DiskSpace(tmp_path, needed=1, reserve=1 << 16)
+    assert roomy.ensure_reserve()
+    with open_store(tmp_path, DataKind.FIELD, space=DiskSpace(tmp_path, needed=1 << 62)) as store:
+        report = run_startup_check(store)
+        assert report.reserve and report.messages == (report.space_error,)
     assert (tmp_path / "reserve.bin").stat().st_blocks * 512 >= 1 << 16
     assert roomy.release()
     assert not roomy.release()
@@ -281,9 +286,9 @@ def test_another_process_only_looks(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         follower = connect_read_only(path)
         store.append(Note("seen at once"))
-        assert rows(follower, "SELECT text FROM note") == [{"text": "seen at once"}]
+        assert fetch_rows(follower, "SELECT text FROM note") == [{"text": "seen at once"}]
         with pytest.raises(StorageError, match="cannot be written"), follower.conn:
-            rows(follower, "INSERT INTO local_device (device) VALUES ('x') RETURNING device")
+            fetch_rows(follower, "INSERT INTO local_device (device) VALUES ('x') RETURNING device")
         follower.close()
 
 
@@ -298,7 +303,7 @@ def test_a_read_only_folder(tmp_path: Path) -> None:
             small_store(tmp_path)
         assert found.value.hint
         reader = connect_read_only(tmp_path / "fieldcam.db")
-        assert rows(reader, "SELECT count(*) AS n FROM device") == [{"n": 1}]
+        assert fetch_rows(reader, "SELECT count(*) AS n FROM device") == [{"n": 1}]
         reader.close()
     finally:
         for path, mode in modes.items():

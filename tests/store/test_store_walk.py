@@ -9,13 +9,17 @@ import pytest
 from made.readings import TAG, encoded, made_reading
 from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
-from fieldcam.store.queries.blocks import blocks, settings, sprays, visits
-from fieldcam.store.queries.durations import visit_times
-from fieldcam.store.queries.history import capture_record, cluster_history, cluster_marks
-from fieldcam.store.queries.recipes import ReadPicture
-from fieldcam.store.queries.resuming import resume, waiting_for_analysis
-from fieldcam.store.queries.walks import expectation, walk_route
-from fieldcam.store.readings import reading_row, stored_reading
+from fieldcam.store.queries.blocks import get_settings, list_blocks, list_sprays, list_visits
+from fieldcam.store.queries.durations import compute_visit_times
+from fieldcam.store.queries.history import (
+    find_capture_record,
+    list_cluster_captures,
+    list_cluster_marks,
+)
+from fieldcam.store.queries.recipes import CaptureResults
+from fieldcam.store.queries.resuming import list_pending_captures, load_resume_state
+from fieldcam.store.queries.walks import get_expectation, load_route
+from fieldcam.store.readings import build_result_row, fetch_result
 from fieldcam.store.rows.judgements import (
     Decision,
     FruitletMark,
@@ -27,9 +31,9 @@ from fieldcam.store.rows.judgements import (
 from fieldcam.store.rows.orchard import BlockSetting, Cluster, Route, Spray
 from fieldcam.store.rows.row import Row
 from fieldcam.store.rows.walk import AnalysisFailure, Event, EventKind
-from fieldcam.store.undoing import last_undoable
+from fieldcam.store.undoing import find_last_undoable
 from fieldcam.values import (
-    UNTAGGED_FROM,
+    FIRST_UNTAGGED_ID,
     Action,
     ClusterState,
     Expectation,
@@ -104,8 +108,8 @@ def test_the_state_of_a_cluster(
 ) -> None:
     visit = walk.visit()
     happened(walk, visit)
-    route = walk_route(walk.store.database, visit)
-    stop = route.stop(11)
+    route = load_route(walk.store.database, visit)
+    stop = route.find_stop(11)
     assert stop is not None
     assert (stop.state, route.next_tag()) == (state, next_tag)
 
@@ -115,7 +119,7 @@ def test_an_accepted_picture_counts_for_the_tag_that_it_shows(walk: MadeWalk) ->
     capture = walk.take(visit, 12).key
     walk.read(capture, 11)
     walk.store.append(Decision(capture, Action.ACCEPT))
-    route = walk_route(walk.store.database, visit)
+    route = load_route(walk.store.database, visit)
     assert {s.tag_id: s.state for s in route.stops if s.state is not ClusterState.TODO} == {
         11: ClusterState.ACCEPTED
     }
@@ -125,24 +129,24 @@ def test_a_picture_whose_verdict_is_retake_is_not_taken(walk: MadeWalk) -> None:
     visit = walk.visit()
     capture = walk.take(visit, 11).key
     blurred = made_reading(verdict=Verdict(Status.RETAKE), tag=replace(TAG, id=11))
-    walk.store.append(reading_row(capture, encoded(blurred), 400.0))
+    walk.store.append(build_result_row(capture, encoded(blurred), 400.0))
     walk.take(visit, 12)
     walk.store.append(Skip(visit, 21))
-    route = walk_route(walk.store.database, visit)
+    route = load_route(walk.store.database, visit)
     assert (route.taken, route.skipped, route.next_tag(12)) == (1, 1, 22)
     walk.store.append(Skip(visit, 22))
-    assert walk_route(walk.store.database, visit).next_tag(22) == 11
+    assert load_route(walk.store.database, visit).next_tag(22) == 11
     walk.store.append(Decision(capture, Action.ACCEPT))
-    assert walk_route(walk.store.database, visit).next_tag(22) is None
+    assert load_route(walk.store.database, visit).next_tag(22) is None
 
 
 def test_the_route_is_the_planned_order_and_then_what_was_learned(walk: MadeWalk) -> None:
     visit = walk.visit()
     database = walk.store.database
-    assert [s.tag_id for s in walk_route(database, visit).stops] == [11, 12, 21, 22]
+    assert [s.tag_id for s in load_route(database, visit).stops] == [11, 12, 21, 22]
     walk.store.append(Route(walk.block, (22, 21, 99)))
-    walk.store.append(Cluster(walk.block, 31, walk.store.tree(walk.block, "tree 3")))
-    route = walk_route(database, visit)
+    walk.store.append(Cluster(walk.block, 31, walk.store.ensure_tree(walk.block, "tree 3")))
+    route = load_route(database, visit)
     assert [(s.tag_id, s.tree_label) for s in route.stops] == [
         (22, "tree 2"),
         (21, "tree 2"),
@@ -158,9 +162,9 @@ def test_the_next_tag_goes_round_and_ends(walk: MadeWalk) -> None:
     visit = walk.visit()
     for tag_id in (12, 21, 22):
         walk.accept(visit, tag_id)
-    assert walk_route(walk.store.database, visit).next_tag(after=22) == 11
+    assert load_route(walk.store.database, visit).next_tag(after=22) == 11
     walk.accept(visit, 11)
-    assert walk_route(walk.store.database, visit).next_tag(after=11) is None
+    assert load_route(walk.store.database, visit).next_tag(after=11) is None
 
 
 MARKS: list[tuple[str, Callable[[str, str], FruitletMark | TargetCorrection], int]] = [
@@ -184,25 +188,25 @@ def test_what_to_expect_of_a_cluster(
     expected: int,
 ) -> None:
     first, second = walk.visit(), walk.visit(3)
-    record = capture_record(walk.store.database, walk.accept(first, 11))
+    record = find_capture_record(walk.store.database, walk.accept(first, 11))
     assert record is not None
     assert record.result is not None
     (entry,) = walk.store.append(mark(record.result.id, first))
-    assert expectation(walk.store.database, second, 11) == Expectation(11, expected)
+    assert get_expectation(walk.store.database, second, 11) == Expectation(11, expected)
     walk.store.undo(entry)
-    assert expectation(walk.store.database, second, 11) == Expectation(11, 5)
+    assert get_expectation(walk.store.database, second, 11) == Expectation(11, 5)
 
 
 def test_only_accepted_pictures_of_earlier_days_are_expected(walk: MadeWalk) -> None:
     first, second, third = (walk.visit(days) for days in (0, 3, 7))
     walk.accept(first, 11, fruitlets=6)
     walk.read(walk.take(second, 11).key, 11, fruitlets=2)
-    assert expectation(walk.store.database, first, 11) == Expectation(11, None)
-    assert expectation(walk.store.database, third, 11) == Expectation(11, 6)
-    assert expectation(walk.store.database, third, 12) == Expectation(12, None)
+    assert get_expectation(walk.store.database, first, 11) == Expectation(11, None)
+    assert get_expectation(walk.store.database, third, 11) == Expectation(11, 6)
+    assert get_expectation(walk.store.database, third, 12) == Expectation(12, None)
     walk.accept(second, 11, fruitlets=4)
     walk.accept(second, 11, fruitlets=5)
-    assert expectation(walk.store.database, third, 11) == Expectation(11, 5)
+    assert get_expectation(walk.store.database, third, 11) == Expectation(11, 5)
 
 
 def test_a_clusters_history(walk: MadeWalk) -> None:
@@ -212,7 +216,7 @@ def test_a_clusters_history(walk: MadeWalk) -> None:
     reading = walk.read(late, 11, fruitlets=4)
     walk.store.append(FruitletMark.on_fruitlet(MarkKind.KING, reading, 2), Note("leaf", late))
     walk.store.append(FruitletMark.on_cluster(MarkKind.FALLEN, second, 11))
-    records = cluster_history(walk.store.database, walk.block, 11)
+    records = list_cluster_captures(walk.store.database, walk.block, 11)
     assert [(r.id, r.action) for r in records] == [(early, Action.ACCEPT), (late, None)]
     assert records[0].day == FIRST_DAY
     assert records[1].notes == ("leaf",)
@@ -221,8 +225,8 @@ def test_a_clusters_history(walk: MadeWalk) -> None:
     assert summary.living == 4
     assert [f.marks for f in summary.fruitlets if f.marks] == [(MarkKind.KING,)]
     assert [f.diameter_mm for f in summary.fruitlets if f.in_target] == [9.0, 10.0, 11.0, 12.0]
-    assert len(stored_reading(walk.store.database, summary.id).target) == 4
-    marks = cluster_marks(walk.store.database, walk.block, 11)
+    assert len(fetch_result(walk.store.database, summary.id).target) == 4
+    marks = list_cluster_marks(walk.store.database, walk.block, 11)
     assert [(m.mark, m.count) for m in marks] == [(MarkKind.FALLEN, 1)]
 
 
@@ -230,7 +234,7 @@ def test_the_last_reading_of_a_picture_counts(walk: MadeWalk) -> None:
     visit = walk.visit()
     capture = walk.accept(visit, 11, fruitlets=5)
     again = walk.read(capture, 11, fruitlets=3)
-    record = capture_record(walk.store.database, capture)
+    record = find_capture_record(walk.store.database, capture)
     assert record is not None
     assert record.result is not None
     assert (record.result.id, record.result.living) == (again, 3)
@@ -243,26 +247,26 @@ def test_going_on_where_the_walk_stopped(walk: MadeWalk, tmp_path: Path) -> None
     walk.store.append(AnalysisFailure(pending.key, "crashed", "The analysis stopped."))
     walk.store.close()
     with small_store(tmp_path) as store:
-        found = resume(store.database)
+        found = load_resume_state(store.database)
         assert found is not None
         assert (found.visit, found.tag_id, found.undecided) == (visit, 12, (pending.key,))
-        (waiting,) = waiting_for_analysis(store.database)
+        (waiting,) = list_pending_captures(store.database)
         assert (waiting.saved, waiting.failures) == (pending, 1)
         (decision,) = store.append(Decision(pending.key, Action.ACCEPT))
-        after = resume(store.database)
+        after = load_resume_state(store.database)
         assert after is not None
         assert after.tag_id == 21
-        last = last_undoable(store.database, store.identity.device, visit)
+        last = find_last_undoable(store.database, store.identity.device, visit)
         assert last is not None
         assert last.id == decision
-        tree = store.tree(walk.block, "tree 3")
+        tree = store.ensure_tree(walk.block, "tree 3")
         store.append(Event(EventKind.WENT_TO, visit, tag_id=22, tree=tree))
-        jumped = resume(store.database)
+        jumped = load_resume_state(store.database)
         assert jumped is not None
         assert jumped.tag_id == 22
         store.append(Event(EventKind.VISIT_ENDED, visit))
-        assert resume(store.database) is None
-        assert resume(store.database, visit) is not None
+        assert load_resume_state(store.database) is None
+        assert load_resume_state(store.database, visit) is not None
 
 
 def test_seconds_per_cluster_survive_a_clock_set_back_a_year(tmp_path: Path) -> None:
@@ -275,7 +279,7 @@ def test_seconds_per_cluster_survive_a_clock_set_back_a_year(tmp_path: Path) -> 
         shutter = clock()
         saved = walk.store.save(raw_pair(number), visit=visit, tag_expected=tag_id, shutter=shutter)
         walk.store.append(Decision(saved.key, Action.ACCEPT))
-    times = visit_times(walk.store.database, visit)
+    times = compute_visit_times(walk.store.database, visit)
     assert [(c.tag_id, c.at_cluster_s, c.since_last_s) for c in times.clusters] == [
         (11, 20.0, None),
         (12, 20.0, 30.0),
@@ -294,7 +298,7 @@ def test_pauses_are_no_work(tmp_path: Path) -> None:
             clock.wall += timedelta(hours=1)
             clock.boot = "next"
         walk.accept(visit, tag_id)
-    times = visit_times(walk.store.database, visit)
+    times = compute_visit_times(walk.store.database, visit)
     assert [round(c.since_last_s or 0) > 3600 for c in times.clusters] == [
         False,
         False,
@@ -310,12 +314,12 @@ def test_blocks_settings_and_sprays(walk: MadeWalk) -> None:
     visit = walk.visit()
     walk.accept(visit, 11)
     walk.take(visit, 12)
-    (summary,) = blocks(database)
+    (summary,) = list_blocks(database)
     assert (summary.trees, summary.clusters, summary.visits) == (2, 4, 1)
-    (seen,) = visits(database, block)
+    (seen,) = list_visits(database, block)
     assert seen.day == FIRST_DAY
     assert (seen.captures, seen.accepted) == (2, 1)
-    tree = walk.store.tree(block, "tree 1")
+    tree = walk.store.ensure_tree(block, "tree 1")
     walk.store.append(
         BlockSetting(block, Setting.TARGET_FRUIT_PER_TREE, 80.0),
         BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 120.0),
@@ -323,15 +327,17 @@ def test_blocks_settings_and_sprays(walk: MadeWalk) -> None:
         BlockSetting(block, Setting.TARGET_FRUIT_PER_TREE, 90.0),
         Spray(block, FIRST_DAY, "6-BA", "2 l/ha"),
     )
-    assert settings(database, block) == {
+    assert get_settings(database, block) == {
         Setting.TARGET_FRUIT_PER_TREE: 90.0,
         Setting.BLOOM_CLUSTERS_PER_TREE: 120.0,
     }
-    assert settings(database, block, tree)[Setting.BLOOM_CLUSTERS_PER_TREE] == 130.0
-    assert [s.product for s in sprays(database, block)] == ["6-BA"]
+    assert get_settings(database, block, tree)[Setting.BLOOM_CLUSTERS_PER_TREE] == 130.0
+    assert [s.product for s in list_sprays(database, block)] == ["6-BA"]
 
 
-@pytest.mark.parametrize(("tag_id", "cluster"), [(17, "tag 17"), (UNTAGGED_FROM + 3, "cluster 3")])
+@pytest.mark.parametrize(
+    ("tag_id", "cluster"), [(17, "tag 17"), (FIRST_UNTAGGED_ID + 3, "cluster 3")]
+)
 def test_a_picture_is_named_by_its_cluster(tag_id: int, cluster: str) -> None:
-    picture = ReadPicture("", None, FIRST_DAY, tag_id, 1, None, None)
+    picture = CaptureResults("", None, FIRST_DAY, tag_id, 1, None, None)
     assert picture.name == f"{cluster} on 21 May 2026, view 1"

@@ -21,7 +21,7 @@ from walks.stored import small_store, unpack_old_version
 import fieldcam
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.verifying import verify
+from fieldcam.store.recovery.verifying import verify_folder
 
 FORECAST_KEYS = ("reference", "initial", "persist", "abscise", "set_pct_of_initial", "clusters")
 
@@ -63,7 +63,7 @@ def test_upgrading_keeps_a_copy_and_the_forecast(old: Path) -> None:
     copy = database.with_name("fieldcam.db.0.1.0")
     assert query(copy, "SELECT id, turn FROM entry ORDER BY id") == entries
     assert_same_forecast(old, old / "laptop")
-    assert verify(old / "laptop").is_sound
+    assert verify_folder(old / "laptop").is_ok
 
 
 def test_an_upgraded_schema_equals_a_new_one(old: Path, tmp_path: Path) -> None:
@@ -127,7 +127,7 @@ def test_rows_sent_by_both_versions_agree_at_the_office(old: Path) -> None:
     laptop.walk(11, days_later=12)
     laptop.send(inbox)
     office.admit(laptop)
-    assert office.ingest(inbox).contradicting == 0
+    assert office.ingest(inbox).conflicts == 0
     assert content(office.path).keys() >= content(laptop.path).keys()
 
 
@@ -139,7 +139,7 @@ def test_a_damaged_old_database_is_salvaged(old: Path) -> None:
     with database.open("r+b") as file:
         file.seek((page - 1) * page_bytes)
         file.write(b"\xff" * page_bytes)
-    repaired = recover(old / "annotated").mended
+    repaired = recover(old / "annotated").repair
     assert repaired is not None and repaired.lost == 0
     assert query(database, "SELECT * FROM fruitlet_match ORDER BY id") == matches
 

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from fieldcam.camera.head.settings import settings_paths
-from fieldcam.camera.usb3vision.description import cache_folder
+from fieldcam.camera.usb3vision.description import get_cache_folder
 from fieldcam.cli.main import main
-from fieldcam.errors import BadInput, ExitCode, StorageError
-from fieldcam.store.folder import data_path, data_path_if_any, open_data_folder
+from fieldcam.errors import ExitCode, InputError, StorageError
+from fieldcam.store.folder import find_data_path, open_data_folder, resolve_data_path
 from fieldcam.tui.questions import answers
 from fieldcam.values import DataKind
 
@@ -32,9 +32,9 @@ def homeless(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("kind", list(DataKind))
 def test_without_a_home_data_needs_a_name(tmp_path: Path, kind: DataKind) -> None:
     with pytest.raises(StorageError, match=r"no home folder.*--data"):
-        data_path(None, kind)
-    assert data_path_if_any(None, kind) is None
-    assert data_path(tmp_path / "data", kind) == tmp_path / "data"
+        resolve_data_path(None, kind)
+    assert find_data_path(None, kind) is None
+    assert resolve_data_path(tmp_path / "data", kind) == tmp_path / "data"
 
 
 def test_a_new_data_folder_is_for_its_user_alone(tmp_path: Path) -> None:
@@ -49,7 +49,7 @@ def test_a_new_data_folder_is_for_its_user_alone(tmp_path: Path) -> None:
 def test_without_a_home_cameras_are_found(tmp_path: Path) -> None:
     assert settings_paths(None) == ()
     assert settings_paths(tmp_path) == (tmp_path / "camera.toml",)
-    assert cache_folder().is_absolute()
+    assert get_cache_folder().is_absolute()
 
 
 @pytest.mark.usefixtures("homeless")
@@ -77,7 +77,7 @@ def test_a_users_folder_that_cannot_be_one_is_told(
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
     monkeypatch.setenv("XDG_DATA_HOME", "/dev/null")
     with pytest.raises(StorageError, match="/dev/null is a file, not a folder") as refused:
-        data_path(None, kind)
+        resolve_data_path(None, kind)
     assert "--data" in refused.value.hint
 
 
@@ -96,7 +96,7 @@ def test_without_a_home_a_defect_is_still_logged(
 
     monkeypatch.setattr("fieldcam.cli.models.find_models", fail)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
-    assert main(["models", "list"]) == ExitCode.DEFECT
+    assert main(["models", "list"]) == ExitCode.INTERNAL
     assert "ZeroDivisionError" in (tmp_path / "fieldcam.log").read_text()
     assert str(tmp_path) in capsys.readouterr().err
 
@@ -127,5 +127,5 @@ def test_a_folder_that_cannot_be_is_told_in_one_sentence(
 
 
 def test_a_file_of_a_user_that_does_not_exist_is_asked_for_again() -> None:
-    with pytest.raises(BadInput, match="nosuchuser"):
-        answers.file("~nosuchuser/route.csv")
+    with pytest.raises(InputError, match="nosuchuser"):
+        answers.parse_path("~nosuchuser/route.csv")

@@ -14,8 +14,8 @@ from walks.stored import MadeWalk, SteppingClock, raw_pair, small_store
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.store.folder import DATABASE_NAME, MARKER_NAME
-from fieldcam.store.objects import FACTS_SUFFIX, Objects
-from fieldcam.store.recovery.verifying import verify
+from fieldcam.store.objects import SIDECAR_SUFFIX, Objects
+from fieldcam.store.recovery.verifying import verify_folder
 
 Capture = pytest.CaptureFixture[str]
 
@@ -27,7 +27,7 @@ def sound(tmp_path_factory: pytest.TempPathFactory) -> Path:
         walk = MadeWalk(store)
         for tag in (11, 12, 21):
             walk.accept(walk.visit(), tag)
-        calibration = store.keep_calibration(b"a calibration")
+        calibration = store.save_calibration(b"a calibration")
         store.save(raw_pair(90), visit=walk.visit(), tag_expected=22, calibration=calibration)
     return folder
 
@@ -73,7 +73,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
         "changed: .*yml, of a calibration",
     ),
     "an image that no row names": (
-        lambda f: Objects(f).keep(b"a picture", ".pgm"),
+        lambda f: Objects(f).save(b"a picture", ".pgm"),
         "extra: .*pgm, of no picture",
     ),
     "images where none belong": (
@@ -85,10 +85,10 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
         "extra: notes.txt, of no picture",
     ),
     "facts are gone": (
-        lambda f: file_of(f, FACTS_SUFFIX).unlink(),
+        lambda f: file_of(f, SIDECAR_SUFFIX).unlink(),
         r"missing: facts \(.json\), of tag 22",
     ),
-    "facts are changed": (lambda f: spoil(file_of(f, FACTS_SUFFIX)), "changed: .*json"),
+    "facts are changed": (lambda f: spoil(file_of(f, SIDECAR_SUFFIX)), "changed: .*json"),
     "a size is another one": (
         lambda f: run(f, f"UPDATE result SET sizes = '[]' WHERE id = ({LAST.format('result')})"),
         "The reading of tag 21 on .*, view 1 is not what was written",
@@ -150,8 +150,8 @@ def test_rows_that_only_the_log_has_count(tmp_path: Path, left: tuple[str, ...])
         ignored = shutil.ignore_patterns(*(f"*{end}" for end in others))
         crashed = shutil.copytree(tmp_path / "data", tmp_path / "crashed", ignore=ignored)
     before = contents(crashed)
-    found = verify(crashed)
-    assert found.is_sound and found.rows > 5
+    found = verify_folder(crashed)
+    assert found.is_ok and found.rows > 5
     assert contents(crashed) == before
 
 
@@ -159,6 +159,6 @@ def test_a_folder_in_use_is_checked_too(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         walk = MadeWalk(store)
         walk.accept(walk.visit(), 11)
-        assert verify(tmp_path).is_sound
+        assert verify_folder(tmp_path).is_ok
         walk.accept(walk.visit(), 12)
-        assert verify(tmp_path).is_sound
+        assert verify_folder(tmp_path).is_ok

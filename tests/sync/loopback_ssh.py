@@ -10,7 +10,7 @@ from getpass import getuser
 from pathlib import Path
 from time import monotonic, sleep
 
-from fieldcam.sync.authorized_key import RRSYNC, authorized_line
+from fieldcam.sync.authorized_key import RRSYNC, build_authorized_line
 
 SSHD = "/usr/sbin/sshd"
 START_S = 20.0
@@ -30,7 +30,7 @@ def served_inbox(folder: Path, inbox: Path) -> Iterator[Path]:
     for key in ("host", "laptop"):
         command = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(folder / key)]
         subprocess.run(command, check=True)
-    (folder / "authorized").write_text(authorized_line(folder / "laptop.pub", inbox) + "\n")
+    (folder / "authorized").write_text(build_authorized_line(folder / "laptop.pub", inbox) + "\n")
     port = _free_port()
     (folder / "sshd").write_text(
         f"ListenAddress 127.0.0.1:{port}\nHostKey {folder}/host\nPidFile none\n"

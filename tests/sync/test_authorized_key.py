@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.errors import BadInput
-from fieldcam.sync.authorized_key import authorized_line
+from fieldcam.errors import InputError
+from fieldcam.sync.authorized_key import build_authorized_line
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ0Yx1vTzSjPcoS0m5pWv1c0Y1d9m8rX2bQm3mC6cVtQ"
 
@@ -13,7 +13,7 @@ KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ0Yx1vTzSjPcoS0m5pWv1c0Y1d9m8rX2bQm3
 def test_a_key_may_only_use_the_inbox(tmp_path: Path) -> None:
     key = tmp_path / "id.pub"
     key.write_text(f"{KEY} crew@toughbook\n")
-    line = authorized_line(key, Path("/srv/the inbox"))
+    line = build_authorized_line(key, Path("/srv/the inbox"))
     assert line == (
         'restrict,command="/usr/bin/rrsync -munge -no-del -no-overwrite -no-lock'
         " '/srv/the inbox'\""
@@ -34,13 +34,13 @@ def test_a_key_may_only_use_the_inbox(tmp_path: Path) -> None:
 def test_what_is_no_key_is_refused(tmp_path: Path, content: str, said: str) -> None:
     key = tmp_path / "id.pub"
     key.write_text(content)
-    with pytest.raises(BadInput, match=said):
-        authorized_line(key, tmp_path)
+    with pytest.raises(InputError, match=said):
+        build_authorized_line(key, tmp_path)
 
 
 @pytest.mark.parametrize("name", ['a"b', "a\\b", "a\nb"])
 def test_a_folder_cannot_break_out_of_its_line(tmp_path: Path, name: str) -> None:
     key = tmp_path / "id.pub"
     key.write_text(KEY)
-    with pytest.raises(BadInput, match="plainer"):
-        authorized_line(key, tmp_path / name)
+    with pytest.raises(InputError, match="plainer"):
+        build_authorized_line(key, tmp_path / name)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from synced_folders import Laptop, Office, content
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 Lines = list[dict[str, Any]]
 
@@ -112,7 +112,7 @@ def test_a_row_that_fieldcam_does_not_write_holds_back_only_what_rests_on_it(
     for _ in range(2):
         found = office.ingest(inbox)
         assert not found.refused
-        (which,) = found.partly.values()
+        (which,) = found.partial.values()
         number = int(which.removeprefix("row ").partition(":")[0])
         assert "none that fieldcam writes" in which
     came = content(office.path)
@@ -142,11 +142,11 @@ def test_names_and_links_lead_nowhere(inbox: Path, tmp_path: Path) -> None:
     (log.parent / "%2e%2e%2fescape.jsonl").write_text("{}")
     (inbox / "log/elsewhere").symlink_to(tmp_path)
     found = office.ingest(inbox)
-    assert (len(found.refused), len(found.strange)) == (1, 2)
+    assert (len(found.refused), len(found.misnamed)) == (1, 2)
     assert content(office.path).keys() >= content(laptop.path).keys()
     rmtree(inbox / "receipts")
     (inbox / "receipts").symlink_to(tmp_path)
     before = set(tmp_path.iterdir())
-    with pytest.raises(BadInput, match="leads out"):
+    with pytest.raises(InputError, match="leads out"):
         office.ingest(inbox)
     assert set(tmp_path.iterdir()) == before

@@ -10,12 +10,12 @@ from synced_folders import Laptop, Office, images
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.folder import database_in
+from fieldcam.store.folder import find_database
 from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.verifying import verify
-from fieldcam.store.recovery.words import recovery_lines
+from fieldcam.store.recovery.verifying import verify_folder
+from fieldcam.store.recovery.words import format_recovery
 from fieldcam.sync.names import ReceiptName
-from fieldcam.sync.office import device_standings
+from fieldcam.sync.office import list_device_statuses
 
 Capture = pytest.CaptureFixture[str]
 
@@ -72,7 +72,7 @@ def test_a_laptop_that_is_the_office_too_knows_itself(tmp_path: Path, laptop: La
     other.send(tmp_path / "inbox")
     assert {log.device for log in both.ingest(tmp_path / "inbox").refused} == {other.device}
     with both.opened() as store:
-        standings = device_standings(store.database, both.path)
+        standings = list_device_statuses(store.database, both.path)
     assert {each.device: each.name for each in standings} == {
         laptop.device: "this machine",
         other.device: "",
@@ -114,7 +114,7 @@ def test_what_was_refused_on_one_stick_is_told_after_the_next(
     office.ingest(tmp_path / "stick")
     office.ingest(tmp_path / "inbox")
     with office.opened() as store:
-        (unknown, _) = device_standings(store.database, office.path)
+        (unknown, _) = list_device_statuses(store.database, office.path)
     assert (unknown.device, unknown.refused) == (
         other.device,
         ("the office does not know this device",),
@@ -133,7 +133,7 @@ def test_machines_of_one_copied_disk_are_all_counted(tmp_path: Path, laptop: Lap
         twin.send(inbox)
     office.ingest(inbox)
     with office.opened() as store:
-        standings = device_standings(store.database, office.path)
+        standings = list_device_statuses(store.database, office.path)
     assert [each.name for each in standings] == ["one", "one, machine 2", "one, machine 3"]
     assert sum(each.rows.pictures for each in standings) == 8
 
@@ -205,14 +205,14 @@ def test_a_recovery_makes_up_no_pairs_of_what_was_taken_in(
     """Images come in any order, so that their times say nothing."""
     office.walk(21)
     office.ingest(tmp_path / "inbox")
-    database_in(office.path).unlink()
-    said = " ".join(recovery_lines(recover(office.path)))
+    find_database(office.path).unlink()
+    said = " ".join(format_recovery(recover(office.path)))
     assert office.standing().pictures == 1
     assert "`fieldcam office ingest`" in said
     office.admit(laptop)
     office.ingest(tmp_path / "inbox")
     assert office.standing().pictures == 3
-    assert verify(office.path).is_sound
+    assert verify_folder(office.path).is_ok
 
 
 def test_what_is_cut_short_at_the_office_is_not_confirmed_and_comes_again(
@@ -226,7 +226,7 @@ def test_what_is_cut_short_at_the_office_is_not_confirmed_and_comes_again(
         office.ingest(inbox)
         laptop.send(inbox)
         assert laptop.standing().confirmed == confirmed
-    assert verify(office.path).is_sound
+    assert verify_folder(office.path).is_ok
 
 
 @pytest.mark.parametrize("command", ["office ingest", "sync --pull"])
@@ -263,4 +263,4 @@ def test_what_verify_finds_changed_at_the_office_is_not_confirmed_and_comes_agai
         office.ingest(inbox)
         laptop.send(inbox)
         assert laptop.standing().confirmed == confirmed
-    assert verify(office.path).is_sound
+    assert verify_folder(office.path).is_ok

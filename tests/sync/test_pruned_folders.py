@@ -15,16 +15,16 @@ from synced_folders import (
 )
 
 from fieldcam.cli.main import main
-from fieldcam.errors import ExitCode, ImageElsewhere
-from fieldcam.store.captures import read_back
-from fieldcam.store.connection import rows
-from fieldcam.store.elsewhere import FOLDER_NAME
+from fieldcam.errors import ExitCode, ImageOffloadedError
+from fieldcam.store.captures import read_capture
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.elsewhere import OFFLOADED_FOLDER
 from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.queries.resuming import saved_capture
+from fieldcam.store.queries.resuming import find_saved_capture
 from fieldcam.store.recovery.lost_rows import check_images
 from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.startup import startup_check
-from fieldcam.store.recovery.verifying import verify
+from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.recovery.verifying import verify_folder
 from fieldcam.store.store import Store
 
 Capture = pytest.CaptureFixture[str]
@@ -80,11 +80,11 @@ def test_whoever_reads_images_says_where_they_are(home: Home, capsys: Capture) -
     home.prune()
     check_images(home.laptop.path)
     with home.laptop.opened() as store:
-        assert not startup_check(store).sentences
-        saved = saved_capture(store.database, home.captures[0])
+        assert not run_startup_check(store).messages
+        saved = find_saved_capture(store.database, home.captures[0])
         assert saved is not None
-        with pytest.raises(ImageElsewhere, match=r"kept at the office .* and in "):
-            read_back(saved)
+        with pytest.raises(ImageOffloadedError, match=r"kept at the office .* and in "):
+            read_capture(saved)
     capsys.readouterr()
     assert home.run("verify") == ExitCode.OK
     assert "Kept at the office, and let go here: 4 images" in capsys.readouterr().out
@@ -120,8 +120,8 @@ def test_the_office_brings_back_what_a_copy_lost_later(
 def test_a_lost_database_is_made_anew_without_the_images(home: Home) -> None:
     home.prune()
     (home.laptop.path / DATABASE_NAME).unlink()
-    assert not verify(home.laptop.path).is_sound
-    assert recover(home.laptop.path).pictures == 2
+    assert not verify_folder(home.laptop.path).is_ok
+    assert recover(home.laptop.path).capture_count == 2
     with home.laptop.opened() as store:
         assert _captures(store) == set(home.captures)
 
@@ -129,10 +129,10 @@ def test_a_lost_database_is_made_anew_without_the_images(home: Home) -> None:
 def test_images_that_are_copied_back_are_here_again(home: Home) -> None:
     home.prune()
     shutil.copytree(home.copy / "objects", home.laptop.path / "objects", dirs_exist_ok=True)
-    found = verify(home.laptop.path)
-    assert found.is_sound and not found.elsewhere
-    assert (home.laptop.path / FOLDER_NAME).is_dir()
+    found = verify_folder(home.laptop.path)
+    assert found.is_ok and not found.offloaded
+    assert (home.laptop.path / OFFLOADED_FOLDER).is_dir()
 
 
 def _captures(store: Store) -> set[str]:
-    return {row["id"] for row in rows(store.database, "SELECT id FROM capture")}
+    return {row["id"] for row in fetch_rows(store.database, "SELECT id FROM capture")}

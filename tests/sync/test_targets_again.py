@@ -10,13 +10,13 @@ import pytest
 from synced_folders import Laptop, Office, images
 
 from fieldcam.cli.main import main
-from fieldcam.disk.copying import copy_through
-from fieldcam.errors import ExitCode, RemoteUnreachable
-from fieldcam.sync.memory import recall_all
-from fieldcam.sync.office import device_standings
-from fieldcam.sync.sending import send
+from fieldcam.disk.copying import copy_durably
+from fieldcam.errors import ExitCode, RemoteUnreachableError
+from fieldcam.sync.memory import load_all_states
+from fieldcam.sync.office import list_device_statuses
+from fieldcam.sync.sending import push_folder
 from fieldcam.sync.taking import MISNAMED, NO_FILE
-from fieldcam.sync.targets import open_target
+from fieldcam.sync.targets import open_remote
 
 Capture = pytest.CaptureFixture[str]
 
@@ -56,10 +56,10 @@ def test_a_host_that_is_away_is_named_with_one_colon(
     laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def away(target: str) -> None:
-        raise RemoteUnreachable("It is away.")
+        raise RemoteUnreachableError("It is away.")
 
-    monkeypatch.setattr("fieldcam.sync.memory.known_targets", lambda data: ("office:",))
-    monkeypatch.setattr("fieldcam.sync.targets.open_target", away)
+    monkeypatch.setattr("fieldcam.sync.memory.list_remotes", lambda data: ("office:",))
+    monkeypatch.setattr("fieldcam.sync.targets.open_remote", away)
     assert sync(laptop) == ExitCode.OK
     assert "office: It is away." in capsys.readouterr().err
 
@@ -82,11 +82,11 @@ def test_an_empty_mount_point_is_no_stick(tmp_path: Path, laptop: Laptop, capsys
 def test_a_stick_that_is_pulled_leaves_nothing_on_this_disk(tmp_path: Path, laptop: Laptop) -> None:
     stick = tmp_path / "stick"
     with laptop.opened() as store:
-        steps = send(store.folder, store.database, open_target(str(stick)), str(stick))
+        steps = push_folder(store.folder, store.database, open_remote(str(stick)), str(stick))
         next(steps)
         stick.rename(tmp_path / "away")
         stick.mkdir()
-        with pytest.raises(RemoteUnreachable, match="went away meanwhile"):
+        with pytest.raises(RemoteUnreachableError, match="went away meanwhile"):
             list(steps)
     assert not list(stick.iterdir())
 
@@ -94,7 +94,7 @@ def test_a_stick_that_is_pulled_leaves_nothing_on_this_disk(tmp_path: Path, lapt
 def test_two_sticks_by_turns_are_two_places(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.sync.places.is_attached", lambda folder: True)
+    monkeypatch.setattr("fieldcam.sync.places.is_mounted", lambda folder: True)
     mount, one, other = (tmp_path / name for name in ("mount", "one-stick", "other-stick"))
     office = Office(tmp_path / "office")
     office.admit(laptop)
@@ -114,7 +114,7 @@ def test_two_sticks_by_turns_are_two_places(
     assert said.index("2 confirmed, 0 sent") < said.index("0 confirmed, 2 sent")
     assert f"{mount} (another stick): last reached" in said
     assert sync(laptop, mount, "--forget") == ExitCode.OK
-    assert not recall_all(laptop.path)
+    assert not load_all_states(laptop.path)
 
 
 def test_a_place_that_is_full_holds_up_no_other(
@@ -124,14 +124,14 @@ def test_a_place_that_is_full_holds_up_no_other(
     sync(laptop, one)
     sync(laptop, full)
     laptop.walk(21)
-    real = copy_through
+    real = copy_durably
 
     def copy(source: Path, target: Path) -> None:
         if full in target.parents:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         real(source, target)
 
-    monkeypatch.setattr("fieldcam.sync.folder.copy_through", copy)
+    monkeypatch.setattr("fieldcam.sync.folder.copy_durably", copy)
     assert sync(laptop) == ExitCode.STORAGE
     assert f"{full} is full" in capsys.readouterr().err
     assert images(one) == images(laptop.path)
@@ -171,13 +171,13 @@ def test_a_target_that_takes_nothing_is_named_and_not_remembered(
         """As the system does, which names the file that it read."""
         raise OSError(number, os.strerror(number), str(source), None, str(target))
 
-    monkeypatch.setattr("fieldcam.sync.folder.copy_through", refuse)
+    monkeypatch.setattr("fieldcam.sync.folder.copy_durably", refuse)
     slip = tmp_path / "slip"
     assert sync(laptop, slip) == ExitCode.STORAGE
     told = capsys.readouterr().err
     assert said.format(slip) in told
     assert str(laptop.path) not in told
-    assert not recall_all(laptop.path)
+    assert not load_all_states(laptop.path)
     assert sync(laptop, slip, "--forget") == ExitCode.BAD_INPUT
 
 
@@ -252,6 +252,6 @@ def test_an_office_goes_on_telling_what_it_left_out(tmp_path: Path, laptop: Lapt
     for _ in range(2):
         office.ingest(inbox)
         with office.opened() as store:
-            (standing,) = device_standings(store.database, office.path)
+            (standing,) = list_device_statuses(store.database, office.path)
         assert standing.refused == (NO_FILE, MISNAMED)
         assert standing.gaps == ((last + 1, last + 4),)

@@ -12,9 +12,14 @@ from loopback_ssh import served_inbox, why_not
 from prerequisites import skip_unless_required
 from synced_folders import Laptop, Office, content, images
 
-from fieldcam.errors import BadInput, RemoteError, RemoteUnreachable
-from fieldcam.sync.names import object_path
-from fieldcam.sync.targets import existing_name, full_name, open_inbox, open_target
+from fieldcam.errors import InputError, RemoteError, RemoteUnreachableError
+from fieldcam.sync.names import get_object_path
+from fieldcam.sync.targets import (
+    normalize_address,
+    normalize_existing_address,
+    open_inbox,
+    open_remote,
+)
 
 Served = Callable[[Path], Iterator[str]]
 
@@ -95,10 +100,10 @@ def test_what_is_there_is_passed_over_and_what_is_damaged_here_is_not_sent(
     here = tmp_path / "here"
     names = [f"{sha256(each).hexdigest()}.pgm" for each in (b"one", b"two", b"gone")]
     for name, file in zip(names[:2], (b"one", b"two"), strict=True):
-        (here / object_path(name)).parent.mkdir(parents=True, exist_ok=True)
-        (here / object_path(name)).write_bytes(file)
-    paths = list(map(object_path, names))
-    way = open_target(target)
+        (here / get_object_path(name)).parent.mkdir(parents=True, exist_ok=True)
+        (here / get_object_path(name)).write_bytes(file)
+    paths = list(map(get_object_path, names))
+    way = open_remote(target)
     assert way.list("objects") == {}
     for _ in range(2):
         assert set(way.put(here, paths)) == set(paths[:2])
@@ -139,33 +144,33 @@ def test_a_host_that_is_not_known_or_not_there_is_told(tmp_path: Path) -> None:
         ):
             file.write_text(content)
             with pytest.raises(RemoteError, match=said) if said else nullcontext():
-                open_target(name).list("log")
-    with pytest.raises(RemoteUnreachable, match="cannot be reached"):
-        open_target("office:").list("log")
+                open_remote(name).list("log")
+    with pytest.raises(RemoteUnreachableError, match="cannot be reached"):
+        open_remote("office:").list("log")
 
 
 @pytest.mark.parametrize("text", ["", " ", "ftp://x/y", "ssh://crew@office/inbox", "S3://bucket/x"])
 def test_an_address_of_another_kind_is_no_folder(text: str) -> None:
-    with pytest.raises(BadInput) as refused:
-        full_name(text)
+    with pytest.raises(InputError) as refused:
+        normalize_address(text)
     assert "HOST:FOLDER" in refused.value.hint
 
 
 def test_only_places_are_targets(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(BadInput, match="is a file"):
-        full_name(str(tmp_path / "file"))
-    with pytest.raises(BadInput, match="another machine"):
+    with pytest.raises(InputError, match="is a file"):
+        normalize_address(str(tmp_path / "file"))
+    with pytest.raises(InputError, match="another machine"):
         open_inbox("crew@office:inbox")
-    with pytest.raises(BadInput, match="is not there"):
-        existing_name(str(tmp_path / "gone"))
-    assert full_name("-oProxyCommand=x:") == str(Path("-oProxyCommand=x:").absolute())
+    with pytest.raises(InputError, match="is not there"):
+        normalize_existing_address(str(tmp_path / "gone"))
+    assert normalize_address("-oProxyCommand=x:") == str(Path("-oProxyCommand=x:").absolute())
 
 
 @pytest.mark.parametrize(
     "text", ["s3://id:sesame@bucket/x", "s3://id:a/sesame@bucket", "sftp://crew:sesame@office/x"]
 )
 def test_a_secret_in_an_address_is_neither_kept_nor_repeated(text: str) -> None:
-    with pytest.raises(BadInput) as refused:
-        full_name(text)
+    with pytest.raises(InputError) as refused:
+        normalize_address(text)
     assert "sesame" not in str(refused.value)

@@ -10,18 +10,18 @@ from walks.stored import raw_pair
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.session.reading import Keeping
-from fieldcam.store.connection import rows
-from fieldcam.store.folder import database_in
-from fieldcam.store.queries.blocks import blocks
-from fieldcam.store.queries.counted import counted_visits
-from fieldcam.store.queries.resuming import waiting_for_analysis
+from fieldcam.session.reading import ResultRecorder
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.folder import find_database
+from fieldcam.store.queries.blocks import list_blocks
+from fieldcam.store.queries.counted import list_cluster_visits
+from fieldcam.store.queries.resuming import list_pending_captures
 from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.startup import startup_check
+from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.store import open_store
-from fieldcam.sync.office import device_standings
-from fieldcam.sync.places import disk_of
+from fieldcam.sync.office import list_device_statuses
+from fieldcam.sync.places import identify_disk
 from fieldcam.sync.taking import UNNAMED
 from fieldcam.values import DataKind, Expectation
 
@@ -46,7 +46,7 @@ def test_pictures_of_two_laptops_come_together_and_are_confirmed(
     assert two.send(inbox)[-1] == (1, 1)
     office.admit(one, two)
     found = office.ingest(inbox)
-    assert not found.refused and not found.damaged
+    assert not found.refused and not found.corrupt
     assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
     assert images(office.path) == images(one.path) | images(two.path)
     assert one.standing().confirmed == 0
@@ -83,8 +83,8 @@ def test_partitions_and_volumes_of_one_drive_are_one_disk(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.undo()
-    assert disk_of(tmp_path) == disk_of(tmp_path.parent)
-    assert disk_of(Path("/proc")) != disk_of(tmp_path)
+    assert identify_disk(tmp_path) == identify_disk(tmp_path.parent)
+    assert identify_disk(Path("/proc")) != identify_disk(tmp_path)
     # The numbers of these are no device's either.
     one, other, third = map(Path, ("/proc/sys", "/proc/tty", "/proc/bus"))
     mounts = tmp_path / "mounts"
@@ -93,7 +93,7 @@ def test_partitions_and_volumes_of_one_drive_are_one_disk(
         f"/dev/sdy1 {third} btrfs subvol=/\n"
     )
     monkeypatch.setattr("fieldcam.sync.places.MOUNTS", mounts)
-    assert disk_of(one) == disk_of(other) != disk_of(third)
+    assert identify_disk(one) == identify_disk(other) != identify_disk(third)
 
 
 def test_what_was_taken_in_is_not_taken_twice(tmp_path: Path, inbox: Path) -> None:
@@ -115,7 +115,7 @@ def test_rows_in_many_files_all_arrive(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.sync.outgoing.MAX_ROWS", 4)
-    monkeypatch.setattr("fieldcam.sync.sending.AHEAD", 2)
+    monkeypatch.setattr("fieldcam.sync.sending.PREFETCH_LOGS", 2)
     laptop, spare = Laptop(tmp_path / "one"), Laptop(tmp_path / "spare")
     laptop.walk(11, 12, 21, 22)
     assert laptop.send(inbox)[-1] == (4, 4)
@@ -175,7 +175,7 @@ def test_laptops_of_one_copied_disk_lose_no_row(tmp_path: Path, inbox: Path) -> 
     found = office.ingest(tmp_path / "stick")
     assert {log.device for log in found.refused} == {spare.device}
     with office.opened() as store:
-        standings = device_standings(store.database, office.path)
+        standings = list_device_statuses(store.database, office.path)
     assert [each.name for each in standings] == ["", "one", "one, machine 2"]
     assert not any(each.gaps for each in standings)
 
@@ -184,16 +184,16 @@ def test_what_follows_lost_rows_is_sent(tmp_path: Path, inbox: Path) -> None:
     """An older database was put back, or the newest one lost its log."""
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
     laptop.walk(11)
-    older = database_in(laptop.path).read_bytes()
+    older = find_database(laptop.path).read_bytes()
     laptop.walk(12)
     laptop.send(inbox)
     whole, device = content(laptop.path), laptop.device
-    database_in(laptop.path).write_bytes(older)
+    find_database(laptop.path).write_bytes(older)
     with laptop.opened() as store:
         assert store.identity.device != device
-        assert any("sync --pull" in said for said in startup_check(store).sentences)
+        assert any("sync --pull" in said for said in run_startup_check(store).messages)
     laptop.walk(21)
-    assert laptop.send(inbox)[-1].pictures == 2, "with the one that was made again of its files"
+    assert laptop.send(inbox)[-1].done == 2, "with the one that was made again of its files"
     office.admit(laptop)
     with office.opened() as store:
         store.append(DeviceName(device, "before"))
@@ -210,18 +210,18 @@ def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inb
 
     def counting(folder: Laptop) -> list[dict[str, str]]:
         with folder.opened() as store:
-            return rows(store.database, "SELECT id, result FROM current_capture ORDER BY id")
+            return fetch_rows(store.database, "SELECT id, result FROM current_capture ORDER BY id")
 
     laptop, spare, office = (Laptop(tmp_path / name) for name in ("one", "spare", "home"))
     laptop.walk(11, 12)
     laptop.send(inbox)
     before = counting(laptop)
-    database_in(laptop.path).unlink()
+    find_database(laptop.path).unlink()
     recover(laptop.path)
     with laptop.opened() as store:
-        for picture in waiting_for_analysis(store.database):
+        for picture in list_pending_captures(store.database):
             expected = Expectation(tag_id=picture.tag_expected)
-            Keeping(store, None).read(AtOnce(FakeAnalyst()), picture.saved, expected)
+            ResultRecorder(store, None).analyze(AtOnce(FakeAnalyst()), picture.saved, expected)
     assert all(row["result"] for row in counting(laptop)) and counting(laptop) != before
     laptop.send(tmp_path / "late")
     spare.pull(tmp_path / "late")
@@ -280,9 +280,9 @@ def test_one_block_that_two_crews_walked_is_one(tmp_path: Path, inbox: Path) -> 
     two.pull(inbox)
     for place in (office, two):
         with place.opened() as store:
-            (block,) = blocks(store.database)
-            (visit,) = counted_visits(store.database, block.id)
-            assert (visit.tag_id, len(visit.pictures)) == (11, 2)
+            (block,) = list_blocks(store.database)
+            (visit,) = list_cluster_visits(store.database, block.id)
+            assert (visit.tag_id, len(visit.captures)) == (11, 2)
 
 
 def test_a_spare_laptop_goes_on_with_the_block_of_several_crews(
@@ -297,8 +297,8 @@ def test_a_spare_laptop_goes_on_with_the_block_of_several_crews(
     spare.pull(inbox)
     spare.walk(11, days_later=3)
     with spare.opened() as store:
-        (block,) = blocks(store.database)
-        days = {visit.day for visit in counted_visits(store.database, block.id)}
+        (block,) = list_blocks(store.database)
+        days = {visit.day for visit in list_cluster_visits(store.database, block.id)}
         assert len(days) == 2
 
 

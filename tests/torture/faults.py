@@ -13,14 +13,14 @@ from made.readings import CAMERA
 from fieldcam.analysis.supervisor import Supervisor
 from fieldcam.session.live import LiveWalk
 from fieldcam.values.commands import Shoot
-from fieldcam.values.events import AnalysisTrouble, LiveEvent, Saved, VerdictReady
-from fieldcam.values.status import AnalysisState, Limits, Setup
+from fieldcam.values.events import AnalysisFailed, LiveEvent, Saved, VerdictReady
+from fieldcam.values.status import AnalysisState, WorkerConfig, WorkerLimits
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.paths import IMPORTS
 from torture.rowed_walk import QuickCamera, open_row
 from torture.treacherous import HOPELESS, fault_of
 
-LIMITS = Limits(pair_s=6.0, first_pair_s=6.0, restarts=100_000, tries=1)
+LIMITS = WorkerLimits(pair_s=6.0, first_pair_s=6.0, restarts=100_000, tries=1)
 PATIENCE_S = 60.0
 _Event = TypeVar("_Event", bound=LiveEvent)
 
@@ -46,17 +46,19 @@ def suffer(folder: Path, pictures: int) -> Suffered:
             supervisors: list[Supervisor] = []
 
             def start(changed: object) -> Supervisor:
-                supervisors.append(Supervisor(Setup(CAMERA), limits=LIMITS, child=HOPELESS))
+                supervisors.append(
+                    Supervisor(WorkerConfig(CAMERA), limits=LIMITS, command=HOPELESS)
+                )
                 return supervisors[0]
 
             walk = LiveWalk(store, visit, QuickCamera().open, start, heard.put)
             announced = Announced()
             for _ in range(pictures):
-                walk.do(Shoot())
+                walk.submit(Shoot())
                 saved = _next(heard, Saved)
                 announced.hear(announcement(store.database, saved))
                 found.faults[fault_of(saved.capture, one_in=1)] += 1
-                found.unanswered += _next(heard, AnalysisTrouble).capture != saved.capture
+                found.unanswered += _next(heard, AnalysisFailed).capture != saved.capture
             found.gave_up = supervisors[0].status.state is AnalysisState.STOPPED
             walk.close()
             found.losses = inspect(store, announced)

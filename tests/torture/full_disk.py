@@ -19,7 +19,14 @@ from walks.live import ToldAnalysis, read
 
 from fieldcam.session.live import LiveWalk
 from fieldcam.values.commands import Accept, Command, GoTo, Shoot, SkipCluster
-from fieldcam.values.events import Done, Doubted, LiveEvent, Refused, Saved, StorageTrouble
+from fieldcam.values.events import (
+    ConfirmationRequested,
+    Done,
+    LiveEvent,
+    Refused,
+    Saved,
+    StorageFailed,
+)
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.rowed_walk import QuickCamera, open_row
 
@@ -27,7 +34,7 @@ PATIENCE_S = 60.0
 STEPS = 40
 """Pictures and decisions in a round; the disk is full long before the last one."""
 ROOM_BYTES = (40_000, 1_500_000)
-OUTCOMES = (Saved, Done, Doubted, Refused, StorageTrouble)
+OUTCOMES = (Saved, Done, ConfirmationRequested, Refused, StorageFailed)
 
 
 @dataclass(slots=True)
@@ -71,23 +78,23 @@ def _round(data: Path, ballast: Ballast, chance: Random, found: Filled) -> None:
     announced, heard = Announced(), Queue[LiveEvent]()
     store, visit = open_row(data)
     with store:
-        store.space.set_aside()
+        store.space.ensure_reserve()
         ballast.leave(chance.randint(*ROOM_BYTES))
         analysis = ToldAnalysis()
         walk = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, heard.put)
         for step in range(STEPS):
             analysis.outcomes = [read(10 + step)]
             commands: list[Command] = [Shoot(), Shoot(), Accept(), SkipCluster()]
-            walk.do(chance.choice(commands))
+            walk.submit(chance.choice(commands))
             said = _outcome(heard)
             name = type(said).__name__
             found.said[name] = found.said.get(name, 0) + 1
-            if not isinstance(said, StorageTrouble):
+            if not isinstance(said, StorageFailed):
                 announced.hear(announcement(store.database, said))
         ballast.drop()
-        walk.do(GoTo(79))
+        walk.submit(GoTo(79))
         _outcome(heard)
-        walk.do(Shoot())
+        walk.submit(Shoot())
         found.did_not_go_on += not _saved_at_last(heard)
         walk.close()
         found.losses += inspect(store, announced)
@@ -97,14 +104,14 @@ def _outcome(heard: Queue[LiveEvent]) -> LiveEvent:
     """What came of a command; that a picture is being taken is not the last word."""
     while True:
         event = heard.get(timeout=PATIENCE_S)
-        under_way = isinstance(event, Done) and event.sentence.startswith("Taking")
+        under_way = isinstance(event, Done) and event.message.startswith("Taking")
         if isinstance(event, OUTCOMES) and not under_way:
             return event
 
 
 def _saved_at_last(heard: Queue[LiveEvent]) -> bool:
     while not isinstance(event := _outcome(heard), Saved):
-        if isinstance(event, StorageTrouble):
+        if isinstance(event, StorageFailed):
             return False
     return True
 

@@ -8,10 +8,10 @@ from typing import Self
 
 from sqlite_utils import Database
 
-from fieldcam.errors import StorageDamaged
-from fieldcam.store.connection import rows
+from fieldcam.errors import CorruptDatabaseError
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.recovery.integrity import full_check, rehash
-from fieldcam.store.recovery.startup import startup_check
+from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.store import Store
 from fieldcam.values.events import LiveEvent, Saved
 
@@ -63,27 +63,27 @@ def announcement(database: Database, event: LiveEvent) -> str:
 
 def missing(database: Database, announced: Announced) -> int:
     """Announced rows that are not there."""
-    known = {row["id"] for row in rows(database, "SELECT id FROM capture")}
+    known = {row["id"] for row in fetch_rows(database, "SELECT id FROM capture")}
     return len(announced.pictures - known) + max(0, announced.rows - _count(database))
 
 
 def inspect(store: Store, announced: Announced) -> Losses:
     """As the app does at its next start, and then every file and row."""
     try:
-        startup_check(store)
+        run_startup_check(store)
         full_check(store.database)
-    except StorageDamaged:
+    except CorruptDatabaseError:
         return Losses(len(announced.pictures), damaged=1)
     return Losses(
         pictures=len(announced.pictures),
         lost=missing(store.database, announced),
         without_image=len(rehash(store.database, store.objects)),
-        gaps=int(_has_gaps(row["seq"] for row in rows(store.database, _SEQUENCE))),
+        gaps=int(_has_gaps(row["seq"] for row in fetch_rows(store.database, _SEQUENCE))),
     )
 
 
 def _count(database: Database) -> int:
-    return int(rows(database, "SELECT count(*) AS n FROM entry")[0]["n"])
+    return int(fetch_rows(database, "SELECT count(*) AS n FROM entry")[0]["n"])
 
 
 _SEQUENCE = "SELECT seq FROM entry ORDER BY seq"

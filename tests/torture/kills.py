@@ -22,23 +22,23 @@ from processes import children
 from terminals import Terminal
 
 from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.app.running import run
+from fieldcam.app.running import run_app
 from fieldcam.cli.launcher import launch
-from fieldcam.errors import ScreenLost, Stopped
+from fieldcam.errors import SignalInterrupt, UiKilledError
 from fieldcam.session.live import LiveWalk
 from fieldcam.store.connection import connect_read_only
 from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.recovery.startup import startup_check
+from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.store import Store
 from fieldcam.values import EntryId
 from fieldcam.values.events import Listener, LiveEvent
-from fieldcam.values.status import Limits, Setup
+from fieldcam.values.status import WorkerConfig, WorkerLimits
 from torture.inspection import Announced, Losses, announcement, inspect, missing
 from torture.paths import IMPORTS
 from torture.rowed_walk import QuickCamera, open_folder, open_row
 from torture.treacherous import TREACHEROUS
 
-LIMITS = Limits(pair_s=0.4, first_pair_s=30.0, restarts=100_000)
+LIMITS = WorkerLimits(pair_s=0.4, first_pair_s=30.0, restarts=100_000)
 LIVES_IN_A_FOLDER = 20
 KEYS = " " * 12 + "\r" * 6 + "rfhsukyd\t"
 MAX_S = 0.8
@@ -155,14 +155,14 @@ def _app(data: Path, announced: Announced) -> Iterator[Terminal]:
 
 
 def _run_app(data: Path, announce: int) -> None:
-    with suppress(ScreenLost, Stopped):
+    with suppress(UiKilledError, SignalInterrupt):
         launch(partial(_screens, data, announce))
 
 
 def _screens(data: Path, announce: int) -> None:
     store, visit = open_row(data)
     with store:
-        run(partial(_start, store, visit, announce), startup_check(store).sentences)
+        run_app(partial(_start, store, visit, announce), run_startup_check(store).messages)
 
 
 def _start(store: Store, visit: EntryId, announce: int, listener: Listener) -> LiveWalk:
@@ -174,6 +174,6 @@ def _start(store: Store, visit: EntryId, announce: int, listener: Listener) -> L
         store,
         visit,
         QuickCamera().open,
-        lambda changed: Supervisor(Setup(CAMERA), None, changed, LIMITS, TREACHEROUS),
+        lambda changed: Supervisor(WorkerConfig(CAMERA), None, changed, LIMITS, TREACHEROUS),
         tell,
     )

@@ -121,10 +121,10 @@ def _sit(store: Store, visit: EntryId, pictures: int) -> None:
     live = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, heard.put)
     for _ in range(pictures):
         analysis.outcomes = [read(0)]
-        live.do(Shoot())
+        live.submit(Shoot())
         _tell(store.database, _next(heard, Saved))
         _tell(store.database, _next(heard, VerdictReady))
-        live.do(SkipCluster())
+        live.submit(SkipCluster())
         _tell(store.database, _next(heard, Done))
     live.close()
 

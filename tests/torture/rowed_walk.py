@@ -6,9 +6,9 @@ from pathlib import Path
 from walks.live import ToldCamera
 from walks.stored import FIRST_DAY, raw_pair
 
-from fieldcam.store.queries.walks import walk_route
+from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store, open_store
 from fieldcam.values import DataKind, EntryId, RawPair
 
@@ -26,15 +26,15 @@ class QuickCamera(ToldCamera):
 
 def open_folder(folder: Path) -> Store:
     """With no gate before a capture, so that a full disk is really met."""
-    return open_store(folder, DataKind.FIELD, space=Space(folder, 0, SMALL_RESERVE))
+    return open_store(folder, DataKind.FIELD, space=DiskSpace(folder, 0, SMALL_RESERVE))
 
 
 def open_row(folder: Path) -> tuple[Store, EntryId]:
     """The store, and the visit that is walked; both are made when they are new."""
     store = open_folder(folder)
-    block = store.block(Block("North", "Home", "Gala", 2026))
-    visit = store.visit(block, FIRST_DAY)
-    if not walk_route(store.database, visit).stops:
-        tree = store.tree(block, "1")
+    block = store.ensure_block(Block("North", "Home", "Gala", 2026))
+    visit = store.ensure_visit(block, FIRST_DAY)
+    if not load_route(store.database, visit).stops:
+        tree = store.ensure_tree(block, "1")
         store.append(*(Cluster(block, tag_id, tree) for tag_id in TAGS))
     return store, visit

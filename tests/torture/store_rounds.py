@@ -21,13 +21,13 @@ from typing import Any
 
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
-from fieldcam.errors import StorageError, StorageFull
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.store.connection import connect_read_only, rows
+from fieldcam.errors import StorageError, StorageFullError
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.recovery.integrity import full_check, rehash
-from fieldcam.store.recovery.startup import startup_check
+from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.judgements import Note
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store, open_store
 from fieldcam.values import DataKind
 
@@ -51,8 +51,8 @@ def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:
         with os.fdopen(reader) as stream:
             acknowledged += [line for line in stream.read().splitlines() if line]
     with small_store(folder) as store:
-        report = startup_check(store)
-        return {**state(store, acknowledged), "taken_up": len(report.taken_up.captures)}
+        report = run_startup_check(store)
+        return {**state(store, acknowledged), "taken_up": len(report.cleanup.captures)}
 
 
 def write_for_ever(folder: Path, first: int, acknowledge: int) -> None:
@@ -67,10 +67,10 @@ def write_for_ever(folder: Path, first: int, acknowledge: int) -> None:
 
 def fill(folder: Path) -> dict[str, Any]:
     """Pictures and then rows until nothing goes any more."""
-    space = Space(folder, needed=0, reserve=1 << 18)
+    space = DiskSpace(folder, needed=0, reserve=1 << 18)
     saved: list[str] = []
     with open_store(folder, DataKind.FIELD, space=space) as store:
-        startup_check(store)
+        run_startup_check(store)
         pictures_ended = ended(
             lambda: saved.append(store.save(raw_pair(len(saved), (90, 120))).key)
         )
@@ -85,19 +85,23 @@ def begin_full(folder: Path) -> dict[str, Any]:
         visit = MadeWalk(store).visit()
         store.save(raw_pair(1), visit=visit, tag_expected=11)
         for size in range(1, 40):
-            store.objects.keep(bytes(size), ".pgm")
+            store.objects.save(bytes(size), ".pgm")
     ballast = folder / "ballast"
     with suppress(OSError), ballast.open("wb", buffering=0) as stream:
         while stream.write(bytes(512)):
             pass
     with small_store(folder) as store:
-        left = startup_check(store).taken_up.left
-        setup = SetUp(store, lambda: FIRST_DAY)
+        left = run_startup_check(store).cleanup.postponed
+        setup = WalkSetup(store, lambda: FIRST_DAY)
         setup.resume()
         opened = setup.visit == visit
     ballast.unlink()
     with small_store(folder) as store:
-        return {"left": left, "opened": opened, "loose": len(startup_check(store).taken_up.loose)}
+        return {
+            "left": left,
+            "opened": opened,
+            "loose": len(run_startup_check(store).cleanup.loose),
+        }
 
 
 def ended(step: Callable[[], object]) -> str:
@@ -105,7 +109,7 @@ def ended(step: Callable[[], object]) -> str:
     for _ in range(10_000):
         try:
             step()
-        except StorageFull as error:
+        except StorageFullError as error:
             return type(error).__name__
     return "never"
 
@@ -118,13 +122,13 @@ def look(folder: Path) -> dict[str, Any]:
     except StorageError as error:
         hint = error.hint
     reader = connect_read_only(folder / "fieldcam.db")
-    return {"hint": hint, "devices": rows(reader, "SELECT count(*) AS n FROM device")[0]["n"]}
+    return {"hint": hint, "devices": fetch_rows(reader, "SELECT count(*) AS n FROM device")[0]["n"]}
 
 
 def state(store: Store, acknowledged: list[str]) -> dict[str, Any]:
     full_check(store.database)
-    known = {row["id"] for row in rows(store.database, "SELECT id FROM capture")}
-    seqs = [row["seq"] for row in rows(store.database, "SELECT seq FROM entry ORDER BY seq")]
+    known = {row["id"] for row in fetch_rows(store.database, "SELECT id FROM capture")}
+    seqs = [row["seq"] for row in fetch_rows(store.database, "SELECT seq FROM entry ORDER BY seq")]
     return {
         "acknowledged": len(acknowledged),
         "lost": len(set(acknowledged) - known),

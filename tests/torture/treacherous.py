@@ -9,7 +9,7 @@ from walks.live import read
 from fieldcam.analysis.child import serve
 from fieldcam.analysis.messages import Tags
 from fieldcam.safe_path import PYTHON
-from fieldcam.values import ClusterReading, Expectation, SavedCapture
+from fieldcam.values import AnalysisResult, Expectation, SavedCapture
 
 TREACHEROUS = (*PYTHON, "-m", "torture.treacherous", "12")
 """The command of a process to which one picture in twelve is bad."""
@@ -34,11 +34,11 @@ class Treacherous:
     def warm_up(self) -> None:
         pass
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> ClusterReading:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         DEEDS[fault_of(saved, self.one_in)]()
         return read(expectation.tag_id or 0)
 
-    def look(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
         return ()
 
 

@@ -15,9 +15,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 from synced_folders import Laptop, Office, content, images
 
-from fieldcam.errors import RemoteUnreachable, StorageFull
+from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.sync.folder import FolderTransport
-from fieldcam.sync.sending import send
+from fieldcam.sync.sending import push_folder
 
 TAGS = st.lists(st.sampled_from([11, 12, 21, 22]), min_size=1, max_size=2, unique=True)
 WHICH = st.integers(0, 1)
@@ -36,7 +36,7 @@ class CutTransport(FolderTransport):
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
         for path in paths:
             if self._left == 0:
-                raise StorageFull("full") if self._full else RemoteUnreachable("pulled")
+                raise StorageFullError("full") if self._full else RemoteUnreachableError("pulled")
             self._left -= 1
             yield from super().put(root, [path])
 
@@ -84,16 +84,16 @@ class WayHome(RuleBasedStateMachine):
         cut = CutTransport(self._inbox, files, full)
         with (
             self._laptops[which].opened() as store,
-            suppress(StorageFull, RemoteUnreachable),
+            suppress(StorageFullError, RemoteUnreachableError),
         ):
-            list(send(store.folder, store.database, cut, str(self._inbox)))
+            list(push_folder(store.folder, store.database, cut, str(self._inbox)))
 
     @rule(which=WHICH, steps=st.integers(1, 4))
     def sync_is_stopped(self, which: int, steps: int) -> None:
         HAPPENED["stopped sync"] += 1
         with self._laptops[which].opened() as store:
             place = FolderTransport(self._inbox)
-            list(islice(send(store.folder, store.database, place, str(self._inbox)), steps))
+            list(islice(push_folder(store.folder, store.database, place, str(self._inbox)), steps))
 
     @rule(
         which=WHICH, deed=st.sampled_from(["send", "pull", "ingest"]), after_ms=st.integers(0, 80)

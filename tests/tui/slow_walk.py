@@ -6,7 +6,7 @@ from time import sleep
 from walks.live import ToldAnalysis, ToldCamera
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.app.running import run
+from fieldcam.app.running import run_app
 from fieldcam.session.live import LiveWalk
 from fieldcam.values import RawPair
 from fieldcam.values.events import Listener
@@ -38,4 +38,4 @@ def walk_in(folder: Path) -> None:
                 store, visit, SlowCamera(folder / EXPOSED).open, lambda changed: analysis, listener
             )
 
-        run(start)
+        run_app(start)

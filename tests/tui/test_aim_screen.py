@@ -9,18 +9,25 @@ from made.cues import good_cue, tag
 from made.states import AIM, ROUTE, shown_with, verdict
 from screens import LARGE, SMALL, Driven, check_golden, drive
 
-from fieldcam.errors import CameraUnplugged, StorageFull
-from fieldcam.session.aim.automatic import Automatic
-from fieldcam.tui.remote import shutter_keys
+from fieldcam.errors import CameraUnpluggedError, StorageFullError
+from fieldcam.session.aim.automatic import AutoCapture
+from fieldcam.tui.remote import join_shutter_keys
 from fieldcam.tui.screens.aim_screen import AimScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.tui.text.aim_telling import BEST, OUTSIDE, WORKING, aim_banner, cue_lines, range_bar
-from fieldcam.tui.text.letters import big, shape
+from fieldcam.tui.text.aim_telling import (
+    BEST,
+    OUTSIDE,
+    WORKING,
+    build_aim_banner,
+    build_cue_lines,
+    format_range_bar,
+)
+from fieldcam.tui.text.letters import render_large, render_shape
 from fieldcam.tui.widgets.banner_view import GAP
 from fieldcam.values import FARTHEST_MM, NEAREST_MM, ClusterState, ImageU8, SavedCapture, Status
 from fieldcam.values.commands import Shoot, SkipCluster, Step, UndoLast
 from fieldcam.values.cue import Cue
-from fieldcam.values.events import CameraReady, CameraTrouble, Previewed, Saved, StorageTrouble
+from fieldcam.values.events import CameraFailed, CameraReady, Previewed, Saved, StorageFailed
 from fieldcam.values.state import CameraState, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
@@ -56,7 +63,7 @@ CUES: dict[str, Cue] = {
     "250 mm: go back a little.": good_cue(DUE, 250.0),
     "640 mm: come closer.": good_cue(DUE, 640.0),
     "The range is not known: is the camera calibrated?": replace(
-        GOOD, place_mm=None, moved_mm=None
+        GOOD, position_mm=None, moved_mm=None
     ),
     "Hold still.": replace(GOOD, moved_mm=30.0),
     "The flash is charging.": replace(GOOD, flash_ready=False),
@@ -71,28 +78,36 @@ COLUMNS = 46
 
 @pytest.mark.parametrize("sentence", CUES)
 def test_the_cue_says_what_to_do_next(sentence: str) -> None:
-    banner = aim_banner(AIM, CUES[sentence], Automatic())
-    assert sentence in banner.sentence
-    assert len(big(banner.word)[0]) + len(GAP) + len(shape(banner.shape)[0]) <= COLUMNS
+    banner = build_aim_banner(AIM, CUES[sentence], AutoCapture())
+    assert sentence in banner.message
+    assert (
+        len(render_large(banner.headline)[0]) + len(GAP) + len(render_shape(banner.shape)[0])
+        <= COLUMNS
+    )
 
 
 LEARNING = replace(AIM, tag_id=None, next_tag=None, learning=True)
 NEW_TAGS: dict[str, Cue] = {
     "Bring a tag into view: it joins the route.": Cue(None),
     "Several tags are in view: show one of them.": Cue(None, (3, 17)),
-    "250 mm: go back a little.": replace(good_cue(17, 250.0), due=None),
-    "Tag 17: Space takes the picture, and it joins the route.": replace(good_cue(17), due=None),
+    "250 mm: go back a little.": replace(good_cue(17, 250.0), expected_tag=None),
+    "Tag 17: Space takes the picture, and it joins the route.": replace(
+        good_cue(17), expected_tag=None
+    ),
     "A new tag: no preview yet.": good_cue(17),
 }
 
 
 @pytest.mark.parametrize("sentence", NEW_TAGS)
 def test_a_new_cluster_is_aimed_at_as_a_known_one_is(sentence: str) -> None:
-    banner = aim_banner(LEARNING, NEW_TAGS[sentence], Automatic())
-    assert sentence in banner.sentence
-    found = [line.found for line in cue_lines(NEW_TAGS[sentence])]
-    assert "None" not in " ".join([banner.sentence, *found])
-    assert len(big(banner.word)[0]) + len(GAP) + len(shape(banner.shape)[0]) <= COLUMNS
+    banner = build_aim_banner(LEARNING, NEW_TAGS[sentence], AutoCapture())
+    assert sentence in banner.message
+    found = [line.found for line in build_cue_lines(NEW_TAGS[sentence])]
+    assert "None" not in " ".join([banner.message, *found])
+    assert (
+        len(render_large(banner.headline)[0]) + len(GAP) + len(render_shape(banner.shape)[0])
+        <= COLUMNS
+    )
 
 
 STATES: dict[str, WalkState] = {
@@ -105,19 +120,24 @@ STATES: dict[str, WalkState] = {
 
 @pytest.mark.parametrize("sentence", STATES)
 def test_states_of_camera_and_walk_go_first(sentence: str) -> None:
-    banner = aim_banner(STATES[sentence], GOOD, Automatic())
-    assert sentence in banner.sentence
-    assert len(big(banner.word)[0]) + len(GAP) + len(shape(banner.shape)[0]) <= COLUMNS
+    banner = build_aim_banner(STATES[sentence], GOOD, AutoCapture())
+    assert sentence in banner.message
+    assert (
+        len(render_large(banner.headline)[0]) + len(GAP) + len(render_shape(banner.shape)[0])
+        <= COLUMNS
+    )
 
 
 @pytest.mark.parametrize("width", [20, 44, 70])
 def test_the_bar_shows_the_working_range_and_its_best(width: int) -> None:
-    mark, bar = range_bar(438.0, width)
+    mark, bar = format_range_bar(438.0, width)
     assert len(bar) == width
     assert bar[mark.index("▼")] == BEST
-    places = {range_mm: range_bar(range_mm, width)[0].index("▼") for range_mm in (100, 330, 900)}
+    places = {
+        range_mm: format_range_bar(range_mm, width)[0].index("▼") for range_mm in (100, 330, 900)
+    }
     assert [bar[place] for place in places.values()] == [OUTSIDE, WORKING, OUTSIDE]
-    assert range_bar(None, width) == ("", bar)
+    assert format_range_bar(None, width) == ("", bar)
     assert NEAREST_MM < 330 < FARTHEST_MM
 
 
@@ -148,8 +168,8 @@ def test_remotes_take_the_picture_on_both_screens() -> None:
 
 def test_a_remotes_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FIELDCAM_SHUTTER_KEYS", "f5, f6, escape")
-    assert set(shutter_keys("z").split(",")) >= {"space", "pagedown", "f5", "f6", "z"}
-    assert "escape" not in shutter_keys()
+    assert set(join_shutter_keys("z").split(",")) >= {"space", "pagedown", "f5", "f6", "z"}
+    assert "escape" not in join_shutter_keys()
 
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
@@ -211,9 +231,9 @@ def test_nothing_fires_behind_another_screen() -> None:
 
 
 @pytest.mark.parametrize(
-    "event", [Saved(SAVED, DUE, 9.0), StorageTrouble(StorageFull("3 MB are free."))]
+    "event", [Saved(SAVED, DUE, 9.0), StorageFailed(StorageFullError("3 MB are free."))]
 )
-def test_what_came_of_the_picture_is_on_the_walk_screen(event: Saved | StorageTrouble) -> None:
+def test_what_came_of_the_picture_is_on_the_walk_screen(event: Saved | StorageFailed) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
         await driven.press("a")
@@ -228,7 +248,7 @@ def test_a_camera_that_is_lost_and_found_is_said_where_one_aims() -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
         await driven.press("a")
-        trouble = CameraTrouble(CameraUnplugged("The camera is unplugged.", "Check its cable."))
+        trouble = CameraFailed(CameraUnpluggedError("The camera is unplugged.", "Check its cable."))
         await driven.tell(trouble, replace(AIM, camera=CameraState.LOST))
         assert "The camera is unplugged. Check its cable." in driven.text
         assert "The camera does not answer" in driven.text
@@ -276,7 +296,9 @@ def test_the_preview_may_be_grey_or_in_colour() -> None:
         await driven.tell(AIM)
         await driven.press("a")
         for picture in (PICTURE, np.repeat(PICTURE[..., None], 3, axis=2)):
-            await driven.tell(Previewed(picture, replace(GOOD, place_mm=tag(DUE).translation_mm)))
+            await driven.tell(
+                Previewed(picture, replace(GOOD, position_mm=tag(DUE).translation_mm))
+            )
             assert driven.text.count("▀") > 30 * 12
 
     drive(SMALL, script)

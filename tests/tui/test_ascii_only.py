@@ -9,8 +9,8 @@ from rich.cells import cell_len
 from slow_walk import walk_in
 from terminals import Terminal
 
-from fieldcam.tui.looks import Look, PictureStyle, chosen_look
-from fieldcam.tui.text.ascii_only import has_utf8, in_ascii
+from fieldcam.tui.looks import Appearance, ImageStyle, choose_appearance
+from fieldcam.tui.text.ascii_only import has_utf8, to_ascii
 
 UMLAUT_IN_LATIN_1 = "\udcfc"
 
@@ -34,8 +34,8 @@ UMLAUT_IN_LATIN_1 = "\udcfc"
 )
 def test_what_the_locale_says(environ: dict[str, str], expected: bool) -> None:
     assert has_utf8(environ) is expected
-    look = chosen_look({"TERM": "xterm", **environ}, lambda: PictureStyle.BLOCKS)
-    assert look == Look(PictureStyle.BLOCKS if expected else PictureStyle.CELLS)
+    look = choose_appearance({"TERM": "xterm", **environ}, lambda: ImageStyle.BLOCKS)
+    assert look == Appearance(ImageStyle.BLOCKS if expected else ImageStyle.CELLS)
 
 
 @pytest.mark.parametrize(
@@ -49,12 +49,12 @@ def test_what_the_locale_says(environ: dict[str, str], expected: bool) -> None:
     ],
 )
 def test_the_nearest_ascii(text: str, expected: str) -> None:
-    assert in_ascii(text) == expected
+    assert to_ascii(text) == expected
 
 
 @given(st.text())
 def test_fuzz_any_text_becomes_ascii_of_its_width(text: str) -> None:
-    found = in_ascii(text)
+    found = to_ascii(text)
     assert found.isascii()
     if text.isprintable():
         assert cell_len(found) == sum(map(cell_len, text))

@@ -12,12 +12,12 @@ from walks.stored import FIRST_DAY, MadeWalk, small_store
 from fieldcam.growth.agreement import Agreement
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
-from fieldcam.tui.looks import Look, PictureStyle
-from fieldcam.tui.text.history_words import agreement_line
-from fieldcam.tui.widgets.picture_view import PictureView
+from fieldcam.tui.looks import Appearance, ImageStyle
+from fieldcam.tui.text.history_words import format_agreement
+from fieldcam.tui.widgets.picture_view import CaptureView
 from fieldcam.tui.widgets.sizes_view import SizesView
-from fieldcam.tui.widgets.sketch import Still
-from fieldcam.values import letter_of
+from fieldcam.tui.widgets.sketch import CaptureSketch
+from fieldcam.values import index_to_letters
 from fieldcam.values.commands import NameFruit
 from fieldcam.values.events import Done
 from fieldcam.values.state import WalkState
@@ -42,7 +42,9 @@ def at_tag(tmp_path: Path) -> Iterator[AtTag]:
         visit = made.visit()
         capture = made.accept(visit, 11)
         view = WalkView(store, visit)
-        state = replace(view.state(), tag_id=11, shown=view.shown(11, view.route()))
+        state = replace(
+            view.build_state(), tag_id=11, shown=view.get_displayed(11, view.get_route())
+        )
         found = next(store.database.query("SELECT id FROM result WHERE capture = ?", [capture]))
         yield AtTag(made, state, capture, found["id"])
 
@@ -129,36 +131,36 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
     ],
 )
 def test_agreement_in_words(found: Agreement | None, words: str) -> None:
-    assert agreement_line(found) == words
+    assert format_agreement(found) == words
     assert len(words) <= 78
 
 
 @SIZES
-@pytest.mark.parametrize("pictures", [PictureStyle.BLOCKS, PictureStyle.CELLS])
+@pytest.mark.parametrize("pictures", [ImageStyle.BLOCKS, ImageStyle.CELLS])
 @pytest.mark.parametrize("screen", ["Walk", "Cluster"])
 def test_a_click_on_a_fruitlet_picks_it(
-    at_tag: AtTag, size: tuple[int, int], pictures: PictureStyle, screen: str
+    at_tag: AtTag, size: tuple[int, int], pictures: ImageStyle, screen: str
 ) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(at_tag.state)
         if screen == "Cluster":
             await driven.press("v")
         assert driven.text.startswith(f" {screen}")
-        view = driven.app.screen.query_one(PictureView)
+        view = driven.app.screen.query_one(CaptureView)
         assert chosen(driven) == 0
         columns, rows = view.CELL_PX
         width, height = view.size.width * columns, view.size.height * rows
         sketch = view.sketch
-        assert isinstance(sketch, Still)
+        assert isinstance(sketch, CaptureSketch)
         labels = sketch.paint((width, height)).labels
         for label in (labels[3], labels[1]):
             offset = (int(label.x / columns), int(label.y / rows))
-            await driven.pilot.click(PictureView, offset=offset)
+            await driven.pilot.click(CaptureView, offset=offset)
             await driven.settle()
             found = chosen(driven)
-            assert found is not None and letter_of(found) == label.text
+            assert found is not None and index_to_letters(found) == label.text
         before = chosen(driven)
-        await driven.pilot.click(PictureView, offset=(0, 0))
+        await driven.pilot.click(CaptureView, offset=(0, 0))
         assert chosen(driven) == before
 
-    drive(size, script, Look(pictures))
+    drive(size, script, Appearance(pictures))

@@ -15,8 +15,8 @@ from walks.stored import MadeWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.queries.history import visit_captures
-from fieldcam.tui.questions.offer import offered
+from fieldcam.store.queries.history import list_visit_captures
+from fieldcam.tui.questions.offer import offer_demo
 from fieldcam.tui.screens.walk_screen import WalkScreen
 
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
@@ -39,7 +39,7 @@ def test_a_signal_while_a_picture_is_taken(
         assert terminal.seen.rstrip().endswith("fieldcam: stopped.")
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
-        assert len(visit_captures(store.database, made.visit())) == 1
+        assert len(list_visit_captures(store.database, made.visit())) == 1
 
 
 @pytest.mark.parametrize("in_a_thread", [False, True])
@@ -61,7 +61,7 @@ def test_a_defect_of_a_screen_is_in_the_log(
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("aim, press Space")
         terminal.press("k")
-        assert terminal.ended() == ExitCode.DEFECT
+        assert terminal.ended() == ExitCode.INTERNAL
         assert terminal.left_on() == []
         assert "Traceback" not in terminal.seen and "fieldcam.log" in terminal.seen
     log = (tmp_path / "state/fieldcam/fieldcam.log").read_text()
@@ -69,7 +69,7 @@ def test_a_defect_of_a_screen_is_in_the_log(
 
 
 def test_a_signal_where_the_demo_is_offered() -> None:
-    with Terminal(lambda: offered("No camera: none was found.")) as terminal:
+    with Terminal(lambda: offer_demo("No camera: none was found.")) as terminal:
         terminal.wait_for("DEMO")
         os.kill(terminal.pid, signal.SIGTERM)
         terminal.ended()

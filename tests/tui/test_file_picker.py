@@ -6,10 +6,10 @@ import pytest
 from screens import LARGE, SMALL, Driven, drive, until
 from walks.stored import FIRST_DAY, small_store
 
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.store.space import Space
-from fieldcam.tui.questions.file_picker import AskFile, Folders
-from fieldcam.tui.questions.setup_questions import Questions
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.store.space import DiskSpace
+from fieldcam.tui.questions.file_picker import FileDialog, FolderTree
+from fieldcam.tui.questions.setup_questions import SetupDialogs
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
@@ -22,30 +22,32 @@ def test_a_table_is_found_by_keys(
     for name in ("tables/broken.csv", "tables/letter.pdf", ".hidden.csv"):
         (home / name).write_text("no table")
     monkeypatch.setenv("HOME", str(home))
-    monkeypatch.setattr(Space, "free_bytes", 72_000_000_000)
+    monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
 
     async def script(driven: Driven) -> None:
-        Questions(driven.app, setup, setup.state(), lambda change: taken.append(change())).route()
+        SetupDialogs(
+            driven.app, setup, setup.get_state(), lambda change: taken.append(change())
+        ).ask_route()
         await until(driven, "+ tables")
         assert "BACK  Esc" in driven.text and ".hidden" not in driven.text
         await driven.press("down", "down", "right")
         await until(driven, "north.csv")
         assert "letter.pdf" not in driven.text
         await driven.press("down", "enter")
-        assert "broken.csv" in driven.text and isinstance(driven.app.screen, AskFile)
+        assert "broken.csv" in driven.text and isinstance(driven.app.screen, FileDialog)
         await driven.press("backspace")
         await until(driven, "+ home")
         await driven.press("shift+tab")
         await driven.type(str(home / "tables"))
         await until(driven, "north.csv")
-        assert isinstance(driven.app.focused, Folders)
+        assert isinstance(driven.app.focused, FolderTree)
         await driven.press("down", "down", "enter")
-        assert not isinstance(driven.app.screen, AskFile)
+        assert not isinstance(driven.app.screen, FileDialog)
 
     taken: list[str] = []
     with small_store(tmp_path / "data") as store:
-        setup = SetUp(store, lambda: FIRST_DAY)
-        setup.new_block("North")
+        setup = WalkSetup(store, lambda: FIRST_DAY)
+        setup.create_block("North")
         setup.open_visit(FIRST_DAY)
         drive(size, script, setup=setup)
     assert taken == ["The route has 2 tags in 1 tree."]

@@ -15,9 +15,9 @@ from screens import check_golden, settled, text_of
 from textual.pilot import Pilot
 from walks.live import read
 
-from fieldcam.session.following import NotAiming, NothingToFollow, Sight
-from fieldcam.tui.follow_app import FollowApp
-from fieldcam.tui.screens.follow_screens import FollowScreen
+from fieldcam.session.following import MonitorUpdate, NoWalk, PreviewStopped
+from fieldcam.tui.follow_app import MonitorApp
+from fieldcam.tui.screens.follow_screens import MonitorScreen
 from fieldcam.values import Action, ReasonCode, Status
 from fieldcam.values.cue import Cue
 from fieldcam.values.events import Previewed
@@ -30,10 +30,10 @@ class Watching:
     """The app under a pilot, with sights made up."""
 
     def __init__(self) -> None:
-        self.app, self.closed = FollowApp(self._start), False
+        self.app, self.closed = MonitorApp(self._start), False
         self.pilot: Pilot[None]
 
-    async def see(self, sight: Sight) -> str:
+    async def see(self, sight: MonitorUpdate) -> str:
         """The text once this is shown."""
         self._tell(sight)
         return await self.text()
@@ -46,7 +46,7 @@ class Watching:
         await settled(self.pilot)
         return text_of(self.app)
 
-    def _start(self, tell: Callable[[Sight], None]) -> Callable[[], None]:
+    def _start(self, tell: Callable[[MonitorUpdate], None]) -> Callable[[], None]:
         self._tell = tell
         return self._close
 
@@ -67,7 +67,7 @@ def watch(size: tuple[int, int], script: Callable[[Watching], Awaitable[None]]) 
     return asyncio.run(run())
 
 
-def seen(size: tuple[int, int], *sights: Sight) -> list[str]:
+def seen(size: tuple[int, int], *sights: MonitorUpdate) -> list[str]:
     """The texts of these sights, one after the other."""
     texts: list[str] = []
 
@@ -79,11 +79,11 @@ def seen(size: tuple[int, int], *sights: Sight) -> list[str]:
 
 
 def test_the_phones_layout(tmp_path: Path) -> None:
-    sights: dict[str, Sight] = {
+    sights: dict[str, MonitorUpdate] = {
         "accept": verdict(tmp_path, Status.ACCEPT),
         "confirm": verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3),
         "retake": verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED),
-        "unseen": NothingToFollow("There is no data folder at /data. Name another with --data."),
+        "unseen": NoWalk("There is no data folder at /data. Name another with --data."),
     }
     for name, text in zip(sights, seen(PHONE, *sights.values()), strict=True):
         check_golden(f"phone-{name}-{PHONE[0]}x{PHONE[1]}", text)
@@ -110,9 +110,9 @@ def test_aiming_and_its_end_turn_the_page() -> None:
         assert "hold still" not in await watching.text()
         assert "Space takes the picture." in await watching.text()
         assert "no preview yet" in await watching.see(preview(good_cue(11)))
-        assert "The disk is gone." in await watching.see(NothingToFollow("The disk is gone."))
+        assert "The disk is gone." in await watching.see(NoWalk("The disk is gone."))
         assert "no preview yet" in await watching.see(replace(AIM, tag_id=21))
-        text = await watching.see(NotAiming())
+        text = await watching.see(PreviewStopped())
         assert "Walk   North" in text and "Tag 21: aim, press Space." in text
 
     watch(PHONE, script)
@@ -123,7 +123,7 @@ def test_another_terminal_can_follow_too(tmp_path: Path) -> None:
     check_golden(f"follow-accept-{TERMINAL[0]}x{TERMINAL[1]}", text)
 
 
-WORDS: dict[str, Sight] = {
+WORDS: dict[str, MonitorUpdate] = {
     "Tag 12: aim, press Space.": AIM,
     "Skipped: tag 22.": replace(AIM, tag_id=None, next_tag=None),
     "SIMULATED": AIM,
@@ -146,7 +146,7 @@ def test_what_is_said_without_a_verdict(size: tuple[int, int], tmp_path: Path) -
 
 def test_old_numbers_go_when_there_is_nothing_to_see(tmp_path: Path) -> None:
     before, gone, after = seen(
-        PHONE, verdict(tmp_path, Status.ACCEPT), NothingToFollow("The disk is gone."), AIM
+        PHONE, verdict(tmp_path, Status.ACCEPT), NoWalk("The disk is gone."), AIM
     )
     assert "9.00 mm" in before and "good" in before
     assert "The disk is gone." in gone
@@ -168,13 +168,13 @@ def test_no_key_changes_anything_but_the_colours(tmp_path: Path) -> None:
         assert watching.app.theme == "fieldcam-light"
         await watching.pilot.click("#do-switch_theme")
         assert watching.app.theme == "fieldcam-dark"
-        assert isinstance(watching.app.screen, FollowScreen)
+        assert isinstance(watching.app.screen, MonitorScreen)
 
     watch(PHONE, script)
 
 
 def test_it_ends_with_whoever_started_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.tui.follow_app.ORPHAN_S", 0.01)
+    monkeypatch.setattr("fieldcam.tui.follow_app.PARENT_CHECK_S", 0.01)
 
     async def script(watching: Watching) -> None:
         assert watching.app.is_running

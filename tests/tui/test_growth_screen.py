@@ -17,15 +17,19 @@ from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.places import Association, ClusterVisit, Track
 from fieldcam.growth.size_rule import SizeRule
-from fieldcam.session.over_days.block_growth import block_outlook, crop_plan, known_clusters
-from fieldcam.session.over_days.growing import ClusterRows, block_rows
+from fieldcam.session.over_days.block_growth import (
+    build_block_report,
+    load_crop_plan,
+    track_clusters,
+)
+from fieldcam.session.over_days.growing import ClusterRows, load_block_rows
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.readings import reading_row
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray
-from fieldcam.store.space import Space
-from fieldcam.tui.looks import Look, PictureStyle
-from fieldcam.tui.text.growth_words import gauge, more_line
+from fieldcam.store.space import DiskSpace
+from fieldcam.tui.looks import Appearance, ImageStyle
+from fieldcam.tui.text.growth_words import format_scroll_hint, render_gauge
 from fieldcam.values import Action, Setting
 from fieldcam.values.state import WalkState
 
@@ -49,7 +53,7 @@ def grow(made: MadeWalk, tag_id: int, day: int) -> None:
     ]
     reading = made_reading(fruitlets, tag=replace(TAG, id=tag_id))
     made.store.append(
-        reading_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
+        build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
     )
 
 
@@ -66,14 +70,14 @@ def by_id_or_half(
 
 @pytest.fixture
 def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
-    monkeypatch.setattr(Space, "free_bytes", 72_000_000_000)
-    monkeypatch.setattr("fieldcam.session.over_days.block_growth.tracks_of", by_id_or_half)
+    monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
+    monkeypatch.setattr("fieldcam.session.over_days.block_growth.compute_tracks", by_id_or_half)
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
         for day in DAYS:
             for tag_id in made.tags:
                 grow(made, tag_id, day)
-        state = replace(WalkView(store, made.visit(8)).state(), tag_id=11, simulated=True)
+        state = replace(WalkView(store, made.visit(8)).build_state(), tag_id=11, simulated=True)
         yield Grown(made, state)
 
 
@@ -141,7 +145,7 @@ def test_without_two_visits_there_is_no_forecast(
         made = MadeWalk(store)
         for day in range(visits):
             grow(made, 11, day)
-        state = WalkView(store, made.visit()).state()
+        state = WalkView(store, made.visit()).build_state()
 
         async def script(driven: Driven) -> None:
             await driven.tell(state)
@@ -172,7 +176,7 @@ def test_only_what_changed_is_followed_again(grown: Grown, monkeypatch: pytest.M
         followed.append(rows.tag_id)
         return tracked_by_id(rows, visits)
 
-    monkeypatch.setattr("fieldcam.session.over_days.block_growth.tracks_of", counting)
+    monkeypatch.setattr("fieldcam.session.over_days.block_growth.compute_tracks", counting)
 
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
@@ -225,7 +229,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
             assert go_on.wait(60)
         return tracked_by_id(rows, visits)
 
-    monkeypatch.setattr("fieldcam.session.over_days.block_growth.tracks_of", waiting)
+    monkeypatch.setattr("fieldcam.session.over_days.block_growth.compute_tracks", waiting)
 
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
@@ -246,7 +250,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_what_is_below_or_above_is_said() -> None:
-    assert [more_line(*lines) for lines in ((0, 0), (1, 0), (12, 3), (0, 3))] == [
+    assert [format_scroll_hint(*lines) for lines in ((0, 0), (1, 0), (12, 3), (0, 3))] == [
         "",
         "PgDn: 1 more line below",
         "PgDn: 12 more lines below",
@@ -260,7 +264,7 @@ def test_a_look_up_that_dies_is_told(
     def dying(*_: object, **__: object) -> None:
         next(iter(()))
 
-    monkeypatch.setattr("fieldcam.tui.screens.growth_screen.grown_again", dying)
+    monkeypatch.setattr("fieldcam.tui.screens.growth_screen.forecast_block_cached", dying)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
     async def script(driven: Driven) -> None:
@@ -290,7 +294,7 @@ def test_rates_and_doubtful_matches_take_the_place_of_words_and_clusters(
 
 
 def test_a_doubtful_match_opens_on_its_days(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", tracked_by_id)
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
 
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
@@ -318,16 +322,16 @@ def test_without_colours_it_says_the_same(grown: Grown) -> None:
         await driven.press("b", "g")
         assert "Predicted fruit set" in driven.text
 
-    drive(SMALL, script, Look(PictureStyle.NONE, colour=False))
+    drive(SMALL, script, Appearance(ImageStyle.NONE, color=False))
 
 
 def test_bloom_is_the_mean_of_the_trees(grown: Grown) -> None:
     store, block = grown.made.store, grown.made.block
-    assert crop_plan(store.database, block) is None
+    assert load_crop_plan(store.database, block) is None
     store.append(BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 100))
-    tree = store.tree(block, "tree 1")
+    tree = store.ensure_tree(block, "tree 1")
     store.append(BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 60, tree))
-    plan = crop_plan(store.database, block)
+    plan = load_crop_plan(store.database, block)
     assert plan is not None and (plan.bloom_clusters, plan.target_fruit) == (80, None)
 
 
@@ -335,32 +339,32 @@ def test_a_target_for_each_cm2_is_that_of_the_measured_trunks(grown: Grown) -> N
     store, block = grown.made.store, grown.made.block
     store.append(BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 80))
     store.append(BlockSetting(block, Setting.TARGET_FRUIT_PER_CM2, 8))
-    plan = crop_plan(store.database, block)
+    plan = load_crop_plan(store.database, block)
     assert plan is not None and (plan.target_fruit, plan.trunk_cm2) == (None, None)
-    tree = store.tree(block, "tree 1")
+    tree = store.ensure_tree(block, "tree 1")
     store.append(BlockSetting(block, Setting.TRUNK_GIRTH_MM, 125.66, tree))
-    plan = crop_plan(store.database, block)
+    plan = load_crop_plan(store.database, block)
     assert plan is not None and plan.target_fruit == pytest.approx(8 * 12.566, abs=0.01)
     store.append(BlockSetting(block, Setting.TARGET_FRUIT_PER_TREE, 90))
-    plan = crop_plan(store.database, block)
+    plan = load_crop_plan(store.database, block)
     assert plan is not None and plan.target_fruit == 90
 
 
 def test_a_blocks_growth_out_of_its_store(grown: Grown) -> None:
     database, block = grown.made.store.database, grown.made.block
-    known = list(known_clusters(database, block_rows(database, block), {}))
-    growth = block_outlook(database, block, known)
-    assert (growth.found.start.first, growth.found.end.first) == (
+    known = list(track_clusters(database, load_block_rows(database, block), {}))
+    growth = build_block_report(database, block, known)
+    assert (growth.forecast.start.first, growth.forecast.end.first) == (
         FIRST_DAY + timedelta(4),
         FIRST_DAY + timedelta(8),
     )
-    assert growth.found.counts.initial == 24 and growth.found.counts.not_seen == 0
+    assert growth.forecast.counts.initial == 24 and growth.forecast.counts.not_seen == 0
     assert len(growth.trend) == 2 and len(growth.clusters) == 4
     assert {each.tree for each in growth.clusters} == {"tree 1", "tree 2"}
 
 
 def test_the_bar_shows_prediction_interval_and_target() -> None:
-    assert gauge(50, (25, 75), 90, 100, 21) == "─────[────█────]──T──"
-    assert gauge(50, (25, 75), None, 100, 21) == "─────[────█────]─────"
-    assert gauge(0, (0, 0), None, 0, 9) == "█────────"
-    assert len(gauge(500, (-5, 900), 1000, 100, 30)) == 30
+    assert render_gauge(50, (25, 75), 90, 100, 21) == "─────[────█────]──T──"
+    assert render_gauge(50, (25, 75), None, 100, 21) == "─────[────█────]─────"
+    assert render_gauge(0, (0, 0), None, 0, 9) == "█────────"
+    assert len(render_gauge(500, (-5, 900), 1000, 100, 30)) == 30

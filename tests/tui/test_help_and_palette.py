@@ -6,8 +6,8 @@ import pytest
 from made.states import AIM
 from screens import SMALL, Driven, drive
 
-from fieldcam.tui.looks import Look, in_theme
-from fieldcam.tui.remembered import remember_theme, remembered_theme
+from fieldcam.tui.looks import Appearance, apply_theme
+from fieldcam.tui.remembered import load_saved_theme, save_chosen_theme
 from fieldcam.tui.screens.page import MIN_SIZE
 from fieldcam.tui.themes import CONSOLE, DARK, LIGHT
 from fieldcam.values.commands import Accept, SkipCluster, UndoLast
@@ -110,21 +110,21 @@ def test_quitting_is_not_one_key_beside_another(keys: tuple[str, ...], ended: bo
 
 def test_the_chosen_theme_is_remembered(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    assert remembered_theme() is None
-    remember_theme(LIGHT.name)
-    assert in_theme(Look(), remembered_theme()).theme == LIGHT.name
-    remember_theme(DARK.name)
-    assert in_theme(Look(), remembered_theme()).theme == DARK.name
-    assert in_theme(Look(theme=CONSOLE.name), LIGHT.name).theme == CONSOLE.name
+    assert load_saved_theme() is None
+    save_chosen_theme(LIGHT.name)
+    assert apply_theme(Appearance(), load_saved_theme()).theme == LIGHT.name
+    save_chosen_theme(DARK.name)
+    assert apply_theme(Appearance(), load_saved_theme()).theme == DARK.name
+    assert apply_theme(Appearance(theme=CONSOLE.name), LIGHT.name).theme == CONSOLE.name
     (tmp_path / "fieldcam/theme").write_bytes(b"\xff")
-    assert remembered_theme() is None
+    assert load_saved_theme() is None
 
 
 def test_the_app_says_which_theme_was_chosen() -> None:
     chosen: list[str] = []
 
     async def script(driven: Driven) -> None:
-        driven.app.remember = chosen.append
+        driven.app.save_theme = chosen.append
         await driven.tell(AIM)
         await driven.press("d", "d")
 

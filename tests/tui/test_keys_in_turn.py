@@ -7,7 +7,7 @@ from made.states import AIM
 from screens import SMALL, Driven, drive
 from textual.events import Key
 
-from fieldcam.tui.questions.forms import AskForm, Field
+from fieldcam.tui.questions.forms import Field, FormDialog
 from fieldcam.values.commands import SkipCluster, WriteNote
 
 NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
@@ -28,7 +28,7 @@ def test_each_text_gets_into_its_field(text: str) -> None:
     taken: list[object] = []
 
     async def script(driven: Driven) -> None:
-        form = AskForm("Which?", [Field(label) for label in "abc"], lambda *texts: texts)
+        form = FormDialog("Which?", [Field(label) for label in "abc"], lambda *texts: texts)
         await driven.app.push_screen(form, taken.append)
         await driven.settle()
         await burst(driven, text)
@@ -56,7 +56,7 @@ def test_a_question_that_is_asked_again_begins_empty() -> None:
 
 
 def test_a_turn_that_never_ends_does_not_hold_the_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.tui.keys_in_turn.MAX_TURN_S", 0.05)
+    monkeypatch.setattr("fieldcam.tui.keys_in_turn.KEY_TIMEOUT_S", 0.05)
 
     async def script(driven: Driven) -> None:
         theme = driven.app.theme

@@ -8,20 +8,20 @@ import usb.core
 from made.states import AIM, ROUTE
 from screens import LARGE, SMALL, Driven, drive
 
-from fieldcam.camera.usb3vision.usb_faults import device_error
-from fieldcam.session.calibrating import MISSING
-from fieldcam.tui.text.news import news
-from fieldcam.tui.text.telling import progress
+from fieldcam.camera.usb3vision.usb_faults import to_device_error
+from fieldcam.session.calibrating import UNCALIBRATED_MESSAGE
+from fieldcam.tui.text.news import to_notice
+from fieldcam.tui.text.telling import format_progress
 from fieldcam.values import ClusterState
-from fieldcam.values.events import CameraReady, CameraTrouble, LiveEvent
+from fieldcam.values.events import CameraFailed, CameraReady, LiveEvent
 from fieldcam.values.state import CameraState, WalkState
 from fieldcam.values.status import AnalysisState, AnalysisStatus
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
-FORBIDDEN = device_error(usb.core.USBError("denied", errno=errno.EACCES))
+FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))
 """The longest sentence about a camera, with the rule that the operator has to copy."""
 EVENTS: list[LiveEvent] = [
-    CameraTrouble(FORBIDDEN),
+    CameraFailed(FORBIDDEN),
     CameraReady(
         "The camera sent no picture in time.",
         (
@@ -29,12 +29,12 @@ EVENTS: list[LiveEvent] = [
             " camera.toml names none.",
             "The camera has no feature LineSource. (SN-40512345)",
             "SN-40512346 is in a USB 2 port or on a USB 2 cable: each picture takes longer.",
-            MISSING,
+            UNCALIBRATED_MESSAGE,
         ),
     ),
 ]
 SCREENS = ("escape", "a", "v", "t", "b", "g", "i")
-LOST = replace(AIM, camera=CameraState.LOST, camera_trouble=str(FORBIDDEN))
+LOST = replace(AIM, camera=CameraState.LOST, camera_error=str(FORBIDDEN))
 LEFT_OUT = replace(
     AIM,
     route=replace(
@@ -45,7 +45,10 @@ LEFT_OUT = replace(
     seconds_per_cluster=25.0,
     analysis=AnalysisStatus(AnalysisState.STOPPED),
 )
-STATES: list[tuple[WalkState, str]] = [(LOST, str(FORBIDDEN)), (LEFT_OUT, progress(LEFT_OUT))]
+STATES: list[tuple[WalkState, str]] = [
+    (LOST, str(FORBIDDEN)),
+    (LEFT_OUT, format_progress(LEFT_OUT)),
+]
 
 
 @SIZES
@@ -57,8 +60,8 @@ def test_every_screen_that_tells_events_tells_them_whole(size: tuple[int, int]) 
             keys = footer(driven)
             for event in EVENTS:
                 await driven.tell(event)
-                told = news(event)
-                assert told is not None and spaced(told.sentence) in spaced(driven.text)
+                told = to_notice(event)
+                assert told is not None and spaced(told.text) in spaced(driven.text)
                 assert footer(driven) == keys
 
     drive(size, script)

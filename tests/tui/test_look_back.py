@@ -14,29 +14,29 @@ from walks.stored import MadeWalk, small_store
 from fieldcam.calibration.stored_drift import TagSizes
 from fieldcam.session.battery import Battery
 from fieldcam.session.equipment import Disk
-from fieldcam.session.over_days.days import cluster_days
+from fieldcam.session.over_days.days import load_cluster_days
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.rows.judgements import Decision, FruitletMark, Note, Skip
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.tui.screens import device_screen
-from fieldcam.tui.screens.block_screen import duration
+from fieldcam.tui.screens.block_screen import format_duration
 from fieldcam.tui.text.device_words import (
-    analysis_facts,
-    battery_fact,
-    calibration_facts,
-    camera_facts,
-    disk_fact,
+    describe_battery,
+    describe_calibration,
+    describe_camera,
+    describe_disk,
+    describe_worker,
 )
-from fieldcam.tui.text.histogram import histogram
-from fieldcam.tui.text.history_words import day_lines, picture_line
+from fieldcam.tui.text.histogram import render_histogram
+from fieldcam.tui.text.history_words import format_caption, format_days
 from fieldcam.values import Action, ClusterState, MarkKind
 from fieldcam.values.commands import (
-    AcceptPicture,
+    AcceptCapture,
     AddByHand,
-    BringHome,
-    CrownKing,
     GoTo,
+    MarkKing,
     RestartAnalysis,
+    StartSync,
     UndoFruit,
 )
 from fieldcam.values.events import Refused
@@ -71,7 +71,7 @@ def past(tmp_path: Path) -> Iterator[Past]:
         made.accept(first, 12, 6)
         store.append(Skip(second, 21))
         made.take(second, 22)
-        state = replace(WalkView(store, second).state(), tag_id=11, free_bytes=72_000_000_000)
+        state = replace(WalkView(store, second).build_state(), tag_id=11, free_bytes=72_000_000_000)
         yield Past(made, state, pictures)
 
 
@@ -95,9 +95,9 @@ NAMES = {"v": "Cluster", "b": "Block", "i": "Device"}
 def test_screens_that_look_back(
     size: tuple[int, int], past: Past, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Space, "free_bytes", 72_000_000_000)
+    monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
     monkeypatch.setattr(
-        "fieldcam.tui.screens.device_screen.batteries", lambda: (Battery(87, "charging"),)
+        "fieldcam.tui.screens.device_screen.read_batteries", lambda: (Battery(87, "charging"),)
     )
 
     async def script(driven: Driven) -> None:
@@ -140,7 +140,7 @@ def test_marks_go_to_the_picture_that_is_shown(past: Past) -> None:
 
     asked = drive(SMALL, script).walk.asked
     capture = past.pictures[1]
-    assert asked == [CrownKing(capture, 2), AddByHand(capture, 9.5), UndoFruit(11)]
+    assert asked == [MarkKing(capture, 2), AddByHand(capture, 9.5), UndoFruit(11)]
 
 
 def test_a_picture_without_a_decision_is_decided_on_walk(past: Past) -> None:
@@ -159,7 +159,7 @@ def test_a_picture_without_a_decision_is_decided_on_walk(past: Past) -> None:
         await driven.press("x", "enter", "y")
 
     asked = drive(SMALL, script).walk.asked
-    assert [type(each) for each in asked] == [GoTo, AcceptPicture]
+    assert [type(each) for each in asked] == [GoTo, AcceptCapture]
 
 
 @pytest.mark.parametrize("view", [1, 12])
@@ -167,7 +167,7 @@ def test_what_decides_is_not_cut_in_80_columns(past: Past, view: int) -> None:
     record = past.state.shown.record if past.state.shown is not None else None
     assert record is not None
     longest = replace(record, view=view, retake_of="another", action=None)
-    line = picture_line(longest, 12, 12)
+    line = format_caption(longest, 12, 12)
     assert "not decided: Enter goes to Walk" in line[:79]
 
 
@@ -262,7 +262,7 @@ def test_the_first_sync_asks_where_to(past: Past, monkeypatch: pytest.MonkeyPatc
     media = past.state.folder / "media"
     stick = media / "ana/STICK"
     stick.mkdir(parents=True)
-    monkeypatch.setattr(device_screen, "STICKS", (media,))
+    monkeypatch.setattr(device_screen, "MEDIA_FOLDERS", (media,))
 
     async def script(driven: Driven) -> None:
         await driven.tell(past.state)
@@ -279,7 +279,7 @@ def test_the_first_sync_asks_where_to(past: Past, monkeypatch: pytest.MonkeyPatc
         assert "an address of a kind that is not known here" in driven.text
         await driven.type("office:inbox/")
 
-    assert drive(SMALL, script).walk.asked == [BringHome(str(stick)), BringHome("office:inbox")]
+    assert drive(SMALL, script).walk.asked == [StartSync(str(stick)), StartSync("office:inbox")]
 
 
 def test_a_store_that_cannot_be_read_is_said(past: Past) -> None:
@@ -332,7 +332,7 @@ def test_bars_of_sizes_by_day() -> None:
         (date(2026, 5, 23), []),
         (date(2026, 5, 25), [9.0, 9.1]),
     ]
-    lines = histogram(days, 47, 10)
+    lines = render_histogram(days, 47, 10)
     assert lines[0].split() == ["mm", "21", "May", "25", "May"]
     assert [line.split() for line in lines[1:]] == [
         ["7", "█" * 16, "2"],
@@ -340,33 +340,37 @@ def test_bars_of_sizes_by_day() -> None:
         ["9", "█" * 8, "1", "█" * 16, "2"],
     ]
     assert max(map(len, lines)) <= 47
-    assert histogram(days, 20, 10)[0] == "    mm 25 May"
-    assert histogram(days, 47, 3)[1].split()[0] == "6-8"
-    assert histogram([], 47, 10) == histogram(days[1:2], 47, 10) == ["No accepted sizes yet."]
+    assert render_histogram(days, 20, 10)[0] == "    mm 25 May"
+    assert render_histogram(days, 47, 3)[1].split()[0] == "6-8"
+    assert (
+        render_histogram([], 47, 10)
+        == render_histogram(days[1:2], 47, 10)
+        == ["No accepted sizes yet."]
+    )
 
 
 def test_growth_is_told_as_exactly_as_it_can_be(
     past: Past, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    first, second = cluster_days(past.made.store.database, past.made.block, 11)
-    fewer = list(day_lines([first, second]))
+    first, second = load_cluster_days(past.made.store.database, past.made.block, 11)
+    fewer = list(format_days([first, second]))
     assert fewer[1:4:2] == ["21 May  5: 11.00 mm", "23 May  4: 10.50 mm, ~-0.25 a day"]
     alike = replace(first, day=second.day)
-    assert list(day_lines([first, alike]))[3] == "23 May  5: 11.00 mm, +0.00 a day"
-    assert list(day_lines([first, first]))[3] == "21 May  5: 11.00 mm"
+    assert list(format_days([first, alike]))[3] == "23 May  5: 11.00 mm, +0.00 a day"
+    assert list(format_days([first, first]))[3] == "21 May  5: 11.00 mm"
     leaf = replace(second, day=first.day)
     back = replace(first, day=first.day + timedelta(days=1))
-    assert "(no fruit grows so)" not in "".join(day_lines([leaf, back]))
+    assert "(no fruit grows so)" not in "".join(format_days([leaf, back]))
     monkeypatch.setattr("fieldcam.tui.text.history_words.MAX_MM_PER_DAY", 0.4)
-    assert list(day_lines([leaf, back]))[3] == (
+    assert list(format_days([leaf, back]))[3] == (
         "22 May  5: 11.00 mm, ~+0.50 a day (no fruit grows so)"
     )
     unseen = replace(second, counted=(), sizes_mm=(), marks=())
-    assert list(day_lines([first, unseen]))[3:] == ["23 May  no accepted picture"]
+    assert list(format_days([first, unseen]))[3:] == ["23 May  no accepted picture"]
 
 
 def test_durations_are_said_in_words() -> None:
-    assert [duration(s) for s in (48.4, 60, 3599, 3900)] == [
+    assert [format_duration(s) for s in (48.4, 60, 3599, 3900)] == [
         "48 s",
         "1 min",
         "59 min",
@@ -376,26 +380,26 @@ def test_durations_are_said_in_words() -> None:
 
 def test_what_needs_a_hand_is_marked() -> None:
     bad = [
-        *camera_facts(CameraState.LOST, None),
-        disk_fact(Disk(72_000_000_000, 0, 100)),
-        disk_fact(Disk(1_000, 8_000_000, 0)),
-        battery_fact([Battery(9, "discharging")]),
-        *calibration_facts("", TagSizes((0.03,) * 5)),
+        *describe_camera(CameraState.LOST, None),
+        describe_disk(Disk(72_000_000_000, 0, 100)),
+        describe_disk(Disk(1_000, 8_000_000, 0)),
+        describe_battery([Battery(9, "discharging")]),
+        *describe_calibration("", TagSizes((0.03,) * 5)),
     ]
     assert all(fact.bad for fact in bad)
     assert bad[-1].text.startswith("DRIFT: sizes are off by about +3.5%")
     good = [
-        *camera_facts(CameraState.READY, None),
-        disk_fact(Disk(72_000_000_000, 8_000_000, None)),
-        battery_fact([Battery(9, "charging")]),
-        battery_fact([]),
-        *calibration_facts("", TagSizes((-0.005,) * 5)),
-        *calibration_facts("", TagSizes((0.03,) * 2)),
-        *calibration_facts("", None),
-        *analysis_facts(AnalysisStatus(AnalysisState.READY)),
+        *describe_camera(CameraState.READY, None),
+        describe_disk(Disk(72_000_000_000, 8_000_000, None)),
+        describe_battery([Battery(9, "charging")]),
+        describe_battery([]),
+        *describe_calibration("", TagSizes((-0.005,) * 5)),
+        *describe_calibration("", TagSizes((0.03,) * 2)),
+        *describe_calibration("", None),
+        *describe_worker(AnalysisStatus(AnalysisState.READY)),
     ]
     assert not any(fact.bad for fact in good)
     notes = ("EMU-1 is in a USB 2 port.", "EMU-1 is taken for the left camera.")
-    assert [fact.text for fact in camera_facts(CameraState.READY, None, notes)][1:] == [*notes]
+    assert [fact.text for fact in describe_camera(CameraState.READY, None, notes)][1:] == [*notes]
     assert good[3].text == "no battery"
     assert good[5].text == "fits: -0.5% off; -0.5% is usual, as white grows into black"

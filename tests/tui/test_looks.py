@@ -15,19 +15,19 @@ from textual.widget import Widget
 from walks.live import read
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.errors import ExtraMissing
+from fieldcam.errors import MissingExtraError
 from fieldcam.session.viewing import WalkView
 from fieldcam.tui import looks
-from fieldcam.tui.looks import Look, PictureStyle, ask_terminal, chosen_look
+from fieldcam.tui.looks import Appearance, ImageStyle, choose_appearance, detect_image_style
 from fieldcam.tui.themes import CONSOLE
-from fieldcam.tui.widgets.cell_picture import HALF
-from fieldcam.tui.widgets.picture_view import PictureView
+from fieldcam.tui.widgets.cell_picture import HALF_BLOCK
+from fieldcam.tui.widgets.picture_view import CaptureView
 from fieldcam.values import ImageU8, PixelFormat, Status
 from fieldcam.values.state import WalkState
 
 WIDE = (160, 45)
-COLOURLESS = Look(PictureStyle.NONE, colour=False)
-ON_CONSOLE = Look(PictureStyle.CELLS, CONSOLE.name)
+COLOURLESS = Appearance(ImageStyle.NONE, color=False)
+ON_CONSOLE = Appearance(ImageStyle.CELLS, CONSOLE.name)
 CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘←↑→↓±µ°\n")
 """What Debian's console fonts have of what a screen could want."""
 
@@ -35,33 +35,33 @@ CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘�
 @pytest.mark.parametrize(
     ("environ", "expected"),
     [
-        ({"TERM": "xterm-256color"}, Look(PictureStyle.SIXEL)),
-        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "blocks"}, Look(PictureStyle.BLOCKS)),
-        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "none"}, Look(PictureStyle.NONE)),
-        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "odd"}, Look(PictureStyle.SIXEL)),
+        ({"TERM": "xterm-256color"}, Appearance(ImageStyle.SIXEL)),
+        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "blocks"}, Appearance(ImageStyle.BLOCKS)),
+        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "none"}, Appearance(ImageStyle.NONE)),
+        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "odd"}, Appearance(ImageStyle.SIXEL)),
         ({"TERM": "linux"}, ON_CONSOLE),
         ({"TERM": "linux", "FIELDCAM_PICTURES": "sixel"}, ON_CONSOLE),
-        ({"TERM": "linux", "FIELDCAM_PICTURES": "none"}, Look(PictureStyle.NONE, CONSOLE.name)),
-        ({"TERM": "xterm", "NO_COLOR": ""}, Look(PictureStyle.SIXEL)),
+        ({"TERM": "linux", "FIELDCAM_PICTURES": "none"}, Appearance(ImageStyle.NONE, CONSOLE.name)),
+        ({"TERM": "xterm", "NO_COLOR": ""}, Appearance(ImageStyle.SIXEL)),
         ({"TERM": "linux", "NO_COLOR": "1"}, COLOURLESS),
         ({"TERM": "dumb"}, COLOURLESS),
         ({"TERM": "vt100", "FIELDCAM_PICTURES": "kitty"}, COLOURLESS),
     ],
 )
 def test_the_look_follows_the_terminal(
-    environ: dict[str, str], expected: Look, monkeypatch: pytest.MonkeyPatch
+    environ: dict[str, str], expected: Appearance, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     loaded: list[str] = []
     monkeypatch.setattr(looks, "find_spec", lambda name: object())
     monkeypatch.setattr(looks, "import_module", loaded.append)
-    assert chosen_look(environ, lambda: PictureStyle.SIXEL) == expected
-    assert loaded == ["textual_image.widget"] * (expected.pictures is PictureStyle.SIXEL)
+    assert choose_appearance(environ, lambda: ImageStyle.SIXEL) == expected
+    assert loaded == ["textual_image.widget"] * (expected.image_style is ImageStyle.SIXEL)
 
 
 def test_what_is_asked_for_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(looks, "find_spec", lambda name: None)
-    with pytest.raises(ExtraMissing, match="pictures"):
-        chosen_look({"TERM": "xterm", "FIELDCAM_PICTURES": "sixel"})
+    with pytest.raises(MissingExtraError, match="pictures"):
+        choose_appearance({"TERM": "xterm", "FIELDCAM_PICTURES": "sixel"})
 
 
 def test_only_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -69,7 +69,7 @@ def test_only_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
     # Would raise ImportError, or write to the terminal.
     monkeypatch.setitem(sys.modules, "textual_image", None)
     monkeypatch.setattr("sys.stdin.isatty", lambda: False)
-    assert ask_terminal() is PictureStyle.BLOCKS
+    assert detect_image_style() is ImageStyle.BLOCKS
 
 
 def test_the_terminal_says_what_it_can(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -83,8 +83,8 @@ def test_the_terminal_says_what_it_can(monkeypatch: pytest.MonkeyPatch) -> None:
     found = {}
     for known in ("tgp", "sixel", "halfcell"):
         vars(renderable).update(Image=known)
-        found[known] = ask_terminal()
-    expected = (PictureStyle.KITTY, PictureStyle.SIXEL, PictureStyle.BLOCKS)
+        found[known] = detect_image_style()
+    expected = (ImageStyle.KITTY, ImageStyle.SIXEL, ImageStyle.BLOCKS)
     assert tuple(found.values()) == expected
 
 
@@ -117,7 +117,7 @@ def test_the_console_is_asked_for_no_glyph_that_it_lacks(
     visit = console_walk.visit()
     for tag_id in (11, 12):
         console_walk.accept(visit, tag_id)
-    stored = WalkView(console_walk.store, visit).state()
+    stored = WalkView(console_walk.store, visit).build_state()
     shown = shown_with(tmp_path, read(12))
 
     async def script(driven: Driven) -> None:
@@ -147,7 +147,7 @@ def test_the_console_is_asked_for_no_glyph_that_it_lacks(
 
 def test_a_wide_window_shows_the_days_beside_the_sizes(console_walk: MadeWalk) -> None:
     console_walk.accept(console_walk.visit(), 11, 3)
-    state = WalkView(console_walk.store, console_walk.visit(2)).state()
+    state = WalkView(console_walk.store, console_walk.visit(2)).build_state()
     days = "21 May  3: 10.00 mm"
 
     async def script(driven: Driven) -> None:
@@ -181,7 +181,7 @@ def test_a_picture_that_is_not_there_says_so_in_its_place(
     async def script(driven: Driven) -> None:
         state = verdict(tmp_path, Status.ACCEPT)
         await driven.tell(spoiled(state, Path.unlink))
-        assert HALF not in driven.text
+        assert HALF_BLOCK not in driven.text
         assert "The file of this picture is" in driven.text and "missing." in driven.text
         assert "backup" in driven.text
         assert " 9.00 mm" in driven.text
@@ -189,7 +189,7 @@ def test_a_picture_that_is_not_there_says_so_in_its_place(
         assert "missing" not in driven.text
         state = verdict(tmp_path, Status.ACCEPT)
         await driven.tell(spoiled(state, lambda left: left.write_bytes(b"P5\n9 9\n255\n")))
-        assert "damaged." in driven.text and HALF not in driven.text
+        assert "damaged." in driven.text and HALF_BLOCK not in driven.text
 
     drive(size, script)
 
@@ -211,10 +211,10 @@ def test_a_picture_that_was_imported_is_drawn(tmp_path: Path, suffix: str) -> No
 
     async def script(driven: Driven) -> None:
         await driven.tell(state)
-        assert HALF in driven.text
+        assert HALF_BLOCK in driven.text
         red = {
             segment.style.color.triplet[0]
-            for segment in driven.app.screen.query_one(PictureView).render_line(3)
+            for segment in driven.app.screen.query_one(CaptureView).render_line(3)
             if segment.style and segment.style.color and segment.style.color.triplet
         }
         assert max(red) > 190
@@ -244,7 +244,7 @@ def test_pixels_are_left_to_the_library(tmp_path: Path, monkeypatch: pytest.Monk
     async def script(driven: Driven) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         image = driven.app.screen.query_one(ToldImage).image
-        cells = driven.app.screen.query_one(PictureView).size
+        cells = driven.app.screen.query_one(CaptureView).size
         assert image is not None and image.any()
         assert image.shape == (cells.height * 16, cells.width * 8, 3)
         await driven.tell(AIM)
@@ -252,4 +252,4 @@ def test_pixels_are_left_to_the_library(tmp_path: Path, monkeypatch: pytest.Monk
         await driven.tell(spoiled(verdict(tmp_path, Status.ACCEPT), Path.unlink))
         assert "missing." in driven.text
 
-    drive(SMALL, script, Look(PictureStyle.SIXEL))
+    drive(SMALL, script, Appearance(ImageStyle.SIXEL))

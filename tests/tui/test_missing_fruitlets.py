@@ -12,10 +12,10 @@ from walks.stored import MadeWalk, small_store
 from fieldcam.growth.places import ClusterVisit, Track
 from fieldcam.session.over_days.growing import ClusterRows
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.rows.fruit import MissingWord
+from fieldcam.store.rows.fruit import MissingFruitlet
 from fieldcam.store.rows.judgements import FruitletMark
-from fieldcam.values import Answer, EntryId, MarkKind, Place
-from fieldcam.values.commands import TellMissing, UndoLast
+from fieldcam.values import Answer, EntryId, FruitletRef, MarkKind
+from fieldcam.values.commands import ExplainMissing, UndoLast
 from fieldcam.values.events import Done, Refused
 from fieldcam.values.state import WalkState
 
@@ -34,15 +34,17 @@ class Asked:
 
     def state(self) -> WalkState:
         view = WalkView(self.made.store, self.visit)
-        return replace(view.state(), tag_id=11, shown=view.shown(11, view.route()))
+        return replace(
+            view.build_state(), tag_id=11, shown=view.get_displayed(11, view.get_route())
+        )
 
-    def place(self, fruitlet: int) -> Place:
-        return Place(self.earlier, fruitlet)
+    def place(self, fruitlet: int) -> FruitletRef:
+        return FruitletRef(self.earlier, fruitlet)
 
 
 @pytest.fixture
 def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Asked]:
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", tracked_by_id)
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
         first, second = made.visit(), made.visit(2)
@@ -76,8 +78,8 @@ def test_two_days_opens_from_confirm_for_the_picture_that_is_not_decided(
         assert driven.text.startswith(" Walk")
 
     assert drive(size, script).walk.asked == [
-        TellMissing(asked.capture, asked.place(3), Answer.FALLEN),
-        TellMissing(asked.capture, asked.place(4), Answer.HIDDEN),
+        ExplainMissing(asked.capture, asked.place(3), Answer.FALLEN),
+        ExplainMissing(asked.capture, asked.place(4), Answer.HIDDEN),
     ]
 
 
@@ -87,7 +89,7 @@ def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.Monke
     def without_e(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
         return tracked_by_id(rows, visits)[:3]
 
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", without_e)
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", without_e)
 
     async def script(driven: Driven) -> None:
         await driven.tell(asked.state())
@@ -96,7 +98,7 @@ def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.Monke
         await driven.press("h")
 
     asked_for = drive(SMALL, script).walk.asked
-    assert asked_for == [TellMissing(asked.capture, None, Answer.HIDDEN)]
+    assert asked_for == [ExplainMissing(asked.capture, None, Answer.HIDDEN)]
 
 
 def test_after_the_last_answer_the_walk_goes_on(asked: Asked) -> None:
@@ -126,7 +128,7 @@ def test_what_was_told_is_shown_and_the_next_one_is_asked_for(asked: Asked) -> N
         await driven.tell(asked.state())
         await driven.press("2")
         asked.made.store.append(
-            MissingWord(asked.visit, 11, asked.earlier, 3, Answer.FALLEN),
+            MissingFruitlet(asked.visit, 11, asked.earlier, 3, Answer.FALLEN),
             FruitletMark.on_cluster(MarkKind.FALLEN, asked.visit, 11),
         )
         await driven.tell(asked.state())
@@ -148,8 +150,8 @@ def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.M
             kept = {
                 day: replace(
                     visit,
-                    places=tuple(
-                        p for p in visit.places if p.fruitlet != 2 or p.reading == asked.earlier
+                    refs=tuple(
+                        p for p in visit.refs if p.fruitlet != 2 or p.reading == asked.earlier
                     ),
                 )
                 for day, visit in track.visits.items()
@@ -158,7 +160,7 @@ def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.M
 
         return tuple(map(there, tracked_by_id(rows, visits)))
 
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", without_c)
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", without_c)
 
     async def script(driven: Driven) -> None:
         await driven.tell(asked.state())

@@ -9,21 +9,21 @@ from made.tracks import tracked_by_id
 from screens import SMALL, Driven, drive
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
-from fieldcam.session.set_up.setting_up import SetUp
+from fieldcam.session.set_up.setting_up import WalkSetup
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.store import Store
-from fieldcam.tui.app import TOGETHER
-from fieldcam.tui.keys import WAYS_OUT
-from fieldcam.tui.looks import Look, PictureStyle
+from fieldcam.tui.app import BINDING_GROUPS
+from fieldcam.tui.keys import RESERVED_KEYS
+from fieldcam.tui.looks import Appearance, ImageStyle
 from fieldcam.tui.own_keys import read_keys
-from fieldcam.tui.questions.asking import AskYes
+from fieldcam.tui.questions.asking import ConfirmDialog
 from fieldcam.tui.screens.page import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.values.commands import Accept, GoTo, MatchFruit, Shoot, Step
 from fieldcam.values.events import Saved
 from fieldcam.values.state import WalkState
 
-NO_PICTURES = Look(PictureStyle.NONE)
+NO_PICTURES = Appearance(ImageStyle.NONE)
 PATHS = ("", "a", "o", "v", "2", "b", "b g", "i", "l", "e")
 """The keys that lead from the Walk screen to each screen."""
 
@@ -37,13 +37,13 @@ def store(tmp_path: Path) -> Iterator[Store]:
 @pytest.fixture
 def state(store: Store, monkeypatch: pytest.MonkeyPatch) -> WalkState:
     """Return a second visit that stands at an undecided photo with missing fruitlets."""
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", tracked_by_id)
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
     made = MadeWalk(store)
     made.accept(made.visit(), 11)
     visit = made.visit(2)
     made.read(made.take(visit, 11).key, 11, 3)
     view = WalkView(store, visit)
-    return replace(view.state(), tag_id=11, shown=view.shown(11, view.route()))
+    return replace(view.build_state(), tag_id=11, shown=view.get_displayed(11, view.get_route()))
 
 
 def take_changes(driven: Driven) -> list[object]:
@@ -59,7 +59,7 @@ def list_keys(screen: FullScreen) -> list[str]:
         action = active.binding.action
         # The app's keys work alike on all screens, so they are tried on the Walk screen only.
         is_relevant = active.node is screen or key == "enter" or isinstance(screen, WalkScreen)
-        is_skipped = key in WAYS_OUT or action.startswith(("app.focus", "switch_theme"))
+        is_skipped = key in RESERVED_KEYS or action.startswith(("app.focus", "switch_theme"))
         if is_relevant and not is_skipped and not screen.is_data_action(action):
             # Keys that differ only in their argument, such as up and down, are tried once.
             keys[action.partition("(")[0] if "(" in action else key] = key
@@ -69,7 +69,7 @@ def list_keys(screen: FullScreen) -> list[str]:
 @pytest.mark.parametrize("path", PATHS)
 def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) -> None:
     """Press each key; if it opens a screen, press it again, and otherwise check its action."""
-    setup = SetUp(store, lambda: FIRST_DAY)
+    setup = WalkSetup(store, lambda: FIRST_DAY)
     setup.resume()
     setup.operator = "Ana"
 
@@ -98,7 +98,7 @@ def test_the_opening_key_asks_until_it_is_confirmed(state: WalkState) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(state)
         await driven.press("2", "2", "2", "n", "down", "2")
-        assert isinstance(driven.app.screen, AskYes) and take_changes(driven) == []
+        assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
         await driven.press("y", "2")
         assert [type(each) for each in take_changes(driven)] == [MatchFruit, MatchFruit]
 
@@ -134,12 +134,12 @@ def test_custom_keys_are_guarded_too(
     state: WalkState, tmp_path: Path, text: str, keys: str
 ) -> None:
     (tmp_path / "keys.toml").write_text(text)
-    custom = read_keys(tmp_path / "keys.toml", TOGETHER)
+    custom = read_keys(tmp_path / "keys.toml", BINDING_GROUPS)
     assert not custom.problems
 
     async def script(driven: Driven) -> None:
         await driven.tell(state)
         await driven.press(*keys.split())
-        assert isinstance(driven.app.screen, AskYes) and take_changes(driven) == []
+        assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
 
     drive(SMALL, script, NO_PICTURES, own_keymap=custom.keymap)

@@ -6,22 +6,22 @@ import pytest
 from made.states import AIM, verdict
 from screens import SMALL, Driven, drive
 
-from fieldcam.tui.app import TOGETHER
-from fieldcam.tui.own_keys import OwnKeys, read_keys
-from fieldcam.tui.text.news import refusal
+from fieldcam.tui.app import BINDING_GROUPS
+from fieldcam.tui.own_keys import CustomKeys, read_keys
+from fieldcam.tui.text.news import format_refusal
 from fieldcam.values import ReasonCode, Status
 from fieldcam.values.commands import Accept, Retake, Shoot
-from fieldcam.values.events import Instead, Refused
+from fieldcam.values.events import Alternative, Refused
 
 
-def read(folder: Path, text: str) -> OwnKeys:
+def read(folder: Path, text: str) -> CustomKeys:
     path = folder / "keys.toml"
     path.write_text(text)
-    return read_keys(path, TOGETHER)
+    return read_keys(path, BINDING_GROUPS)
 
 
 def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
-    assert read_keys(tmp_path / "keys.toml", TOGETHER) == OwnKeys()
+    assert read_keys(tmp_path / "keys.toml", BINDING_GROUPS) == CustomKeys()
     found = read(
         tmp_path,
         'accept = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "n"\n',
@@ -84,7 +84,7 @@ def test_a_file_of_something_else_is_told_in_a_few_sentences(
     tmp_path: Path, content: bytes
 ) -> None:
     (tmp_path / "keys.toml").write_bytes(content)
-    found = read_keys(tmp_path / "keys.toml", TOGETHER)
+    found = read_keys(tmp_path / "keys.toml", BINDING_GROUPS)
     assert not found.keymap and 0 < len(found.problems) <= 6
     assert "codec" not in "".join(found.problems)
 
@@ -116,10 +116,12 @@ def test_sentences_name_the_keys_of_the_file(tmp_path: Path) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
         assert "Press F2 to compare the days." in driven.text
-        await driven.tell(Refused("Decide first.", Instead.ANSWER_OR_RETAKE))
+        await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
         assert "Decide first: F3 fallen, H hidden, or R retake." in driven.text
-        await driven.tell(Refused("It was accepted.", Instead.UNDO_DECISION))
+        await driven.tell(Refused("It was accepted.", Alternative.UNDO_DECISION))
         assert "F4 on Walk takes that back." in driven.text
 
     drive(SMALL, script, own_keymap=found.keymap)
-    assert refusal("Decide first.", Instead.ANSWER_OR_RETAKE).startswith("Decide first: F fallen")
+    assert format_refusal("Decide first.", Alternative.ANSWER_OR_RETAKE).startswith(
+        "Decide first: F fallen"
+    )

@@ -6,7 +6,7 @@ import pytest
 from made.states import AIM
 from screens import SMALL, Driven, drive
 
-from fieldcam.tui.ready_words import MAX_CHARS, ReadyWords, read_words
+from fieldcam.tui.ready_words import MAX_CHARS, Presets, read_presets
 from fieldcam.values.commands import SkipCluster, WriteNote
 
 USUAL = ("Scab",)
@@ -14,9 +14,9 @@ USUAL = ("Scab",)
 
 def test_the_list_of_the_file_is_used(tmp_path: Path) -> None:
     path = tmp_path / "notes.txt"
-    assert read_words(path, USUAL) == ReadyWords(USUAL)
+    assert read_presets(path, USUAL) == Presets(USUAL)
     path.write_text("# ours\n\n  Hail   marks \nBirds\n")
-    assert read_words(path, USUAL) == ReadyWords(("Hail marks", "Birds"))
+    assert read_presets(path, USUAL) == Presets(("Hail marks", "Birds"))
 
 
 @pytest.mark.parametrize(
@@ -34,7 +34,7 @@ def test_a_wrong_line_costs_itself_only(
 ) -> None:
     path = tmp_path / "notes.txt"
     path.write_bytes(content)
-    found = read_words(path, USUAL)
+    found = read_presets(path, USUAL)
     assert found.lines == lines
     assert why in found.problem and bool(why) == bool(found.problem)
 

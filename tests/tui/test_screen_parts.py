@@ -14,24 +14,32 @@ from walks.live import read
 
 from fieldcam.disk.raw_images import encode_raw
 from fieldcam.tui import themes
-from fieldcam.tui.environment import not_followed
-from fieldcam.tui.sound import Bell, Player, Silence, Sound, Tune, chosen_sound, waves
-from fieldcam.tui.text.letters import HEIGHT, big, shape
-from fieldcam.tui.text.telling import banner, lights, sizes_heading
-from fieldcam.tui.widgets.cell_picture import full_cells, half_blocks
-from fieldcam.tui.widgets.picture import OUTLINE, STRUCK, Cutout, colours, frame_of, shrink, still
+from fieldcam.tui.environment import iter_variable_warnings
+from fieldcam.tui.sound import Bell, Player, Silence, Sound, Tune, choose_sound, synthesize
+from fieldcam.tui.text.letters import HEIGHT, render_large, render_shape
+from fieldcam.tui.text.telling import build_banner, format_sizes_heading, get_lights
+from fieldcam.tui.widgets.cell_picture import render_full_cells, render_half_blocks
+from fieldcam.tui.widgets.picture import (
+    EXCLUDED,
+    OUTLINE,
+    Crop,
+    choose_crop,
+    downscale,
+    render_capture,
+    to_preview_rgb,
+)
 from fieldcam.values import PixelFormat, Reason, ReasonCode, Status, Verdict
 
 MIN_CONTRAST = 7.0
 
 
-@pytest.mark.parametrize("theme", themes.ALL, ids=lambda theme: theme.name)
+@pytest.mark.parametrize("theme", themes.ALL_THEMES, ids=lambda theme: theme.name)
 @pytest.mark.parametrize("name", ["primary", "success", "warning", "error", "foreground"])
 def test_status_colours_can_be_read_in_the_sun(theme: Theme, name: str) -> None:
     assert contrast(getattr(theme, name), theme.background) >= MIN_CONTRAST
 
 
-@pytest.mark.parametrize("theme", themes.ALL, ids=lambda theme: theme.name)
+@pytest.mark.parametrize("theme", themes.ALL_THEMES, ids=lambda theme: theme.name)
 def test_bars_can_be_read_in_the_sun(theme: Theme) -> None:
     assert contrast(theme.foreground, theme.panel) >= MIN_CONTRAST
     key, ground = (theme.variables[f"footer-{name}"] for name in ("key-foreground", "background"))
@@ -39,12 +47,12 @@ def test_bars_can_be_read_in_the_sun(theme: Theme) -> None:
 
 
 def test_one_of_a_thing_is_not_many(tmp_path: Path) -> None:
-    one = replace(AIM, before=1)
-    assert banner(one).sentence.endswith("Last visit it had 1 fruitlet.")
-    assert sizes_heading(replace(one, shown=shown_with(tmp_path, read(12, 1)))).startswith(
+    one = replace(AIM, previous_count=1)
+    assert build_banner(one).message.endswith("Last visit it had 1 fruitlet.")
+    assert format_sizes_heading(replace(one, shown=shown_with(tmp_path, read(12, 1)))).startswith(
         "1 fruitlet, last visit 1"
     )
-    assert sizes_heading(replace(AIM, shown=shown_with(tmp_path, read(12, 2)))).startswith(
+    assert format_sizes_heading(replace(AIM, shown=shown_with(tmp_path, read(12, 2)))).startswith(
         "2 fruitlets, last visit 5"
     )
 
@@ -55,7 +63,7 @@ def test_a_light_claims_nothing_that_was_not_measured(tmp_path: Path) -> None:
     def shining(*codes: ReasonCode) -> dict[str, bool | None]:
         reasons = tuple(Reason(code, "") for code in codes)
         unread = replace(read(12), verdict=Verdict(Status.RETAKE, reasons))
-        return lights(shown_with(tmp_path, unread))
+        return get_lights(shown_with(tmp_path, unread))
 
     dark = shining(ReasonCode.TOO_DARK, ReasonCode.NO_TAG)
     assert dark == {"tag": False, "sharpness": None, "light": False, "depth": None}
@@ -66,9 +74,9 @@ def test_a_light_claims_nothing_that_was_not_measured(tmp_path: Path) -> None:
 
 
 def test_one_key_leads_to_the_other_theme_and_back() -> None:
-    for theme in themes.ALL:
-        other = themes.OTHER[theme.name]
-        assert other != theme.name and themes.OTHER[other] == theme.name
+    for theme in themes.ALL_THEMES:
+        other = themes.OPPOSITE_THEME[theme.name]
+        assert other != theme.name and themes.OPPOSITE_THEME[other] == theme.name
 
 
 def contrast(colour: str | None, ground: str | None) -> float:
@@ -90,35 +98,35 @@ WORDS = ["ACCEPT", "CONFIRM", "RETAKE", "SAVED", "TAKING", "AIM", "DONE", "AGAIN
 
 @pytest.mark.parametrize("word", [*WORDS, "NOT SAVED", "NO SIZES", "ALL DONE", "0123456789/"])
 def test_letters_are_full_blocks_of_one_width(word: str) -> None:
-    lines = big(word)
+    lines = render_large(word)
     assert len(lines) == HEIGHT and len({len(line) for line in lines}) == 1
     assert set("".join(lines)) <= {"█", " "}
-    assert [len(line) for line in big(word, 2)] == [2 * len(line) for line in lines]
+    assert [len(line) for line in render_large(word, 2)] == [2 * len(line) for line in lines]
 
 
 @pytest.mark.parametrize("name", ["tick", "query", "cross", "dots", "none"])
 def test_shapes_are_as_high_as_letters(name: str) -> None:
-    lines = shape(name)
+    lines = render_shape(name)
     assert len(lines) == HEIGHT and len({len(line) for line in lines}) == 1
 
 
 def test_a_small_picture_is_made_of_block_means() -> None:
     image = np.arange(4 * 6 * 3, dtype=np.uint8).reshape(4, 6, 3)
-    small = shrink(image, Cutout(0, 0, 2), (3, 2))
+    small = downscale(image, Crop(0, 0, 2), (3, 2))
     np.testing.assert_array_equal(
         small, image.reshape(2, 2, 3, 2, 3).mean(axis=(1, 3)).astype(np.uint8)
     )
 
 
 def test_outside_the_picture_it_is_black() -> None:
-    small = shrink(np.full((4, 4, 3), 9, np.uint8), Cutout(-2, -2, 2), (4, 4))
+    small = downscale(np.full((4, 4, 3), 9, np.uint8), Crop(-2, -2, 2), (4, 4))
     expected = np.zeros((4, 4), bool)
     expected[1:3, 1:3] = True
     np.testing.assert_array_equal(small.any(axis=2), expected)
 
 
 def test_a_picture_of_fewer_pixels_than_cells_repeats_them() -> None:
-    small = shrink(np.full((6, 8, 3), 9, np.uint8), Cutout(0, 0, 0.2), (40, 30))
+    small = downscale(np.full((6, 8, 3), 9, np.uint8), Crop(0, 0, 0.2), (40, 30))
     assert small.shape == (30, 40, 3) and (small == 9).all()
 
 
@@ -137,31 +145,31 @@ def test_each_pixel_format_has_its_colours(pixel_format: PixelFormat) -> None:
         image, red, blue = np.full((4, 4), green, np.uint8), green, green
     else:
         image = np.tile(np.array(cells[pixel_format], np.uint8), (2, 2))
-    assert (colours(image, pixel_format) == (red, green, blue)).all()
+    assert (to_preview_rgb(image, pixel_format) == (red, green, blue)).all()
 
 
 def test_the_picture_shows_the_target_and_its_outlines(tmp_path: Path) -> None:
     reading = read(12)
     shown = shown_with(tmp_path, reading, struck=(1,), pixel_format=PixelFormat.MONO8)
     shown.left.write_bytes(encode_raw(np.full((480, 640), 40, np.uint8)))
-    small = still(shown, (40, 30))
-    frame = frame_of(reading, (640, 480), (40, 30))
+    small = render_capture(shown, (40, 30))
+    frame = choose_crop(reading, (640, 480), (40, 30))
     for fruitlet in reading.target:
         x, y = fruitlet.center_px
         row, column = (y - frame.y0) / frame.px_per_cell, (x + 9 - frame.x0) / frame.px_per_cell
-        colour = STRUCK if fruitlet.id == 1 else OUTLINE
+        colour = EXCLUDED if fruitlet.id == 1 else OUTLINE
         assert tuple(small[int(row), int(column)]) == colour
     assert (small == 40).any()
 
 
 def test_without_a_reading_the_whole_picture_is_shown() -> None:
-    assert frame_of(None, (640, 480), (40, 30)) == Cutout(0, 0, 16)
+    assert choose_crop(None, (640, 480), (40, 30)) == Crop(0, 0, 16)
 
 
 def test_cells_of_a_picture() -> None:
     small = np.zeros((4, 5, 3), np.uint8)
-    assert [strip.text for strip in half_blocks(small)] == ["▀▀▀▀▀"] * 2
-    assert [strip.text for strip in full_cells(small)] == ["     "] * 4
+    assert [strip.text for strip in render_half_blocks(small)] == ["▀▀▀▀▀"] * 2
+    assert [strip.text for strip in render_full_cells(small)] == ["     "] * 4
 
 
 def test_no_two_verdicts_sound_alike() -> None:
@@ -171,25 +179,25 @@ def test_no_two_verdicts_sound_alike() -> None:
         def later(after_s: float, _: object, rung: list[float] = rung) -> None:
             rung.append(after_s)
 
-        Bell(partial(rung.append, 0.0), later).play(tune)
+        Bell(partial(rung.append, 0.0), later).run(tune)
         assert len(rung) == rings
         assert all(after - before > 0.2 for before, after in pairwise(rung))
-    assert len({waves(tune) for tune in Tune}) == len(Tune)
+    assert len({synthesize(tune) for tune in Tune}) == len(Tune)
 
 
 def test_a_player_that_is_missing_stops_nothing() -> None:
-    Player(["/nonexistent/player"]).play(Tune.GOOD)
+    Player(["/nonexistent/player"]).run(Tune.GOOD)
 
 
 def test_a_tune_never_waits_for_its_player() -> None:
     """A pipe takes 64 KiB that nobody reads."""
-    assert max(len(waves(tune)) for tune in Tune) < 1 << 16
+    assert max(len(synthesize(tune)) for tune in Tune) < 1 << 16
 
 
 @pytest.mark.parametrize("player", ["aplay", "paplay"])
 def test_the_sound_is_chosen_by_name(monkeypatch: pytest.MonkeyPatch, player: str) -> None:
     def chosen(name: str) -> type[Sound]:
-        return type(chosen_sound(name, lambda: None, lambda after_s, call: None))
+        return type(choose_sound(name, lambda: None, lambda after_s, call: None))
 
     monkeypatch.setattr("shutil.which", lambda name: None)
     assert [chosen(name) for name in ("", "bell", "none")] == [Bell, Bell, Silence]
@@ -199,7 +207,9 @@ def test_the_sound_is_chosen_by_name(monkeypatch: pytest.MonkeyPatch, player: st
 
 def test_a_choice_that_is_not_known_is_told() -> None:
     odd = {"FIELDCAM_SOUND": "foo", "FIELDCAM_PICTURES": "blocks", "FIELDCAM_DATA": "/data"}
-    assert [*not_followed(odd)] == [
+    assert [*iter_variable_warnings(odd)] == [
         "FIELDCAM_SOUND is 'foo', which is not known: it may be bell, none."
     ]
-    assert len([*not_followed({"FIELDCAM_SOUND": "Bell", "FIELDCAM_PICTURES": "png"})]) == 2
+    assert (
+        len([*iter_variable_warnings({"FIELDCAM_SOUND": "Bell", "FIELDCAM_PICTURES": "png"})]) == 2
+    )

@@ -12,11 +12,11 @@ from textual.color import Color
 from textual.widgets import Input
 from walks.live import read
 
-from fieldcam.errors import CameraUnplugged, StorageFull
+from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.letters import BLOCK
-from fieldcam.tui.text.news import news
+from fieldcam.tui.text.news import to_notice
 from fieldcam.tui.widgets.buttons import BigButton
 from fieldcam.tui.widgets.sizes_view import SizesView
 from fieldcam.values import (
@@ -35,24 +35,24 @@ from fieldcam.values.commands import (
     CorrectTag,
     GoTo,
     NextTree,
-    OtherTarget,
     Retake,
     SecondView,
     Shoot,
     SkipCluster,
     Step,
     Strike,
+    SwitchTarget,
     UndoLast,
     WriteNote,
 )
 from fieldcam.values.events import (
-    CameraTrouble,
+    CameraFailed,
+    ConfirmationRequested,
     Done,
-    Doubted,
     LiveEvent,
     Refused,
     Saved,
-    StorageTrouble,
+    StorageFailed,
     VerdictReady,
 )
 from fieldcam.values.state import CameraState, WalkState
@@ -277,7 +277,7 @@ KEYS = {
     "s": SecondView(),
     "f": AnswerQuestion(Answer.FALLEN),
     "h": AnswerQuestion(Answer.HIDDEN),
-    "c": OtherTarget(),
+    "c": SwitchTarget(),
     "x": Strike(0),
     "k enter": SkipCluster(),
     "u": UndoLast(),
@@ -362,7 +362,7 @@ def test_big_buttons_do_what_their_keys_do(size: tuple[int, int], tmp_path: Path
 def test_a_doubt_takes_no_key_that_was_meant_for_the_walk() -> None:
     """Enter twice at one cluster, or Space once too often, keeps nothing that nobody has seen."""
     insisted: list[str] = []
-    doubt = Doubted("Keep it all the same?", lambda: insisted.append("yes"))
+    doubt = ConfirmationRequested("Keep it all the same?", lambda: insisted.append("yes"))
 
     async def script(driven: Driven) -> None:
         for answer in ("y", "Y", "n", "escape"):
@@ -382,7 +382,9 @@ def test_a_doubt_is_answered_by_mouse_too() -> None:
 
     async def script(driven: Driven) -> None:
         for button in range(2):
-            await driven.tell(AIM, Doubted("Keep it?", lambda: insisted.append("yes")))
+            await driven.tell(
+                AIM, ConfirmationRequested("Keep it?", lambda: insisted.append("yes"))
+            )
             await driven.pilot.click(driven.app.screen.query(BigButton)[button])
             await driven.settle()
             assert "Keep it?" not in driven.text
@@ -392,7 +394,9 @@ def test_a_doubt_is_answered_by_mouse_too() -> None:
 
 
 def test_a_question_goes_when_its_picture_has_a_verdict(tmp_path: Path) -> None:
-    doubt = Doubted("There is no verdict on this picture. Keep it all the same?", lambda: None)
+    doubt = ConfirmationRequested(
+        "There is no verdict on this picture. Keep it all the same?", lambda: None
+    )
 
     async def script(driven: Driven) -> None:
         saved = replace(AIM, shown=shown_with(tmp_path))
@@ -407,7 +411,7 @@ def test_a_question_goes_when_its_picture_has_a_verdict(tmp_path: Path) -> None:
 
 def test_a_question_that_is_denied_is_told_so() -> None:
     async def script(driven: Driven) -> None:
-        await driven.tell(AIM, Doubted("Keep it?", lambda: None))
+        await driven.tell(AIM, ConfirmationRequested("Keep it?", lambda: None))
         await driven.press("escape")
         assert "Nothing was done." in driven.text
 
@@ -420,8 +424,8 @@ def test_the_verdict_of_an_earlier_picture_is_told_so(tmp_path: Path) -> None:
     found = Verdict(Status.RETAKE)
 
     def told(of: SavedCapture) -> str:
-        told = news(VerdictReady(of, 12, found, 6400.0), state)
-        return "" if told is None else told.sentence
+        told = to_notice(VerdictReady(of, 12, found, 6400.0), state)
+        return "" if told is None else told.text
 
     assert told(earlier) == "An earlier picture of tag 12: RETAKE (6.4 s)."
     assert told(SAVED) == "Tag 12: RETAKE (6.4 s)."
@@ -448,7 +452,11 @@ def test_the_route_has_a_cursor_where_no_cluster_is_due() -> None:
 
 @pytest.mark.parametrize(
     "answer",
-    [Done("Said before."), Refused("Said before."), StorageTrouble(StorageFull("Said before."))],
+    [
+        Done("Said before."),
+        Refused("Said before."),
+        StorageFailed(StorageFullError("Said before.")),
+    ],
 )
 def test_the_last_verdict_stands_beside_the_answer_to_a_key(answer: LiveEvent) -> None:
     async def script(driven: Driven) -> None:
@@ -461,7 +469,7 @@ def test_the_last_verdict_stands_beside_the_answer_to_a_key(answer: LiveEvent) -
 
 def test_what_was_not_saved_stays_until_something_is() -> None:
     async def script(driven: Driven) -> None:
-        await driven.tell(StorageTrouble(StorageFull("Only 3 MB are free.")), AIM)
+        await driven.tell(StorageFailed(StorageFullError("Only 3 MB are free.")), AIM)
         assert "NOT SAVED: Only 3 MB are free." in driven.text
         await driven.tell(AIM)
         assert "NOT SAVED" in driven.text
@@ -473,7 +481,7 @@ def test_what_was_not_saved_stays_until_something_is() -> None:
 
 def test_trouble_with_the_camera_is_said_and_heard() -> None:
     async def script(driven: Driven) -> None:
-        await driven.tell(CameraTrouble(CameraUnplugged("No camera answers.", "Plug it in.")))
+        await driven.tell(CameraFailed(CameraUnpluggedError("No camera answers.", "Plug it in.")))
         assert "No camera answers. Plug it in." in driven.text
 
     assert drive(SMALL, script).sound.played == [Tune.BAD]

@@ -11,7 +11,7 @@ from made.cues import good_cue
 from screens import LARGE, SMALL, Driven, check_golden, drive
 from walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
-from fieldcam.tui.widgets.preview_view import same_cut
+from fieldcam.tui.widgets.preview_view import project_last_crop
 from fieldcam.values.events import Previewed
 from fieldcam.values.state import CameraState
 
@@ -74,11 +74,11 @@ def test_the_last_visits_numbers_go_when_there_is_a_picture_of_now(cluster: Revi
 @pytest.mark.parametrize("range_mm", [380.0, 440.0, 520.0])
 def test_the_live_picture_shows_the_same_cut(range_mm: float) -> None:
     """Where the camera stands as before, the tag's corner is at the same place of the cut."""
-    last = made_view("", ring(), Pose()).reading
-    boxes = np.array(same_cut(last, preview(range_mm)))
+    last = made_view("", ring(), Pose()).result
+    boxes = np.array(project_last_crop(last, preview(range_mm)))
     tag = last.tag
     assert tag is not None and tag.translation_mm is not None
-    x, y = CAMERA.places_px(np.array(preview(range_mm).cue.place_mm)) / 3
+    x, y = CAMERA.project(np.array(preview(range_mm).cue.position_mm)) / 3
     nearer = tag.translation_mm[2] / range_mm
     fruitlet = last.target[0]
     expected = (fruitlet.box_px[0] - tag.center_px[0]) * nearer / 3 + x
@@ -87,7 +87,7 @@ def test_the_live_picture_shows_the_same_cut(range_mm: float) -> None:
 
 
 def test_all_is_shown_until_the_tag_is_at_a_good_range() -> None:
-    last = made_view("", ring(), Pose()).reading
-    assert same_cut(last, preview(250.0)) == () == same_cut(None, preview())
-    without_tag = Previewed(preview().picture, replace(good_cue(TAG), place_mm=None))
-    assert same_cut(last, without_tag) == ()
+    last = made_view("", ring(), Pose()).result
+    assert project_last_crop(last, preview(250.0)) == () == project_last_crop(None, preview())
+    without_tag = Previewed(preview().image, replace(good_cue(TAG), position_mm=None))
+    assert project_last_crop(last, without_tag) == ()

@@ -12,22 +12,22 @@ from textual.geometry import Offset
 from textual.widgets import Input, OptionList
 from walks.stored import FIRST_DAY, small_store
 
-from fieldcam.errors import BadInput, StorageFull
-from fieldcam.session.aim.automatic import Automatic
-from fieldcam.session.set_up.setting_up import SetUp
-from fieldcam.store.connection import rows
-from fieldcam.store.queries.blocks import visits as visits_of
-from fieldcam.store.space import Space
+from fieldcam.errors import InputError, StorageFullError
+from fieldcam.session.aim.automatic import AutoCapture
+from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.blocks import list_visits as visits_of
+from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store
 from fieldcam.tui.questions import answers
-from fieldcam.tui.questions.asking import AskYes
+from fieldcam.tui.questions.asking import ConfirmDialog
 from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.setup_telling import Subject
 from fieldcam.tui.widgets.buttons import BigButton
 from fieldcam.values import Setting, VisitSummary
 from fieldcam.values.commands import Shoot, WriteNote
-from fieldcam.values.events import AnotherDay, DayDoubted
+from fieldcam.values.events import DateChange, DateConfirmationRequested
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
@@ -50,21 +50,21 @@ def clock() -> Clock:
 
 @pytest.fixture
 def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Store]:
-    monkeypatch.setattr(Space, "free_bytes", 72_000_000_000)
+    monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
     with small_store(tmp_path / "data") as opened:
         yield opened
 
 
 @pytest.fixture
-def setup(store: Store, clock: Clock) -> SetUp:
-    return SetUp(store, clock)
+def setup(store: Store, clock: Clock) -> WalkSetup:
+    return WalkSetup(store, clock)
 
 
 @pytest.fixture
-def north(setup: SetUp) -> SetUp:
+def north(setup: WalkSetup) -> WalkSetup:
     """Ana walks block North today."""
     setup.sign_in("Ana")
-    setup.new_block("North", "Home", "Gala", 2026)
+    setup.create_block("North", "Home", "Gala", 2026)
     setup.open_visit(FIRST_DAY)
     return setup
 
@@ -77,11 +77,11 @@ async def choose(driven: Driven, subject: Subject) -> None:
 
 
 @SIZES
-def test_what_is_set_up_is_seen(north: SetUp, size: tuple[int, int]) -> None:
+def test_what_is_set_up_is_seen(north: WalkSetup, size: tuple[int, int]) -> None:
     north.set_trees(10)
-    north.set_number(BLOOM, 120)
-    north.set_number(BLOOM, 95, north.state().trees[1].id)
-    north.set_number(TARGET, 40)
+    north.set_setting(BLOOM, 120)
+    north.set_setting(BLOOM, 95, north.get_state().trees[1].id)
+    north.set_setting(TARGET, 40)
     north.add_spray(FIRST_DAY - timedelta(days=2), "Brevis", "2.2 kg/ha")
 
     async def script(driven: Driven) -> None:
@@ -91,7 +91,7 @@ def test_what_is_set_up_is_seen(north: SetUp, size: tuple[int, int]) -> None:
     drive(size, script, setup=north)
 
 
-def test_the_first_start_is_set_up_by_keys(setup: SetUp) -> None:
+def test_the_first_start_is_set_up_by_keys(setup: WalkSetup) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("o", "l", "escape")
         assert "Choose a block first, or make one." in driven.text
@@ -109,7 +109,7 @@ def test_the_first_start_is_set_up_by_keys(setup: SetUp) -> None:
     assert setup.visit is not None
 
 
-def test_every_line_is_changed_and_undone(north: SetUp, tmp_path: Path) -> None:
+def test_every_line_is_changed_and_undone(north: WalkSetup, tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,6\n2,8\n")
 
@@ -147,7 +147,7 @@ def test_every_line_is_changed_and_undone(north: SetUp, tmp_path: Path) -> None:
     drive(SMALL, script, setup=north)
 
 
-def test_the_apples_of_a_tree_are_not_taken_for_those_of_a_cm2(north: SetUp) -> None:
+def test_the_apples_of_a_tree_are_not_taken_for_those_of_a_cm2(north: WalkSetup) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
         await choose(driven, Subject.DENSITY)
@@ -155,10 +155,10 @@ def test_the_apples_of_a_tree_are_not_taken_for_those_of_a_cm2(north: SetUp) -> 
         assert "No trunk should carry 100 apples" in driven.text
 
     drive(SMALL, script, setup=north)
-    assert north.state().number(Setting.TARGET_FRUIT_PER_CM2) is None
+    assert north.get_state().get_setting(Setting.TARGET_FRUIT_PER_CM2) is None
 
 
-def test_trunks_and_prices_are_taken_as_written(north: SetUp) -> None:
+def test_trunks_and_prices_are_taken_as_written(north: WalkSetup) -> None:
     north.set_trees(2)
 
     async def script(driven: Driven) -> None:
@@ -190,10 +190,10 @@ def test_trunks_and_prices_are_taken_as_written(north: SetUp) -> None:
     ],
 )
 def test_a_number_is_emptied_and_brought_back_and_never_zero(
-    north: SetUp, subject: Subject, name: Setting, why: str
+    north: WalkSetup, subject: Subject, name: Setting, why: str
 ) -> None:
-    north.set_number(name, 160)
-    north.set_number(name, 140)
+    north.set_setting(name, 160)
+    north.set_setting(name, 140)
 
     async def script(driven: Driven) -> None:
         await driven.press("e")
@@ -201,48 +201,50 @@ def test_a_number_is_emptied_and_brought_back_and_never_zero(
         await driven.type("0")
         assert why in driven.text
         await driven.press("end", "ctrl+u", "enter")
-        assert north.state().number(name) is None
+        assert north.get_state().get_setting(name) is None
         await driven.press("u")
 
     drive(SMALL, script, setup=north)
-    assert north.state().number(name) == 140
+    assert north.get_state().get_setting(name) == 140
 
 
-def test_an_implausible_number_is_stored_only_when_confirmed(north: SetUp) -> None:
+def test_an_implausible_number_is_stored_only_when_confirmed(north: WalkSetup) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
         for answer, expected_mm in (("n", None), ("y", 38)):
             await choose(driven, Subject.TRUNK)
             await driven.type("3.8 cm")
-            assert isinstance(driven.app.screen, AskYes)
+            assert isinstance(driven.app.screen, ConfirmDialog)
             await driven.press(answer)
-            assert north.state().number(Setting.TRUNK_GIRTH_MM) == expected_mm
+            assert north.get_state().get_setting(Setting.TRUNK_GIRTH_MM) == expected_mm
         screen: object = driven.app.screen
-        assert isinstance(screen, SetUpScreen) and screen.state == north.state()
+        assert isinstance(screen, SetUpScreen) and screen.state == north.get_state()
 
     drive(SMALL, script, setup=north)
 
 
-def test_a_route_that_moves_bloom_counts_is_confirmed_first(north: SetUp, tmp_path: Path) -> None:
+def test_a_route_that_moves_bloom_counts_is_confirmed_first(
+    north: WalkSetup, tmp_path: Path
+) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\nA,5\nB,6\nC,8\n")
     north.set_trees(5)
-    for tree in north.state().trees:
-        north.set_number(BLOOM, 80, tree.id)
+    for tree in north.get_state().trees:
+        north.set_setting(BLOOM, 80, tree.id)
 
     async def script(driven: Driven) -> None:
         await driven.press("e")
         await choose(driven, Subject.ROUTE)
         await driven.type(str(route))
-        assert isinstance(driven.app.screen, AskYes) and not north.state().planned
+        assert isinstance(driven.app.screen, ConfirmDialog) and not north.get_state().planned
         await driven.press("y")
 
     drive(SMALL, script, setup=north)
-    counts = {tree.label: tree.bloom_clusters for tree in north.state().trees}
+    counts = {tree.label: tree.bloom_clusters for tree in north.get_state().trees}
     assert counts == {"A": 80, "B": 80, "C": 80}
 
 
-def test_what_a_block_is_can_be_corrected(north: SetUp, store: Store) -> None:
+def test_what_a_block_is_can_be_corrected(north: WalkSetup, store: Store) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
         await choose(driven, Subject.FACTS)
@@ -255,11 +257,11 @@ def test_what_a_block_is_can_be_corrected(north: SetUp, store: Store) -> None:
 
     drive(SMALL, script, setup=north)
     sql = "SELECT variety, reason, name FROM block_correction JOIN entry USING (id) JOIN operator"
-    (row,) = rows(store.database, f"{sql} ON operator.id = entry.operator")
+    (row,) = fetch_rows(store.database, f"{sql} ON operator.id = entry.operator")
     assert row == {"variety": "Fuji", "why": "misread", "name": "Ana"}
 
 
-def test_a_spray_that_was_none_is_struck_out(north: SetUp) -> None:
+def test_a_spray_that_was_none_is_struck_out(north: WalkSetup) -> None:
     north.add_spray(FIRST_DAY, "Mistake", "")
 
     async def script(driven: Driven) -> None:
@@ -272,11 +274,11 @@ def test_a_spray_that_was_none_is_struck_out(north: SetUp) -> None:
         assert "The spray was struck out." in driven.text
 
     drive(SMALL, script, setup=north)
-    assert north.state().sprays == ()
+    assert north.get_state().sprays == ()
 
 
-def test_what_is_typed_wrongly_stays_with_a_sentence(north: SetUp) -> None:
-    before = north.state()
+def test_what_is_typed_wrongly_stays_with_a_sentence(north: WalkSetup) -> None:
+    before = north.get_state()
 
     async def script(driven: Driven) -> None:
         await driven.press("e")
@@ -287,10 +289,10 @@ def test_what_is_typed_wrongly_stays_with_a_sentence(north: SetUp) -> None:
         assert isinstance(driven.app.screen, SetUpScreen)
 
     drive(SMALL, script, setup=north)
-    assert north.state() == before
+    assert north.get_state() == before
 
 
-def test_a_form_says_what_enter_does_and_checks_a_field_that_is_left(north: SetUp) -> None:
+def test_a_form_says_what_enter_does_and_checks_a_field_that_is_left(north: WalkSetup) -> None:
     sentence = "Write the day as year-month-day"
 
     async def script(driven: Driven) -> None:
@@ -307,7 +309,7 @@ def test_a_form_says_what_enter_does_and_checks_a_field_that_is_left(north: SetU
     drive(SMALL, script, setup=north)
 
 
-def test_a_block_is_named_before_the_rest(north: SetUp) -> None:
+def test_a_block_is_named_before_the_rest(north: WalkSetup) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
         await choose(driven, Subject.BLOCK)
@@ -320,7 +322,7 @@ def test_a_block_is_named_before_the_rest(north: SetUp) -> None:
     drive(SMALL, script, setup=north)
 
 
-def test_a_bad_route_keeps_its_question_open(north: SetUp, tmp_path: Path) -> None:
+def test_a_bad_route_keeps_its_question_open(north: WalkSetup, tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,5\n")
 
@@ -340,30 +342,30 @@ def test_a_bad_route_keeps_its_question_open(north: SetUp, tmp_path: Path) -> No
 
 
 WRONG: list[tuple[Callable[[str], object], str, str]] = [
-    (answers.count, "", "Nothing is no whole number."),
-    (answers.count, "2.5", "2.5 is no whole number."),
-    (partial(answers.count, least=1, most=9), "10", "It must be between 1 and 9."),
-    (partial(answers.count, least=1, most=9), "-1", "It must be between 1 and 9."),
-    (partial(answers.count, least=1, most=9), "9" * 5000, "It must be between 1 and 9."),
-    (answers.number, "-3", "It must be between 0 and 1000000."),
-    (answers.number, "1e300", "It must be between 0 and 1000000."),
-    (answers.number, "inf", "It must be between 0 and 1000000."),
-    (answers.number, "nan", "nan is no number."),
-    (answers.file, " ", "Give the name of a file."),
-    (partial(answers.name, what="The block"), "  ", "The block needs a name."),
-    (partial(answers.name, what="The block"), "x" * 61, "The block: at most 60 letters."),
-    (answers.day, "19.5.", "Write the day as year-month-day, such as 2026-05-19."),
+    (answers.parse_count, "", "Nothing is no whole number."),
+    (answers.parse_count, "2.5", "2.5 is no whole number."),
+    (partial(answers.parse_count, least=1, most=9), "10", "It must be between 1 and 9."),
+    (partial(answers.parse_count, least=1, most=9), "-1", "It must be between 1 and 9."),
+    (partial(answers.parse_count, least=1, most=9), "9" * 5000, "It must be between 1 and 9."),
+    (answers.parse_number, "-3", "It must be between 0 and 1000000."),
+    (answers.parse_number, "1e300", "It must be between 0 and 1000000."),
+    (answers.parse_number, "inf", "It must be between 0 and 1000000."),
+    (answers.parse_number, "nan", "nan is no number."),
+    (answers.parse_path, " ", "Give the name of a file."),
+    (partial(answers.parse_name, what="The block"), "  ", "The block needs a name."),
+    (partial(answers.parse_name, what="The block"), "x" * 61, "The block: at most 60 letters."),
+    (answers.parse_day, "19.5.", "Write the day as year-month-day, such as 2026-05-19."),
 ]
 
 
 @pytest.mark.parametrize(("read", "text", "sentence"), WRONG)
 def test_what_is_no_answer_is_said(read: Callable[[str], object], text: str, sentence: str) -> None:
-    with pytest.raises(BadInput) as found:
+    with pytest.raises(InputError) as found:
         read(text)
     assert str(found.value) == sentence
 
 
-def test_what_is_there_already_is_said_while_the_question_is_open(north: SetUp) -> None:
+def test_what_is_there_already_is_said_while_the_question_is_open(north: WalkSetup) -> None:
     north.set_trees(10)
 
     async def script(driven: Driven) -> None:
@@ -382,7 +384,7 @@ def test_what_is_there_already_is_said_while_the_question_is_open(north: SetUp) 
     drive(SMALL, script, setup=north)
 
 
-def test_all_of_it_by_mouse(north: SetUp) -> None:
+def test_all_of_it_by_mouse(north: WalkSetup) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
         row = list(Subject).index(Subject.TREES)
@@ -409,7 +411,7 @@ async def click(driven: Driven, label: str) -> None:
     await driven.settle()
 
 
-def test_set_up_is_reached_from_everywhere_but_a_question(north: SetUp) -> None:
+def test_set_up_is_reached_from_everywhere_but_a_question(north: WalkSetup) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
         for keys in ("", "o", "l"):
@@ -425,15 +427,15 @@ def test_set_up_is_reached_from_everywhere_but_a_question(north: SetUp) -> None:
     drive(SMALL, script, setup=north)
 
 
-def test_a_trunk_unlike_the_others_is_asked_about_at_once(north: SetUp) -> None:
+def test_a_trunk_unlike_the_others_is_asked_about_at_once(north: WalkSetup) -> None:
     north.set_trees(5)
-    assert north.set_number(Setting.TRUNK_GIRTH_MM, 126) == "Written down."
-    said = north.set_number(Setting.TRUNK_GIRTH_MM, 820, north.state().trees[0].id)
+    assert north.set_setting(Setting.TRUNK_GIRTH_MM, 126) == "Written down."
+    said = north.set_setting(Setting.TRUNK_GIRTH_MM, 820, north.get_state().trees[0].id)
     assert "A trunk is 82.0 cm around, others 12.6" in said
 
 
-def test_another_block_is_another_walk(north: SetUp) -> None:
-    north.new_block("South")
+def test_another_block_is_another_walk(north: WalkSetup) -> None:
+    north.create_block("South")
     north.choose_block("North")
     north.open_visit(FIRST_DAY)
 
@@ -447,8 +449,8 @@ def test_another_block_is_another_walk(north: SetUp) -> None:
     drive(SMALL, script, setup=north)
 
 
-def test_an_operator_is_asked_for_once_and_never_needed(setup: SetUp, store: Store) -> None:
-    setup.new_block("North")
+def test_an_operator_is_asked_for_once_and_never_needed(setup: WalkSetup, store: Store) -> None:
+    setup.create_block("North")
     setup.open_visit(FIRST_DAY)
 
     async def script(driven: Driven) -> None:
@@ -469,10 +471,10 @@ def test_an_operator_is_asked_for_once_and_never_needed(setup: SetUp, store: Sto
     ],
 )
 def test_a_clock_set_back_is_asked_about(
-    north: SetUp, store: Store, clock: Clock, keys: tuple[str, ...], day: date
+    north: WalkSetup, store: Store, clock: Clock, keys: tuple[str, ...], day: date
 ) -> None:
     clock.day = date(2026, 5, 14)
-    setup = SetUp(store, clock)
+    setup = WalkSetup(store, clock)
     setup.resume()
 
     async def script(driven: Driven) -> None:
@@ -489,11 +491,11 @@ def test_a_clock_set_back_is_asked_about(
 
 
 def test_a_flat_clock_battery_is_asked_about_on_a_first_walk(
-    setup: SetUp, store: Store, clock: Clock
+    setup: WalkSetup, store: Store, clock: Clock
 ) -> None:
     clock.day = date(2000, 1, 1)
     setup.sign_in("Ana")
-    setup.new_block("North")
+    setup.create_block("North")
 
     async def script(driven: Driven) -> None:
         assert "before this version of fieldcam was made" in " ".join(driven.text.split())
@@ -508,52 +510,52 @@ def test_a_flat_clock_battery_is_asked_about_on_a_first_walk(
 
 
 def test_a_walk_that_outlives_its_day_is_asked_about(
-    north: SetUp, store: Store, clock: Clock
+    north: WalkSetup, store: Store, clock: Clock
 ) -> None:
     """Whether a picture is asked for or not; other keys than the answers do nothing."""
     north.sign_in("Ana")
 
     async def script(driven: Driven) -> None:
         clock.day = FIRST_DAY + timedelta(days=4)
-        await driven.tell(AIM, DayDoubted(AnotherDay(FIRST_DAY, clock.day)))
-        driven.app.look_at_the_calendar()
+        await driven.tell(AIM, DateConfirmationRequested(DateChange(FIRST_DAY, clock.day)))
+        driven.app.check_calendar()
         await driven.settle()
         question = "This walk is of 21 May 2026, and the clock says 25 May 2026 now."
         assert question in " ".join(driven.text.split())
         await driven.press("enter", "space", "n")
         assert "The visit goes on. Set-up (E) corrects the days of visits." in driven.text
-        driven.app.look_at_the_calendar()
+        driven.app.check_calendar()
         await driven.settle()
         assert isinstance(driven.app.screen, WalkScreen)
         clock.day += timedelta(days=1)
         assert AIM.tag_id is not None
-        driven.app.automatic = Automatic(True, {AIM.tag_id})
-        driven.app.look_at_the_calendar()
+        driven.app.automatic = AutoCapture(True, {AIM.tag_id})
+        driven.app.check_calendar()
         await driven.settle()
         await driven.press("y")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert driven.app.automatic.on and driven.app.automatic.may(AIM)
+        assert driven.app.automatic.on and driven.app.automatic.is_eligible(AIM)
         assert (driven.started, driven.walk.asked) == (2, ["close"])
 
     drive(SMALL, script, setup=north)
     assert [visit.day for visit in visits(store, north)] == [FIRST_DAY, date(2026, 5, 26)]
 
 
-def test_the_calendar_takes_no_letters_from_what_is_typed(north: SetUp, clock: Clock) -> None:
+def test_the_calendar_takes_no_letters_from_what_is_typed(north: WalkSetup, clock: Clock) -> None:
     north.sign_in("Ana")
 
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
         await driven.press("n")
         clock.day = FIRST_DAY + timedelta(days=4)
-        driven.app.look_at_the_calendar()
+        driven.app.check_calendar()
         await driven.press(*"any", "enter")
         assert driven.walk.asked == [WriteNote("any")]
 
     drive(SMALL, script, setup=north)
 
 
-def test_the_size_of_the_cards_is_set_up(north: SetUp) -> None:
+def test_the_size_of_the_cards_is_set_up(north: WalkSetup) -> None:
     """A walk that has begun begins anew: its previews are looked at for other cards."""
 
     async def script(driven: Driven) -> None:
@@ -568,10 +570,10 @@ def test_the_size_of_the_cards_is_set_up(north: SetUp) -> None:
         assert (driven.started, driven.walk.asked) == (2, ["close"])
 
     drive(SMALL, script, setup=north)
-    assert north.state().number(Setting.TAG_SIZE_MM) == 30.0
+    assert north.get_state().get_setting(Setting.TAG_SIZE_MM) == 30.0
 
 
-def test_the_day_of_a_visit_is_corrected(north: SetUp, store: Store) -> None:
+def test_the_day_of_a_visit_is_corrected(north: WalkSetup, store: Store) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
         await choose(driven, Subject.VISITS)
@@ -589,12 +591,12 @@ def test_the_day_of_a_visit_is_corrected(north: SetUp, store: Store) -> None:
     assert [visit.day for visit in visits(store, north)] == [date(2026, 5, 19)]
 
 
-def visits(store: Store, setup: SetUp) -> tuple[VisitSummary, ...]:
+def visits(store: Store, setup: WalkSetup) -> tuple[VisitSummary, ...]:
     assert setup.block is not None
     return visits_of(store.database, setup.block)
 
 
-def test_what_the_start_up_check_found_is_read_first(north: SetUp) -> None:
+def test_what_the_start_up_check_found_is_read_first(north: WalkSetup) -> None:
     found = [
         "Image files that are missing: 2, of tag 11 of 21 May 2026.",
         "The disk is nearly full.",
@@ -611,9 +613,9 @@ def test_what_the_start_up_check_found_is_read_first(north: SetUp) -> None:
     assert drive(SMALL, script, setup=north, lines=found).walk.asked == []
 
 
-def test_a_full_disk_is_said(north: SetUp, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_is_said(north: WalkSetup, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*_: object, **__: object) -> None:
-        raise StorageFull("No room is left.")
+        raise StorageFullError("No room is left.")
 
     async def script(driven: Driven) -> None:
         await driven.press("e")
@@ -626,7 +628,7 @@ def test_a_full_disk_is_said(north: SetUp, monkeypatch: pytest.MonkeyPatch) -> N
     drive(SMALL, script, setup=north)
 
 
-def test_a_small_window_says_so(north: SetUp) -> None:
+def test_a_small_window_says_so(north: WalkSetup) -> None:
     async def script(driven: Driven) -> None:
         await driven.press("e")
         assert "fieldcam needs a window of 80x24" in " ".join(driven.text.split())

@@ -15,25 +15,25 @@ from walks.live import read
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.places import ClusterVisit, Track, TrackedVisit
-from fieldcam.session.over_days.followed import pairs_of
+from fieldcam.session.over_days.followed import pair_captures
 from fieldcam.session.over_days.growing import ClusterRows
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.rows.fruit import AssociationWord
-from fieldcam.store.space import Space
-from fieldcam.tui.looks import Look, PictureStyle
-from fieldcam.tui.screens.pair_changes import told_changes
-from fieldcam.tui.screens.pair_sketch import TwoStills
-from fieldcam.tui.screens.pairs import PairRow, pair_lines, said_word
+from fieldcam.store.rows.fruit import ManualMatch
+from fieldcam.store.space import DiskSpace
+from fieldcam.tui.looks import Appearance, ImageStyle
+from fieldcam.tui.screens.pair_changes import format_side_effects
+from fieldcam.tui.screens.pair_sketch import PairSketch
+from fieldcam.tui.screens.pairs import PairRow, build_match_annotation, format_pair_table
 from fieldcam.tui.widgets.picture import draw_line
-from fieldcam.tui.widgets.picture_view import PictureView
-from fieldcam.tui.widgets.sketch import Label, Painted, stamped
-from fieldcam.values import MatchWord, Place, Presence, Sighting
+from fieldcam.tui.widgets.picture_view import CaptureView
+from fieldcam.tui.widgets.sketch import Label, Painted, burn_in_labels
+from fieldcam.values import FruitletRef, MatchAnnotation, Presence, Sighting
 from fieldcam.values.commands import MatchFruit, NameFruit, UndoMatch
 from fieldcam.values.events import Done
-from fieldcam.values.state import Shown, WalkState
+from fieldcam.values.state import DisplayedCapture, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
-WORDS = Look(PictureStyle.NONE)
+WORDS = Appearance(ImageStyle.NONE)
 
 
 @dataclass
@@ -49,8 +49,8 @@ class Walked:
 
 @pytest.fixture
 def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
-    monkeypatch.setattr(Space, "free_bytes", 72_000_000_000)
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", tracked_by_id)
+    monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
         first, second = made.visit(), made.visit(2)
@@ -58,19 +58,21 @@ def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
             made.accept(visit, 11, count)
         made.accept(first, 12)
         view = WalkView(store, second)
-        state = replace(view.state(), tag_id=11, shown=view.shown(11, view.route()))
+        state = replace(
+            view.build_state(), tag_id=11, shown=view.get_displayed(11, view.get_route())
+        )
         sql = "SELECT result FROM current_capture WHERE tag_id = 11 ORDER BY logical_time"
         one, other = (row["result"] for row in store.database.query(sql))
         yield Walked(made, state, one, other)
 
 
 @SIZES
-@pytest.mark.parametrize("look", [Look(), WORDS], ids=["blocks", "words"])
-def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Look) -> None:
+@pytest.mark.parametrize("look", [Appearance(), WORDS], ids=["blocks", "words"])
+def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Appearance) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t", "down")
-        name = "two-days" if look.pictures is PictureStyle.BLOCKS else "two-days-words"
+        name = "two-days" if look.image_style is ImageStyle.BLOCKS else "two-days-words"
         check_golden(f"{name}-{size[0]}x{size[1]}", driven.text)
         await driven.press("t")
         assert driven.text.startswith(" Cluster")
@@ -94,11 +96,11 @@ def test_one_key_says_who_a_fruitlet_is(walked: Walked) -> None:
 
     one, other = walked.one, walked.other
     assert drive(SMALL, script).walk.asked == [
-        MatchFruit(MatchWord(Place(one, 0), Place(other, 1))),
-        MatchFruit(MatchWord(Place(one, 1), None, other)),
+        MatchFruit(MatchAnnotation(FruitletRef(one, 0), FruitletRef(other, 1))),
+        MatchFruit(MatchAnnotation(FruitletRef(one, 1), None, other)),
         # From the last row, whose fruitlet the later picture does not show.
-        MatchFruit(MatchWord(Place(one, 4), Place(other, 2))),
-        MatchFruit(MatchWord(Place(one, 4), None, other)),
+        MatchFruit(MatchAnnotation(FruitletRef(one, 4), FruitletRef(other, 2))),
+        MatchFruit(MatchAnnotation(FruitletRef(one, 4), None, other)),
         UndoMatch(11),
     ]
 
@@ -109,11 +111,11 @@ def test_what_was_said_is_shown_and_nothing_is_followed_twice(
     followed: list[int] = []
 
     def counting(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
-        followed.append(len(rows.words))
+        followed.append(len(rows.matches))
         return tracked_by_id(rows, visits)
 
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", counting)
-    word = MatchWord(Place(walked.one, 2), Place(walked.other, 2))
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", counting)
+    word = MatchAnnotation(FruitletRef(walked.one, 2), FruitletRef(walked.other, 2))
 
     async def script(driven: Driven) -> None:
         await driven.tell(walked.state)
@@ -121,12 +123,14 @@ def test_what_was_said_is_shown_and_nothing_is_followed_twice(
         assert ">  3    C 11.00    C 11.00   +0.00    ? 60% sure" in driven.text
         await driven.tell(walked.state)
         assert followed == [0]
-        walked.made.store.append(AssociationWord.of(word))
+        walked.made.store.append(ManualMatch.from_annotation(word))
         await driven.tell(walked.state)
         assert ">  3    C 11.00    C 11.00   +0.00    by hand" in driven.text
         assert followed == [0, 1]
         walked.made.store.append(
-            AssociationWord.of(MatchWord(Place(walked.one, 4), None, walked.other))
+            ManualMatch.from_annotation(
+                MatchAnnotation(FruitletRef(walked.one, 4), None, walked.other)
+            )
         )
         await driven.tell(walked.state)
         await driven.press("down", "down")
@@ -138,7 +142,7 @@ def test_what_was_said_is_shown_and_nothing_is_followed_twice(
 
 def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
     """Without words by id; a word of A's partner moves all others, and E is not seen any more."""
-    if not rows.words:
+    if not rows.matches:
         return tracked_by_id(rows, visits)
     first, second = visits
     (one,), (other,) = first.views, second.views
@@ -147,10 +151,10 @@ def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, .
     for number, (left, right) in enumerate(partners, start=1):
         seen: dict[date, TrackedVisit] = {}
         if left is not None:
-            place = Place(one.id, left)
+            place = FruitletRef(one.id, left)
             seen[first.day] = TrackedVisit(Sighting(Presence.SIZED, 9.0), (place,))
         if right is not None:
-            place = Place(other.id, right)
+            place = FruitletRef(other.id, right)
             seen[second.day] = TrackedVisit(Sighting(Presence.SIZED, 9.0), (place,))
         else:
             seen[second.day] = TrackedVisit(Sighting(Presence.NOT_SEEN), ())
@@ -161,13 +165,13 @@ def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, .
 def test_what_a_word_changes_for_others_is_told(
     walked: Walked, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.session.over_days.followed.tracks_of", matched)
-    word = MatchWord(Place(walked.one, 0), Place(walked.other, 1))
+    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", matched)
+    word = MatchAnnotation(FruitletRef(walked.one, 0), FruitletRef(walked.other, 1))
 
     async def script(driven: Driven) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t")
-        walked.made.store.append(AssociationWord.of(word))
+        walked.made.store.append(ManualMatch.from_annotation(word))
         await driven.tell(Done("Matched by hand."), walked.state)
         assert (
             "Matched by hand. Also changed: 2 (B) is matched with C now; 3 (C) has no match any"
@@ -179,7 +183,7 @@ def test_what_a_word_changes_for_others_is_told(
 
 
 def test_what_changes_on_other_days_is_told_too(tmp_path: Path) -> None:
-    def track(number: int, *places: Place) -> Track:
+    def track(number: int, *places: FruitletRef) -> Track:
         sized = Sighting(Presence.SIZED, 9.0)
         days = (FIRST_DAY + timedelta(int(place.reading)) for place in places)
         return Track(
@@ -194,9 +198,15 @@ def test_what_changes_on_other_days_is_told_too(tmp_path: Path) -> None:
         replace(shown, record=replace(shown.record, result=replace(summary, id=id)))
         for id in ("0", "1")
     )
-    before = [track(1, Place("2", 0), Place("3", 0)), track(2, Place("2", 1), Place("3", 1))]
-    after = [track(1, Place("2", 0), Place("3", 1)), track(2, Place("2", 1), Place("3", 0))]
-    told = partial(told_changes, pair=(pair[0], pair[1]), said=frozenset())
+    before = [
+        track(1, FruitletRef("2", 0), FruitletRef("3", 0)),
+        track(2, FruitletRef("2", 1), FruitletRef("3", 1)),
+    ]
+    after = [
+        track(1, FruitletRef("2", 0), FruitletRef("3", 1)),
+        track(2, FruitletRef("2", 1), FruitletRef("3", 0)),
+    ]
+    told = partial(format_side_effects, pair=(pair[0], pair[1]), edited=frozenset())
     assert told(before, before) == ""
     assert told(before, after) == "Also changed: fruitlets of other days were matched anew."
 
@@ -205,9 +215,9 @@ def test_clicks_choose_on_the_left_and_match_on_the_right(walked: Walked) -> Non
     async def script(driven: Driven) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t")
-        view = driven.app.screen.query_one(PictureView)
+        view = driven.app.screen.query_one(CaptureView)
         sketch = view.sketch
-        assert isinstance(sketch, TwoStills)
+        assert isinstance(sketch, PairSketch)
         size = view.size.width, view.size.height * 2
         labels = sketch.paint(size).labels
         left = next(label for label in labels if label.text == "D")
@@ -215,11 +225,11 @@ def test_clicks_choose_on_the_left_and_match_on_the_right(walked: Walked) -> Non
         assert left.x < size[0] / 2 < right.x
         for label in (left, right):
             offset = int(label.x), int(label.y / 2)
-            await driven.pilot.click(PictureView, offset=offset)
+            await driven.pilot.click(CaptureView, offset=offset)
             await driven.settle()
         assert ">  4" in driven.text
 
-    word = MatchWord(Place(walked.one, 3), Place(walked.other, 2))
+    word = MatchAnnotation(FruitletRef(walked.one, 3), FruitletRef(walked.other, 2))
     assert drive(LARGE, script).walk.asked == [MatchFruit(word)]
 
 
@@ -264,7 +274,10 @@ def test_with_less_than_two_pictures_it_is_said(walked: Walked, tag_id: int) -> 
 
 def test_pairs_of_days_and_views(tmp_path: Path) -> None:
     a, b, c, d = (shown_with(tmp_path) for _ in range(4))
-    pairs: dict[tuple[tuple[Shown, ...], ...], tuple[tuple[tuple[Shown, Shown], ...], ...]] = {
+    pairs: dict[
+        tuple[tuple[DisplayedCapture, ...], ...],
+        tuple[tuple[tuple[DisplayedCapture, DisplayedCapture], ...], ...],
+    ] = {
         (): (),
         ((a,),): (),
         ((a, b),): (((a, b),),),
@@ -272,7 +285,7 @@ def test_pairs_of_days_and_views(tmp_path: Path) -> None:
         ((a, b), (c,), (d,)): (((a, c), (b, c), (a, b)), ((c, d),)),
     }
     for days, expected in pairs.items():
-        assert pairs_of(days) == expected
+        assert pair_captures(days) == expected
 
 
 @pytest.mark.parametrize(
@@ -296,9 +309,16 @@ def test_growth_that_no_fruitlet_has_is_marked(
     earlier = replace(later, record=replace(later.record, day=day - timedelta(days=2)))
     sizes_mm = 8.8, 8.8 + grown_mm
     row = PairRow(
-        1, Place("one", 0), Place("other", 0), sizes_mm, (None, None), 1.0, False, sds_mm=sds_mm
+        1,
+        FruitletRef("one", 0),
+        FruitletRef("other", 0),
+        sizes_mm,
+        (None, None),
+        1.0,
+        False,
+        sds_mm=sds_mm,
     )
-    heading, line = pair_lines([row], (earlier, later), 1)
+    heading, line = format_pair_table([row], (earlier, later), 1)
     assert line.endswith(ends)
     assert heading.index("mm a day") == line.index(f"{grown_mm / 2:+.2f}")
 
@@ -313,27 +333,29 @@ def test_what_a_key_says(tmp_path: Path, walked: Walked) -> None:
     )
 
     def row(number: int, left: int | None, right: int | None) -> PairRow:
-        places = (None if n is None else Place(r, n) for r, n in (("one", left), ("other", right)))
+        places = (
+            None if n is None else FruitletRef(r, n) for r, n in (("one", left), ("other", right))
+        )
         first, second = places
         return PairRow(number, first, second, (None, None), (None, None), 1.0, False)
 
     rows = (row(1, 0, 5), row(2, 1, None), row(3, None, 6))
     expected = {
-        (1, 1): MatchWord(Place("one", 0), Place("other", 5)),
-        (1, 3): MatchWord(Place("one", 0), Place("other", 6)),
+        (1, 1): MatchAnnotation(FruitletRef("one", 0), FruitletRef("other", 5)),
+        (1, 3): MatchAnnotation(FruitletRef("one", 0), FruitletRef("other", 6)),
         (1, 2): None,
-        (1, 0): MatchWord(Place("one", 0), None, "other"),
-        (2, 3): MatchWord(Place("one", 1), Place("other", 6)),
+        (1, 0): MatchAnnotation(FruitletRef("one", 0), None, "other"),
+        (2, 3): MatchAnnotation(FruitletRef("one", 1), FruitletRef("other", 6)),
         (2, 2): None,
-        (2, 0): MatchWord(Place("one", 1), None, "other"),
-        (3, 1): MatchWord(Place("one", 0), Place("other", 6)),
-        (3, 2): MatchWord(Place("one", 1), Place("other", 6)),
-        (3, 0): MatchWord(Place("other", 6), None, "one"),
+        (2, 0): MatchAnnotation(FruitletRef("one", 1), None, "other"),
+        (3, 1): MatchAnnotation(FruitletRef("one", 0), FruitletRef("other", 6)),
+        (3, 2): MatchAnnotation(FruitletRef("one", 1), FruitletRef("other", 6)),
+        (3, 0): MatchAnnotation(FruitletRef("other", 6), None, "one"),
         (4, 1): None,
         (1, 9): None,
     }
     for (chosen, number), word in expected.items():
-        assert said_word(rows, chosen, number, (one, other)) == word, (chosen, number)
+        assert build_match_annotation(rows, chosen, number, (one, other)) == word, (chosen, number)
 
 
 def test_lines_are_whole_or_dashed() -> None:
@@ -349,7 +371,7 @@ def test_lines_are_whole_or_dashed() -> None:
 def test_numbers_are_stamped_inside_the_picture() -> None:
     image = np.full((40, 60, 3), 7, np.uint8)
     for x, y in ((30.0, 20.0), (-5.0, -5.0), (90.0, 90.0)):
-        found = stamped(Painted(image, (Label(x, y, "12", (200, 0, 0)),)), 2)
+        found = burn_in_labels(Painted(image, (Label(x, y, "12", (200, 0, 0)),)), 2)
         assert found.shape == image.shape and (image == 7).all()
         written = (found == (200, 0, 0)).all(axis=2) | (found == 0).all(axis=2)
         # Two digits of 4 x 5 dots with one between them and one around: 2 pixels each.
@@ -384,4 +406,4 @@ def test_every_cluster_with_pictures_is_reached_without_a_route(walked: Walked) 
     (measured, matched) = drive(SMALL, script).walk.asked
     assert isinstance(measured, NameFruit)
     assert measured == NameFruit(measured.capture, 0, "fl3", 9.5)
-    assert matched == MatchFruit(MatchWord(Place(one, 0), Place(other, 1)))
+    assert matched == MatchFruit(MatchAnnotation(FruitletRef(one, 0), FruitletRef(other, 1)))

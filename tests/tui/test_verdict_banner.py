@@ -7,7 +7,7 @@ import pytest
 from made.states import AIM, shown_with, verdict
 from walks.live import read
 
-from fieldcam.tui.text.telling import banner
+from fieldcam.tui.text.telling import build_banner
 from fieldcam.values import ReasonCode, Status
 
 
@@ -25,17 +25,17 @@ def test_banner_shows_the_stored_verdict_at_any_count(
     tmp_path: Path, status: Status, code: ReasonCode | None, fruitlets: int
 ) -> None:
     state = verdict(tmp_path, status, code, fruitlets)
-    assert state.shown is not None and state.shown.reading is not None
-    shown = banner(state)
-    assert shown.word == status.upper()
-    assert all(reason.text in shown.sentence for reason in state.shown.reading.verdict.reasons)
+    assert state.shown is not None and state.shown.result is not None
+    shown = build_banner(state)
+    assert shown.headline == status.upper()
+    assert all(reason.text in shown.message for reason in state.shown.result.verdict.reasons)
 
 
 def test_banner_keeps_tag_warnings_when_fruitlets_are_missing(tmp_path: Path) -> None:
     state = verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3)
-    assert "A warning." in banner(replace(state, warnings=("A warning.",))).sentence
+    assert "A warning." in build_banner(replace(state, warnings=("A warning.",))).message
 
 
 def test_striking_a_fruitlet_asks_about_it_without_changing_the_verdict(tmp_path: Path) -> None:
     state = replace(AIM, shown=shown_with(tmp_path, read(12, 5), struck=(1,)))
-    assert (banner(state).word, state.missing) == ("ACCEPT", 1)
+    assert (build_banner(state).headline, state.missing) == ("ACCEPT", 1)

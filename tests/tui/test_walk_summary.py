@@ -10,7 +10,7 @@ from walks.stored import MadeWalk, small_store
 
 from fieldcam.session.viewing import WalkView
 from fieldcam.store.rows.judgements import Decision, FruitletMark, Skip
-from fieldcam.tui.text.telling import all_done, summed_up, what_next
+from fieldcam.tui.text.telling import build_done_banner, format_next_step, format_summary
 from fieldcam.values import Action, ClusterState, MarkKind
 from fieldcam.values.state import WalkSummary
 
@@ -23,7 +23,7 @@ def test_the_store_is_summed_up_once_nothing_is_due(tmp_path: Path) -> None:
         first, visit = made.visit(), made.visit(2)
         made.accept(first, 11)
         view = WalkView(store, visit)
-        assert view.state().summary is None
+        assert view.build_state().summary is None
         again = made.take(visit, 11).key
         store.append(Decision(again, Action.RETAKE))
         made.accept(visit, 11)
@@ -36,16 +36,16 @@ def test_the_store_is_summed_up_once_nothing_is_due(tmp_path: Path) -> None:
             FruitletMark.on_cluster(MarkKind.HIDDEN, visit, 12),
             FruitletMark.on_cluster(MarkKind.FALLEN, first, 12),
         )
-        assert view.state().summary == WalkSummary(3, 1, 1, 2, 1, (21,), True)
+        assert view.build_state().summary == WalkSummary(3, 1, 1, 2, 1, (21,), True)
 
 
 def test_the_sentence_names_all() -> None:
-    assert summed_up(SUMMARY) == (
+    assert format_summary(SUMMARY) == (
         "Taken 8, retaken 1, skipped 2; missing: 3 fallen, 1 hidden; doubtful: tags 9, 10."
     )
-    assert summed_up(replace(SUMMARY, doubtful=())).endswith("doubtful: none.")
-    assert "how many will stay" in what_next(SUMMARY)
-    assert "again in some days" in what_next(replace(SUMMARY, visited_before=False))
+    assert format_summary(replace(SUMMARY, overridden_tags=())).endswith("doubtful: none.")
+    assert "how many will stay" in format_next_step(SUMMARY)
+    assert "again in some days" in format_next_step(replace(SUMMARY, visited_before=False))
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
@@ -55,4 +55,4 @@ def test_the_walk_screen_shows_it_whole(size: tuple[int, int], state: ClusterSta
     route = replace(AIM.route, stops=stops)
     ended = replace(AIM, tag_id=None, next_tag=None, progress=None, route=route, summary=SUMMARY)
     said = " ".join(walk_text(size, ended).split())
-    assert all_done(ended).sentence in said
+    assert build_done_banner(ended).message in said

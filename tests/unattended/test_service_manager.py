@@ -8,7 +8,12 @@ from pathlib import Path
 import pytest
 from screens import SMALL, Driven
 
-from fieldcam.unattended.service_manager import FEEDS, ServiceManager, Word, service_manager
+from fieldcam.unattended.service_manager import (
+    PINGS_PER_PERIOD,
+    ServiceManager,
+    ServiceState,
+    get_service_manager,
+)
 
 
 @pytest.fixture(params=["a path", "a name"])
@@ -24,10 +29,10 @@ def heard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str,
 
 def test_each_word_is_one_datagram(heard: tuple[str, socket.socket]) -> None:
     address, bound = heard
-    manager = service_manager({"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "90000000"})
-    assert manager.feed_every_s == 90 / FEEDS
-    for word in Word:
-        manager.tell(word)
+    manager = get_service_manager({"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "90000000"})
+    assert manager.ping_interval_s == 90 / PINGS_PER_PERIOD
+    for word in ServiceState:
+        manager.notify(word)
         assert bound.recv(100) == word.encode()
 
 
@@ -36,9 +41,9 @@ def test_each_word_is_one_datagram(heard: tuple[str, socket.socket]) -> None:
     [{}, {"NOTIFY_SOCKET": "/nowhere/notify"}, {"WATCHDOG_USEC": "soon"}, {"WATCHDOG_USEC": "0"}],
 )
 def test_nobody_has_to_listen(environment: dict[str, str]) -> None:
-    manager = service_manager(environment)
-    manager.tell(Word.READY)
-    assert manager.feed_every_s is None
+    manager = get_service_manager(environment)
+    manager.notify(ServiceState.READY)
+    assert manager.ping_interval_s is None
 
 
 @pytest.mark.parametrize("answers", [True, False])
@@ -51,7 +56,7 @@ def test_the_screens_loop_feeds_it_while_the_analysis_answers(
     async def run(bound: socket.socket) -> None:
         driven = Driven()
         driven.walk.is_responsive = answers
-        driven.app.manager = ServiceManager(address, feed_every_s=0.01)
+        driven.app.manager = ServiceManager(address, ping_interval_s=0.01)
         async with driven.app.run_test(size=SMALL) as pilot:
             await pilot.pause(0.1)
 
@@ -59,9 +64,9 @@ def test_the_screens_loop_feeds_it_while_the_analysis_answers(
         bound.bind(address)
         asyncio.run(run(bound))
         bound.settimeout(0)
-        assert bound.recv(100) == Word.READY.encode()
+        assert bound.recv(100) == ServiceState.READY.encode()
         if answers:
-            assert bound.recv(100) == Word.ALIVE.encode()
+            assert bound.recv(100) == ServiceState.ALIVE.encode()
         else:
             with pytest.raises(BlockingIOError):
                 bound.recv(100)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.unattended.unit_files import SHIPPED
+from fieldcam.unattended.unit_files import BUNDLED_FOLDER
 
 SYSTEMD = Path("/usr/lib/systemd/systemd")
 WATCHDOG_S = 10
@@ -57,7 +57,7 @@ def test_a_screen_that_stands_still_is_ended_and_told(tmp_path: Path) -> None:
     runtime.mkdir(mode=0o700)
     for name in ("fieldcam-console.service", "fieldcam-tell@.service"):
         (units / f"{name}.d").mkdir(parents=True)
-        shutil.copy(SHIPPED / name, units)
+        shutil.copy(BUNDLED_FOLDER / name, units)
     here = IN_A_TERMINAL.format(program=program, data=tmp_path / "demo", watchdog_s=WATCHDOG_S)
     (units / "fieldcam-console.service.d/here.conf").write_text(here)
     tells = f"[Service]\nExecStart=\nExecStart={program} systemd tell %i\nPrivateNetwork=no\n"

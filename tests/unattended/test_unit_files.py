@@ -12,10 +12,10 @@ from fieldcam.errors import ExitCode
 from fieldcam.unattended.unit_files import (
     PROGRAM,
     UNITS,
-    Placing,
+    FileOutcome,
     UnitFile,
-    put_in_place,
-    unit_files,
+    install_units,
+    load_unit_files,
 )
 
 Capture = pytest.CaptureFixture[str]
@@ -26,7 +26,7 @@ needs_systemd = pytest.mark.skipif(ANALYZE is None, reason="systemd-analyze is n
 INSTALLED = Path("/opt/field tools 100%/fieldcam")
 SYSTEM_UNITS = Path("usr/lib/systemd/system")
 NAMES = sorted(
-    file.place.name.replace("@.", "@x.") for file in unit_files() if file.place.parent == UNITS
+    file.path.name.replace("@.", "@x.") for file in load_unit_files() if file.path.parent == UNITS
 )
 
 
@@ -34,7 +34,7 @@ NAMES = sorted(
 def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The root folder of a system with these units and the programs that they start."""
     root = tmp_path_factory.mktemp("root")
-    list(put_in_place(root, INSTALLED))
+    list(install_units(root, INSTALLED))
     shutil.copytree("/" / SYSTEM_UNITS, root / SYSTEM_UNITS, symlinks=True)
     for program in (INSTALLED.relative_to("/"), Path("usr/bin/env")):
         (root / program).parent.mkdir(parents=True, exist_ok=True)
@@ -73,7 +73,7 @@ def test_each_unit_starts_the_installed_program_by_its_path(installed: Path) -> 
 def test_what_the_units_start_are_commands_of_ours() -> None:
     started = [
         line.partition("fieldcam ")[2].replace("%i", "x.service").split()
-        for file in unit_files()
+        for file in load_unit_files()
         for line in file.text.splitlines()
         if line.startswith("ExecStart=fieldcam ")
     ]
@@ -99,10 +99,10 @@ def test_install_is_repeatable_and_remove_takes_all_of_it(tmp_path: Path, capsys
     others = tmp_path / "etc/udev/rules.d/10-theirs.rules"
     others.parent.mkdir(parents=True)
     others.write_text("# theirs\n")
-    assert run("install") == {Placing.WRITTEN}
-    assert files(tmp_path) >= {file.place for file in unit_files()} | {PROGRAM}
-    assert run("install") == {Placing.AS_IT_WAS}
-    assert run("remove") == {Placing.REMOVED}
+    assert run("install") == {FileOutcome.WRITTEN}
+    assert files(tmp_path) >= {file.path for file in load_unit_files()} | {PROGRAM}
+    assert run("install") == {FileOutcome.UNCHANGED}
+    assert run("remove") == {FileOutcome.REMOVED}
     assert files(tmp_path) == {others.relative_to(tmp_path)}
     assert run("remove") == set()
 
@@ -119,7 +119,7 @@ def test_what_somebody_changed_or_wrote_is_left_alone(tmp_path: Path, capsys: Ca
         capsys.readouterr()
         assert main(["systemd", action, *root]) == ExitCode.OK
         found = placings(capsys)
-        assert found[str(timer)] == Placing.KEPT
+        assert found[str(timer)] == FileOutcome.KEPT
     assert files(tmp_path) == {timer.relative_to(tmp_path), PROGRAM}
 
 
@@ -127,6 +127,6 @@ def test_an_older_version_is_renewed(tmp_path: Path) -> None:
     place = UNITS / "fieldcam-sync.timer"
     target = tmp_path / place
     target.parent.mkdir(parents=True)
-    target.write_text(UnitFile(place, "[Timer]\nOnCalendar=daily\n").sealed)
-    assert dict(put_in_place(tmp_path, INSTALLED))[target] == Placing.WRITTEN
+    target.write_text(UnitFile(place, "[Timer]\nOnCalendar=daily\n").checksummed)
+    assert dict(install_units(tmp_path, INSTALLED))[target] == FileOutcome.WRITTEN
     assert "0/15" in target.read_text()

@@ -11,7 +11,12 @@ from screens import SMALL, Driven
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.unattended.service_manager import ServiceManager
-from fieldcam.unattended.unit_news import STICK, keep_news, take_news, unit_sentence
+from fieldcam.unattended.unit_news import (
+    STICK,
+    format_unit_message,
+    pop_unit_messages,
+    save_unit_message,
+)
 
 AT = datetime(2026, 5, 21, 21, 4)
 
@@ -31,7 +36,7 @@ AT = datetime(2026, 5, 21, 21, 4)
 )
 def test_each_ending_has_its_sentence(unit: str, result: str, status: str, said: str) -> None:
     monitor = {"MONITOR_SERVICE_RESULT": result, "MONITOR_EXIT_STATUS": status}
-    assert said in unit_sentence(unit, monitor, AT)
+    assert said in format_unit_message(unit, monitor, AT)
 
 
 def test_news_is_told_once_and_the_last_of_each_unit(
@@ -39,12 +44,12 @@ def test_news_is_told_once_and_the_last_of_each_unit(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("MONITOR_SERVICE_RESULT", "timeout")
-    assert take_news() == ()
+    assert pop_unit_messages() == ()
     for unit in ("fieldcam-sync.service", "fieldcam-sync.service", STICK):
         assert main(["systemd", "tell", unit]) == ExitCode.OK
     said = capsys.readouterr().out.splitlines()
-    assert list(take_news()) == said[1:]
-    assert take_news() == ()
+    assert list(pop_unit_messages()) == said[1:]
+    assert pop_unit_messages() == ()
 
 
 def test_the_screen_tells_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -53,12 +58,12 @@ def test_the_screen_tells_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
 
     async def run() -> str:
         driven = Driven()
-        driven.app.manager = ServiceManager(feed_every_s=30)
+        driven.app.manager = ServiceManager(ping_interval_s=30)
         async with driven.app.run_test(size=SMALL) as driven.pilot:
             await driven.tell(AIM)
-            keep_news(STICK, unit_sentence(STICK, {}, AT))
+            save_unit_message(STICK, format_unit_message(STICK, {}, AT))
             await driven.pilot.pause(0.1)
             return driven.text
 
     assert "The USB stick may be pulled out." in asyncio.run(run())
-    assert take_news() == ()
+    assert pop_unit_messages() == ()

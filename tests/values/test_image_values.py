@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.images.pixels import BAYER_CELLS, mosaic
+from fieldcam.images.pixels import BAYER_CELLS, to_bayer
 from fieldcam.values import Calibration, DisparityWindow, Ellipse, Mask, PixelFormat, Region
 
 WHOLE = Region.whole(12, 9)
@@ -36,7 +36,7 @@ def drawn(mask: Mask) -> set[tuple[int, int]]:
 
 @given(regions(), regions())
 def test_an_overlap_holds_the_pixels_of_both(one: Region, two: Region) -> None:
-    shared = one.overlap(two)
+    shared = one.intersect(two)
     assert pixels(shared) == pixels(one) & pixels(two)
     inner = Mask(one.x0, one.y0, np.zeros((one.height, one.width), np.bool_))
     inner.window[shared.slices_in(one)] = True
@@ -46,9 +46,9 @@ def test_an_overlap_holds_the_pixels_of_both(one: Region, two: Region) -> None:
 @given(masks(), masks(), regions())
 def test_masks_share_what_both_hold(one: Mask, two: Mask, region: Region) -> None:
     both = drawn(one) & drawn(two)
-    assert one.shared_px(two) == two.shared_px(one) == len(both)
+    assert one.count_overlap_px(two) == two.count_overlap_px(one) == len(both)
     assert one.iou(two) == (len(both) / len(drawn(one) | drawn(two)) if both else 0.0)
-    seen = Mask(region.x0, region.y0, one.over(region))
+    seen = Mask(region.x0, region.y0, one.crop_to(region))
     assert drawn(seen) == drawn(one) & pixels(region)
 
 
@@ -65,7 +65,7 @@ def test_a_tight_mask_holds_the_same_pixels(mask: Mask) -> None:
 @given(regions())
 def test_disparity_is_unknown_where_it_was_not_searched(wanted: Region) -> None:
     window = DisparityWindow(WHOLE, np.arange(108, dtype=np.float32).reshape(9, 12))
-    found = window.over(wanted)
+    found = window.crop_to(wanted)
     for x, y in pixels(wanted):
         value = found[y - wanted.y0, x - wanted.x0]
         assert value == 12 * y + x if (x, y) in pixels(WHOLE) else np.isnan(value)
@@ -84,16 +84,16 @@ def test_points_of_an_ellipse_lie_on_it() -> None:
 
 @given(st.floats(0, 1439), st.floats(0, 1079), st.floats(100, 2000))
 def test_a_place_and_its_range_are_a_point(x: float, y: float, range_mm: float) -> None:
-    point = CAMERA.points_mm(np.array([x, y]), np.array(range_mm))
+    point = CAMERA.back_project(np.array([x, y]), np.array(range_mm))
     assert point[2] == range_mm
-    assert CAMERA.places_px(point) == pytest.approx([x, y], abs=1e-6)
-    aside = CAMERA.places_px(point + np.eye(3)[0]) - CAMERA.places_px(point)
+    assert CAMERA.project(point) == pytest.approx([x, y], abs=1e-6)
+    aside = CAMERA.project(point + np.eye(3)[0]) - CAMERA.project(point)
     assert aside == pytest.approx([CAMERA.px_per_mm(range_mm), 0], abs=1e-6)
 
 
 @pytest.mark.parametrize("pixel_format", list(BAYER_CELLS))
 def test_a_mosaic_keeps_each_colour_where_its_filter_is(pixel_format: PixelFormat) -> None:
-    colours = mosaic(np.full((4, 6, 3), (10, 20, 30), np.uint8), pixel_format)
+    colours = to_bayer(np.full((4, 6, 3), (10, 20, 30), np.uint8), pixel_format)
     assert (colours[:2, 2:4] == colours[2:, :2]).all()
     named = pixel_format.value.removeprefix("bayer_").removesuffix("8")
     first = {"r": 10, "g": 20, "b": 30}

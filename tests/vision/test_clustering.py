@@ -9,10 +9,10 @@ from hypothesis import strategies as st
 from fieldcam.vision.clustering import (
     PAPER_CLUSTERS,
     ClusterParameters,
-    clusters,
-    rejoined,
-    target_cluster,
-    with_singles,
+    add_singletons,
+    find_clusters,
+    find_target_cluster,
+    merge_split_clusters,
 )
 
 Vectors = npt.NDArray[np.float64]
@@ -60,14 +60,14 @@ CASES = {
 @pytest.mark.parametrize("case", CASES)
 def test_known_arrangements(case: str) -> None:
     points, expected = CASES[case]
-    assert clusters(points) == expected
+    assert find_clusters(points) == expected
 
 
 def test_two_visible_fruitlets_of_a_neighbour_join_only_by_the_papers_limit() -> None:
     tagged = at((0, 0, 0), (20, 0, 0), (10, 18, 0))
     points = np.concatenate([tagged, at((62, 0, 0), (66, 25, 0))])
-    assert clusters(points) == ((0, 1, 2), (3, 4))
-    assert clusters(points, PAPER_CLUSTERS) == ((0, 1, 2, 3, 4),)
+    assert find_clusters(points) == ((0, 1, 2), (3, 4))
+    assert find_clusters(points, PAPER_CLUSTERS) == ((0, 1, 2, 3, 4),)
 
 
 @st.composite
@@ -82,26 +82,26 @@ def orchards(draw: st.DrawFn) -> Vectors:
 @given(orchards(), st.integers(0, 1000))
 def test_the_order_of_the_input_does_not_matter(points: Vectors, seed: int) -> None:
     order = np.random.default_rng(seed).permutation(len(points))
-    first = {frozenset(group) for group in clusters(points)}
-    second = {frozenset(int(order[i]) for i in group) for group in clusters(points[order])}
+    first = {frozenset(group) for group in find_clusters(points)}
+    second = {frozenset(int(order[i]) for i in group) for group in find_clusters(points[order])}
     assert first == second
 
 
 @given(orchards())
 def test_each_fruitlet_is_in_one_community_at_most(points: Vectors) -> None:
-    found = clusters(points)
+    found = find_clusters(points)
     members = [i for group in found for i in group]
     assert len(members) == len(set(members))
     assert all(len(group) >= 2 for group in found)
     assert set(members) <= set(range(len(points)))
-    everyone = [i for group in with_singles(found, range(len(points))) for i in group]
+    everyone = [i for group in add_singletons(found, range(len(points))) for i in group]
     assert sorted(everyone) == list(range(len(points)))
 
 
 @settings(max_examples=30)
 @given(orchards())
 def test_no_fruitlet_that_could_join_a_community_is_left_over(points: Vectors) -> None:
-    found = clusters(points)
+    found = find_clusters(points)
     for single in set(range(len(points))) - {i for group in found for i in group}:
         for group in found:
             joint = points[[*group, single]]
@@ -112,7 +112,7 @@ def test_no_fruitlet_that_could_join_a_community_is_left_over(points: Vectors) -
 def test_separate_bunches_are_told_apart() -> None:
     rng = np.random.default_rng(2)
     points = np.concatenate([bunch(rng, (110.0 * k, 0, 430), 5) for k in range(4)])
-    assert clusters(points) == tuple(tuple(range(5 * k, 5 * k + 5)) for k in range(4))
+    assert find_clusters(points) == tuple(tuple(range(5 * k, 5 * k + 5)) for k in range(4))
 
 
 NEAR_TAG = at((50, 0, 0), (60, 10, 0), (55, -10, 0))
@@ -132,22 +132,22 @@ STRAGGLER = at((-48, 0, 0), (-140, 0, 0), (-150, 10, 0))
 def test_the_target_is_the_community_nearest_the_tag(
     points: Vectors, communities: tuple[tuple[int, ...], ...], expected: int | None
 ) -> None:
-    assert target_cluster(communities, points, (0.0, 0.0, 0.0)) == expected
+    assert find_target_cluster(communities, points, (0.0, 0.0, 0.0)) == expected
 
 
 def test_a_last_fruitlet_keeps_its_tag() -> None:
     points = np.concatenate([at((40, 0, 0)), NEAR_TAG + 95])
-    found = with_singles(clusters(points), range(len(points)))
-    best = target_cluster(found, points, (0.0, 0.0, 0.0))
+    found = add_singletons(find_clusters(points), range(len(points)))
+    best = find_target_cluster(found, points, (0.0, 0.0, 0.0))
     assert best is not None
     assert found[best] == (0,)
-    doubted = with_singles(clusters(points), range(1, len(points)))
+    doubted = add_singletons(find_clusters(points), range(1, len(points)))
     assert all(0 not in group for group in doubted)
 
 
 def test_halves_of_one_bud_are_rejoined_and_two_buds_are_not() -> None:
     bud = np.array([[-22.0, 0, 0], [-18, 8, 0], [-14, -8, 0], [14, 8, 0], [18, -8, 0], [22, 0, 0]])
     halves = ((0, 1, 2), (3, 4, 5))
-    assert rejoined(halves, bud, 38.0) == ((0, 1, 2, 3, 4, 5),)
+    assert merge_split_clusters(halves, bud, 38.0) == ((0, 1, 2, 3, 4, 5),)
     apart = bud + (np.arange(6) >= 3)[:, None] * [45.0, 0.0, 0.0]
-    assert rejoined(halves, apart, 38.0) == halves
+    assert merge_split_clusters(halves, apart, 38.0) == halves

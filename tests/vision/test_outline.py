@@ -8,10 +8,10 @@ import pytest
 from fieldcam.values import FloatMap, Floats, Instance, Mask
 from fieldcam.vision.sizing.ellipse import EllipseFit, fit_ellipse
 from fieldcam.vision.sizing.outline import (
-    hidden_arc,
-    pixel_outline,
-    true_edge,
-    zero_outline,
+    find_occluded_arc,
+    find_true_edge,
+    trace_pixel_outline,
+    trace_zero_contour,
 )
 
 SIDE = 120
@@ -42,11 +42,11 @@ def seen(inside: Floats, covered: Floats | None = None) -> Instance:
 def fitted(instance: Instance, cover: Mask | None = None, whole: bool = True) -> EllipseFit:
     if not whole:
         instance = replace(instance, whole_logits=None)
-    outline = zero_outline(instance.visible_logits, 0, 0)
-    own = true_edge(outline, instance, cover)
+    outline = trace_zero_contour(instance.visible_logits, 0, 0)
+    own = find_true_edge(outline, instance, cover)
     hidden: Floats = np.zeros((0, 2))
     if instance.whole_logits is not None:
-        hidden = hidden_arc(outline, zero_outline(instance.whole_logits, 0, 0))
+        hidden = find_occluded_arc(outline, trace_zero_contour(instance.whole_logits, 0, 0))
     fit = fit_ellipse(outline.points_px[own], hidden)
     assert fit is not None
     return fit
@@ -65,7 +65,7 @@ def random_ellipses(count: int, seed: int = 0) -> list[tuple[float, Floats]]:
 
 def test_the_zero_line_is_found_to_a_fraction_of_a_pixel() -> None:
     inside = ellipse_distance(41.3, 1.0, 0.0, (60.4, 59.7))
-    outline = zero_outline(seen(inside).visible_logits, 1000, 500)
+    outline = trace_zero_contour(seen(inside).visible_logits, 1000, 500)
     offset = outline.points_px - (1060.4, 559.7)
     assert np.abs(np.linalg.norm(offset, axis=1) - 41.3 / 2).max() < 0.05
     outward = offset / np.linalg.norm(offset, axis=1, keepdims=True)
@@ -83,7 +83,7 @@ def test_width_of_unoccluded_masks(estimate: str, bias: float, spread: float) ->
     for minor, inside in random_ellipses(40):
         instance = seen(inside)
         if estimate == "contour":
-            points = pixel_outline(instance.visible).astype(np.float32)
+            points = trace_pixel_outline(instance.visible).astype(np.float32)
             errors.append(min(cv2.fitEllipse(points)[1]) - minor)
         else:
             errors.append(fitted(instance).ellipse.minor_px - minor)
@@ -126,8 +126,8 @@ def test_edges_made_by_a_cover_are_told_from_the_fruitlets_own() -> None:
     inside = ellipse_distance(50, 1.1, 0.3, (60, 60))
     covered = half_plane(inside, 0.3, 0.0)
     instance = seen(inside, covered)
-    outline = zero_outline(instance.visible_logits, 0, 0)
-    own = true_edge(outline, instance, None)
+    outline = trace_zero_contour(instance.visible_logits, 0, 0)
+    own = find_true_edge(outline, instance, None)
     columns = np.rint(outline.points_px).astype(int)
     on_cover = inside[columns[:, 1], columns[:, 0]] > 4
     assert not own[on_cover].any()
@@ -162,7 +162,7 @@ def test_a_silhouette_cut_in_two_by_a_twig_is_still_one_fruitlet() -> None:
 def test_specks_do_not_enter_the_outline() -> None:
     inside = ellipse_distance(40, 1.0, 0.0, (60, 60))
     speck = ellipse_distance(4, 1.0, 0.0, (20, 20))
-    outline = zero_outline(seen(np.maximum(inside, speck)).visible_logits, 0, 0)
+    outline = trace_zero_contour(seen(np.maximum(inside, speck)).visible_logits, 0, 0)
     assert np.linalg.norm(outline.points_px - (60, 60), axis=1).max() < 21
 
 
@@ -173,8 +173,8 @@ EMPTY: FloatMap = np.full((20, 20), -1, np.float32)
 def test_too_few_points_give_no_fit(points: int) -> None:
     edge = np.random.default_rng(0).uniform(0, 40, (points, 2))
     assert fit_ellipse(edge, np.zeros((0, 2))) is None
-    assert len(zero_outline(EMPTY, 0, 0).points_px) == 0
-    assert pixel_outline(Mask(0, 0, EMPTY > 0)).shape == (0, 2)
+    assert len(trace_zero_contour(EMPTY, 0, 0).points_px) == 0
+    assert trace_pixel_outline(Mask(0, 0, EMPTY > 0)).shape == (0, 2)
 
 
 def test_stray_points_do_not_move_the_fit() -> None:

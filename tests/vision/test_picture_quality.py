@@ -18,9 +18,9 @@ from fieldcam.values import (
     StereoPair,
     TagPose,
 )
-from fieldcam.vision.judging.eye_matches import match_eyes
+from fieldcam.vision.judging.eye_matches import match_patches
 from fieldcam.vision.judging.quality import measure_quality
-from fieldcam.vision.judging.sharpness import edge_blur_px, tag_blur_px
+from fieldcam.vision.judging.sharpness import measure_edge_blur_px, measure_tag_blur_px
 from fieldcam.vision.tags.detection import detect_tags
 
 TAG_CORNERS_PX = 100 + 55.0 * IMAGE_CORNERS
@@ -41,18 +41,18 @@ def drawn(blur_px: float = 0.7, dark: float = 25.0, light: float = 215.0) -> Ima
 def test_the_tags_edges_tell_the_blur(blur_px: float, tag: TagPose) -> None:
     clear, faint = drawn(blur_px), drawn(blur_px, 60.0, 110.0)
     for image in (clear, noisy(clear), faint):
-        assert tag_blur_px(image, tag) == pytest.approx(blur_px, rel=0.2, abs=0.3)
+        assert measure_tag_blur_px(image, tag) == pytest.approx(blur_px, rel=0.2, abs=0.3)
 
 
 @pytest.mark.parametrize("angle_rad", [0.0, 0.8, np.pi / 2])
 def test_the_worst_direction_of_a_smear_counts(angle_rad: float, tag: TagPose) -> None:
-    smear = tag_blur_px(smeared(drawn(), 11.0, angle_rad), tag)
+    smear = measure_tag_blur_px(smeared(drawn(), 11.0, angle_rad), tag)
     assert smear is not None
     assert smear > 2.2
 
 
 def test_a_tag_without_contrast_tells_no_blur(tag: TagPose) -> None:
-    assert tag_blur_px(np.full((200, 200), 90, np.uint8), tag) is None
+    assert measure_tag_blur_px(np.full((200, 200), 90, np.uint8), tag) is None
 
 
 def texture(seed: int = 1, shape: tuple[int, int] = (480, 720)) -> ImageU8:
@@ -97,13 +97,13 @@ Spoil = Callable[[ImageU8], ImageU8]
     ids=["sharp", "noisy", "low contrast", "defocused", "smeared", "smeared aslant"],
 )
 def test_any_edges_tell_the_blur(spoil: Spoil, blurred: bool) -> None:
-    blur = edge_blur_px(spoil(texture()))
+    blur = measure_edge_blur_px(spoil(texture()))
     assert blur is not None
     assert (blur > 1.9) == blurred
 
 
 def test_an_empty_picture_has_no_edges() -> None:
-    assert edge_blur_px(np.full((200, 200), 30, np.uint8)) is None
+    assert measure_edge_blur_px(np.full((200, 200), 30, np.uint8)) is None
 
 
 def moved(image: ImageU8, left_px: float, down_px: float) -> ImageU8:
@@ -115,15 +115,15 @@ def moved(image: ImageU8, left_px: float, down_px: float) -> ImageU8:
 @pytest.mark.parametrize("shift", [(90.0, 0.0), (-90.0, 0.0), (60.0, 3.5), (60.0, -25.0)])
 def test_spots_are_found_again_to_a_fraction_of_a_pixel(shift: tuple[float, float]) -> None:
     left = texture()
-    found = match_eyes(left, moved(left, *shift), Region(200, 60, 520, 420))
-    assert found.found_share > 0.7
+    found = match_patches(left, moved(left, *shift), Region(200, 60, 520, 420))
+    assert found.matched_fraction > 0.7
     np.testing.assert_allclose(np.median(found.shifts_px, axis=0), (shift[0], -shift[1]), atol=0.3)
-    assert found.swapped_share == float(shift[0] < 0)
+    assert found.swapped_fraction == float(shift[0] < 0)
 
 
 def test_spots_of_another_scene_are_not_found() -> None:
-    found = match_eyes(texture(1), texture(2), Region(200, 60, 520, 420))
-    assert found.found_share < 0.2
+    found = match_patches(texture(1), texture(2), Region(200, 60, 520, 420))
+    assert found.matched_fraction < 0.2
 
 
 def test_a_pair_is_measured_on_its_fruit() -> None:
@@ -137,8 +137,8 @@ def test_a_pair_is_measured_on_its_fruit() -> None:
     quality = measure_quality(pair, region, make_tag(), DisparityWindow(region, disparity),
                               (fruitlet,))  # fmt: skip
     assert quality.fruit_brightness == pytest.approx(250.0)
-    assert quality.clipped_share == pytest.approx(1.0)
-    assert quality.depth_share == pytest.approx(0.5)
+    assert quality.clipped_fraction == pytest.approx(1.0)
+    assert quality.depth_fraction == pytest.approx(0.5)
     assert quality.right_white_ratio == pytest.approx(1.0, abs=0.1)
 
 
@@ -157,17 +157,17 @@ def test_a_black_or_white_frame_has_a_reason(grey: int) -> None:
 def test_the_simulators_leaf_hides_the_tag_from_both_eyes(share: float) -> None:
     pytest.importorskip("embreex")
     from fieldcam.simulator import BlockPlan, Faults
-    from fieldcam.simulator.capture import calibration_of, draw_shot
-    from fieldcam.simulator.scene import build_scene, with_covered_tag
-    from fieldcam.simulator.sightline import hiding_the_tag
+    from fieldcam.simulator.capture import draw_shot, get_calibration
+    from fieldcam.simulator.scene import build_scene, occlude_tag
+    from fieldcam.simulator.sightline import find_tag_occluders
 
     block = BlockPlan.plan(6_000_090, 1)
-    plan, camera = block.clusters[0], calibration_of(block)
-    covered = with_covered_tag(build_scene(plan, 0.0), share)
+    plan, camera = block.clusters[0], get_calibration(block)
+    covered = occlude_tag(build_scene(plan, 0.0), share)
     shot = draw_shot(plan, covered, 0.0, 0, camera, Faults())
     leaf = len(covered.meshes) - 1
     for eye_x_mm in (0.0, camera.baseline_mm):
-        hiding = hiding_the_tag(covered, shot.pose, (eye_x_mm,))
+        hiding = find_tag_occluders(covered, shot.pose, (eye_x_mm,))
         assert leaf in hiding
 
 

@@ -12,11 +12,11 @@ from drawn_fruit import CAMERA, Drawn, Fruit, draw
 from made.evidence import make_tag
 from ramp_network import RampNetwork
 
-from fieldcam.errors import CalibrationInvalid, PairMismatch
+from fieldcam.errors import CalibrationError, PairMismatchError
 from fieldcam.values import (
-    UNTAGGED_FROM,
+    FIRST_UNTAGGED_ID,
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     DisparityWindow,
     Expectation,
     Flag,
@@ -33,8 +33,8 @@ from fieldcam.values import (
     Verdict,
 )
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.regions import around_tag, search_px
-from fieldcam.vision.segmentation import Segmented
+from fieldcam.vision.regions import compute_search_radius_px, get_tag_region
+from fieldcam.vision.segmentation import Detections
 from fieldcam.vision.stereo.matching import match_region
 from fieldcam.vision.stereo.raft import RaftMatcher
 
@@ -80,7 +80,7 @@ class DrawnInstances:
     drawn: Drawn
     region: Region | None = None
 
-    def segment(self, image: ImageU8, region: Region | None = None) -> Segmented:
+    def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
         assert region is not None
         self.region = region
         inside = []
@@ -88,7 +88,7 @@ class DrawnInstances:
             box = instance.visible.region
             if region.x0 <= box.x0 < region.x1 and region.y0 <= box.y0:
                 inside.append(instance)
-        return Segmented(tuple(inside), ((12.0, 34.5),))
+        return Detections(tuple(inside), ((12.0, 34.5),))
 
 
 @dataclass
@@ -100,7 +100,7 @@ class DrawnDisparity:
     scale: float = 1.0
     offsets: list[int] = field(default_factory=list)
 
-    def spanning(self, search_px: float) -> DrawnDisparity:
+    def with_search_range(self, search_px: float) -> DrawnDisparity:
         return DrawnDisparity(self.truth, search_px, self.scale, self.offsets)
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
@@ -133,9 +133,9 @@ def analyse(
     tags: Sequence[TagPose] = (tag_pose(),),
     expectation: Expectation | None = None,
     settings: Settings | None = None,
-) -> ClusterReading:
+) -> AnalysisResult:
     pipeline, _ = opened(draw(fruits), tags)
-    return pipeline.analyse(coordinate_pair(), CAMERA, expectation, settings)
+    return pipeline.analyze(coordinate_pair(), CAMERA, expectation, settings)
 
 
 def opened(
@@ -168,31 +168,36 @@ def test_a_reading_says_how_it_was_made() -> None:
     assert reading.models == {"stereo": "ab"}
     assert reading.software_version
     assert reading.window is not None
-    assert reading.window.region == around_tag(tag_pose(), CAMERA, 1440, 1080)
+    assert reading.window.region == get_tag_region(tag_pose(), CAMERA, 1440, 1080)
 
 
 def test_the_region_is_180_mm_wide_around_the_tag_and_clipped() -> None:
-    region = around_tag(tag_pose(), CAMERA, 1440, 1080)
+    region = get_tag_region(tag_pose(), CAMERA, 1440, 1080)
     assert region.width == region.height
     assert 180 <= region.width * 440 / CAMERA.focal_px < 190
     assert region.width % 32 == 0
-    corner = around_tag(tag_pose(-150.0, -110.0), CAMERA, 1440, 1080)
+    corner = get_tag_region(tag_pose(-150.0, -110.0), CAMERA, 1440, 1080)
     assert (corner.x0, corner.y0) == (0, 0)
 
 
 @pytest.mark.parametrize("range_mm", [350.0, 441.0, 900.0])
 def test_raft_stereo_sees_the_square_at_one_size_whatever_its_range(range_mm: float) -> None:
-    region = around_tag(tag_pose(z_mm=range_mm), CAMERA, 1440, 1080)
+    region = get_tag_region(tag_pose(z_mm=range_mm), CAMERA, 1440, 1080)
     assert region.width == region.height
     network = RampNetwork(slope=0.0, base=0.0)
     matcher = RaftMatcher(network, network_search_px=32, multiple=16)
-    match_region(coordinate_pair(), region, 0, matcher.spanning(search_px(range_mm, CAMERA)))
+    match_region(
+        coordinate_pair(),
+        region,
+        0,
+        matcher.with_search_range(compute_search_radius_px(range_mm, CAMERA)),
+    )
     assert network.shapes == [(1, 3, 352, 352)]
 
 
 def test_the_tags_range_gives_the_offset() -> None:
     pipeline, matcher = opened(draw(NEAR))
-    pipeline.analyse(coordinate_pair(), CAMERA)
+    pipeline.analyze(coordinate_pair(), CAMERA)
     assert matcher.offsets == [round(CAMERA.disparity_px(440.0))]
 
 
@@ -208,7 +213,7 @@ def test_without_a_tag_fruitlets_are_reported_and_a_retake_is_asked_for() -> Non
 def test_where_no_tag_hangs_the_cluster_in_the_middle_is_meant() -> None:
     """Its range stands in for that of the tag."""
     pipeline, matcher = opened(draw(NEAR + FAR))
-    reading = pipeline.analyse(coordinate_pair(), CAMERA, Expectation(UNTAGGED_FROM))
+    reading = pipeline.analyze(coordinate_pair(), CAMERA, Expectation(FIRST_UNTAGGED_ID))
     assert reading.tag is None and reading.tags_seen == ()
     assert reading.verdict.status is Status.ACCEPT
     sizes = [f.diameter_mm for f in reading.target]
@@ -227,7 +232,7 @@ def test_where_no_tag_hangs_the_cluster_in_the_middle_is_meant() -> None:
 def test_a_cluster_without_a_tag_has_to_be_there_and_in_range(
     fruits: list[Fruit], code: ReasonCode
 ) -> None:
-    verdict = analyse(fruits, expectation=Expectation(UNTAGGED_FROM)).verdict
+    verdict = analyse(fruits, expectation=Expectation(FIRST_UNTAGGED_ID)).verdict
     assert verdict.status is Status.RETAKE
     assert [reason.code for reason in verdict.reasons] == [code]
 
@@ -254,7 +259,7 @@ def test_the_papers_method_gives_the_papers_bias() -> None:
 def test_a_fruitlet_outside_the_searched_window_has_no_range_and_no_cluster() -> None:
     behind = Fruit((20.0, 30.0, 700.0), 20.0)
     pipeline, _ = opened(draw([*NEAR, behind], wall_mm=900.0))
-    *_, last = pipeline.analyse(coordinate_pair(), CAMERA).fruitlets
+    *_, last = pipeline.analyze(coordinate_pair(), CAMERA).fruitlets
     assert last.range_mm is None
     assert last.cluster is None
     assert last.centroid_mm is None
@@ -303,7 +308,7 @@ def test_what_the_network_cannot_outline_joins_no_cluster(
     first, *others = drawn.instances
     pipeline, _ = opened(replace(drawn, instances=(replace(first, width_sd=width_sd), *others)))
     pipeline.parameters = replace(pipeline.parameters, max_width_sd=0.1)
-    reading = pipeline.analyse(coordinate_pair(), CAMERA)
+    reading = pipeline.analyze(coordinate_pair(), CAMERA)
     assert sum(each.in_target for each in reading.fruitlets) == in_target
     assert len(reading.unsure_px) == len(NEAR) - in_target
 
@@ -311,16 +316,16 @@ def test_what_the_network_cannot_outline_joins_no_cluster(
 @pytest.mark.parametrize("size_px", [(720, 540), (2880, 2160), (1080, 1440), (1440, 1079)])
 def test_calibration_for_another_image_size_is_refused(size_px: tuple[int, int]) -> None:
     pipeline, _ = opened(draw([]))
-    with pytest.raises(PairMismatch):
-        pipeline.analyse(
+    with pytest.raises(PairMismatchError):
+        pipeline.analyze(
             coordinate_pair(), replace(CAMERA, width_px=size_px[0], height_px=size_px[1])
         )
 
 
 def test_right_image_of_another_size_is_refused() -> None:
     pipeline, pair = opened(draw([]))[0], coordinate_pair()
-    with pytest.raises(PairMismatch):
-        pipeline.analyse(replace(pair, right=pair.right[:-8]), CAMERA)
+    with pytest.raises(PairMismatchError):
+        pipeline.analyze(replace(pair, right=pair.right[:-8]), CAMERA)
 
 
 @pytest.mark.parametrize(
@@ -333,11 +338,11 @@ def test_right_image_of_another_size_is_refused() -> None:
 )
 def test_impossible_calibration_is_refused(calibration: Calibration) -> None:
     pipeline, _ = opened(draw([]))
-    with pytest.raises(CalibrationInvalid):
-        pipeline.analyse(coordinate_pair(), calibration)
+    with pytest.raises(CalibrationError):
+        pipeline.analyze(coordinate_pair(), calibration)
 
 
 def test_pair_from_another_camera_is_not_accepted() -> None:
     pipeline, _ = opened(draw(NEAR))
-    reading = pipeline.analyse(replace(coordinate_pair(), other_camera=True), CAMERA)
+    reading = pipeline.analyze(replace(coordinate_pair(), other_camera=True), CAMERA)
     assert [reason.code for reason in reading.verdict.reasons] == [ReasonCode.OTHER_CAMERA]

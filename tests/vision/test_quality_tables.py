@@ -9,9 +9,9 @@ from export.bench.machine import HIDDEN, machine, playable
 from export.bench.tables import CONTENDERS, PAPER
 from export.evaluate import Outcome
 from fieldcam.values import Region
-from fieldcam.vision.clouds import fruitlet_cloud
+from fieldcam.vision.clouds import compute_cloud
 from fieldcam.vision.sizing.diameters import size_fruitlet
-from fieldcam.vision.sizing.observations import observations
+from fieldcam.vision.sizing.observations import build_observations
 from fieldcam.vision.sizing.parameters import SizingParameters
 
 pytest.importorskip("embreex", reason="the simulator extra is not installed")
@@ -46,8 +46,8 @@ def test_the_ablations_rows_are_compared_on_what_all_of_them_size() -> None:
 def test_every_correction_is_switched_on_once_and_left_out_once() -> None:
     fruits = [Fruit((0.0, 0.0, 440.0), 9.0, 1.1), Fruit((14.0, 3.0, 446.0), 11.0)]
     drawn = draw(fruits, covers=[(Region(690, 400, 720, 485), 400.0)])
-    clouds = [fruitlet_cloud(i.visible, drawn.window, CAMERA) for i in drawn.instances]
-    observed = observations(drawn.instances, clouds, drawn.window, CAMERA)
+    clouds = [compute_cloud(i.visible, drawn.window, CAMERA) for i in drawn.instances]
+    observed = build_observations(drawn.instances, clouds, drawn.window, CAMERA)
     found = ways(SizingParameters())
     assert len(found) == 2 * len(LABELS) + 2
     assert [found[DEFAULT](o) for o in observed] != []

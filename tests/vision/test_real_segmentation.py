@@ -6,7 +6,7 @@ from pathlib import Path
 import cv2
 from box_scores import score_boxes, total, yolo_boxes
 
-from fieldcam.cli.networks import checked_models, open_segmenter
+from fieldcam.cli.networks import load_verified_models, open_segmenter
 from fieldcam.exchange.images import read_image
 
 # Measured: precision 0.89, recall 0.69; many wrong boxes are apples too far away to be labelled.
@@ -27,7 +27,7 @@ def test_apples_in_photographs_are_found(
     real: Path, tmp_path: Path, note: Callable[[str], None]
 ) -> None:
     cv2.setNumThreads(1)
-    segmenter = open_segmenter(checked_models(tmp_path))
+    segmenter = open_segmenter(load_verified_models(tmp_path))
     scores = []
     for path in photographs(real):
         image = read_image(path)

@@ -8,15 +8,15 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 
-from fieldcam.errors import ModelMissing
+from fieldcam.errors import ModelError
 from fieldcam.values import Region
 from fieldcam.vision.onnx_session import OnnxModel
 from fieldcam.vision.segmentation import (
     SIGNATURE,
     RawInstances,
     Segmenter,
-    faint,
-    instances,
+    decode_instances,
+    find_faint_centers,
     is_cut,
     resample,
 )
@@ -50,7 +50,7 @@ def raw(*discs: tuple[float, float, float, float], channels: int = 1) -> RawInst
 
 @pytest.mark.parametrize("center", [(60.0, 50.0), (60.37, 49.81)])
 def test_cells_land_on_their_pixels(center: tuple[float, float]) -> None:
-    (found,) = instances(raw((*center, 20.0, 0.9)), IMAGE, 0.4)
+    (found,) = decode_instances(raw((*center, 20.0, 0.9)), IMAGE, 0.4)
     rows, columns = np.nonzero(found.visible.window)
     assert columns.mean() + found.visible.x0 == pytest.approx(center[0], abs=0.06)
     assert rows.mean() + found.visible.y0 == pytest.approx(center[1], abs=0.06)
@@ -68,15 +68,15 @@ def test_resampling_is_exact_for_linear_logits() -> None:
 
 def test_masks_are_clipped_to_the_region() -> None:
     region = Region(50, 40, 120, 100)
-    (found,) = instances(raw((52.0, 60.0, 15.0, 0.9)), region, 0.4)
+    (found,) = decode_instances(raw((52.0, 60.0, 15.0, 0.9)), region, 0.4)
     assert found.visible.region.x0 == 50
     assert is_cut(found, region)
-    (inside,) = instances(raw((85.0, 70.0, 15.0, 0.9)), region, 0.4)
+    (inside,) = decode_instances(raw((85.0, 70.0, 15.0, 0.9)), region, 0.4)
     assert not is_cut(inside, region)
 
 
 def test_each_pixel_goes_to_one_instance_and_the_edge_lies_between_the_two() -> None:
-    found = instances(raw((60.0, 60.0, 20.0, 0.9), (90.0, 60.0, 20.0, 0.8)), IMAGE, 0.4)
+    found = decode_instances(raw((60.0, 60.0, 20.0, 0.9), (90.0, 60.0, 20.0, 0.8)), IMAGE, 0.4)
     painted = np.zeros((160, 200), dtype=int)
     for instance in found:
         painted[instance.visible.region.slices] += instance.visible.window
@@ -90,7 +90,7 @@ def test_each_pixel_goes_to_one_instance_and_the_edge_lies_between_the_two() -> 
 
 
 def test_low_scores_doubles_and_specks_are_left_out_and_the_best_comes_first() -> None:
-    found = instances(
+    found = decode_instances(
         raw(
             (60.0, 60.0, 20.0, 0.6),
             (61.0, 60.0, 19.0, 0.5),
@@ -142,9 +142,9 @@ def test_a_region_is_segmented_in_image_pixels_at_any_scale(
 
 def test_what_scores_too_low_is_kept_as_a_place_beside_the_fruitlets() -> None:
     made = raw((60, 60, 20, 0.9), (62, 58, 18, 0.5), (140, 60, 9, 0.5), (140, 100, 9, 0.1))
-    found = instances(made, IMAGE, 0.8)
+    found = decode_instances(made, IMAGE, 0.8)
     assert len(found) == 1
-    assert faint(made, found, 0.8) == ((140.0, 60.0),)
+    assert find_faint_centers(made, found, 0.8) == ((140.0, 60.0),)
 
 
 @pytest.mark.parametrize("content", [None, b"", b"not a network"])
@@ -152,6 +152,6 @@ def test_a_missing_or_broken_network_is_said_so(tmp_path: Path, content: bytes |
     path = tmp_path / "segmentation.onnx"
     if content is not None:
         path.write_bytes(content)
-    with pytest.raises(ModelMissing, match=r"segmentation\.onnx") as raised:
+    with pytest.raises(ModelError, match=r"segmentation\.onnx") as raised:
         OnnxModel(path, SIGNATURE).run({"image": np.zeros((3, 20, 20), np.float32)})
     assert raised.value.hint

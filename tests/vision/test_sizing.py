@@ -9,15 +9,15 @@ from drawn_fruit import CAMERA, Drawn, Fruit, draw
 
 from fieldcam.models import Uncertainty
 from fieldcam.values import DisparityWindow, Flag, Region
-from fieldcam.vision.clouds import fruitlet_cloud
+from fieldcam.vision.clouds import compute_cloud
 from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
-from fieldcam.vision.sizing.observations import Observation, observations
+from fieldcam.vision.sizing.observations import Observation, build_observations
 from fieldcam.vision.sizing.parameters import Corrections, SizingParameters
 
 
 def observed_in(drawn: Drawn) -> list[Observation]:
-    clouds = [fruitlet_cloud(i.visible, drawn.window, CAMERA) for i in drawn.instances]
-    return observations(drawn.instances, clouds, drawn.window, CAMERA)
+    clouds = [compute_cloud(i.visible, drawn.window, CAMERA) for i in drawn.instances]
+    return build_observations(drawn.instances, clouds, drawn.window, CAMERA)
 
 
 def sizes(drawn: Drawn) -> list[SizedOutline]:

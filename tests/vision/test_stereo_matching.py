@@ -12,13 +12,13 @@ from ramp_network import Array, RampNetwork
 from fieldcam.values import FloatMap, ImageU8, Region, StereoPair
 from fieldcam.vision.onnx_session import Network
 from fieldcam.vision.stereo.matching import (
+    crop_right,
     match_coarse,
     match_region,
     match_whole,
-    resized,
-    right_crop,
+    resize_image,
 )
-from fieldcam.vision.stereo.raft import RaftMatcher, enlarged
+from fieldcam.vision.stereo.raft import RaftMatcher, upsample_disparity
 from fieldcam.vision.stereo.sgbm import SgbmMatcher
 
 
@@ -85,7 +85,7 @@ def test_pixels_whose_match_would_lie_outside_the_right_image_are_unknown() -> N
 
 def test_the_right_crop_repeats_the_border_beyond_the_image() -> None:
     right = np.arange(10, dtype=np.uint8)[None, :, None].repeat(3, axis=2).repeat(2, axis=0)
-    crop = right_crop(right, Region(1, 0, 6, 2), 4)
+    crop = crop_right(right, Region(1, 0, 6, 2), 4)
     assert crop[0, :, 0].tolist() == [0, 0, 0, 0, 1]
 
 
@@ -136,7 +136,7 @@ def test_a_network_that_knows_none_below_zero_sees_all_of_them_larger(
 def test_the_network_works_at_the_resolution_where_its_search_fits(
     bound: float, scale: float
 ) -> None:
-    matcher = raft(RampNetwork(0, 0)).spanning(bound / 2)
+    matcher = raft(RampNetwork(0, 0)).with_search_range(bound / 2)
     assert matcher.scale == pytest.approx(scale)
     assert matcher.search_px == pytest.approx(bound / 2)
 
@@ -146,7 +146,7 @@ def test_enlarging_keeps_edges_sharp_and_unknown_pixels_unknown() -> None:
     small[:, 4:] = 30
     known = np.ones((8, 8), np.bool_)
     known[0:2] = False
-    large = enlarged(small, known, (16, 16))
+    large = upsample_disparity(small, known, (16, 16))
     assert np.isnan(large[:4]).all()
     assert set(np.unique(large[4:])) == {10.0, 30.0}
 
@@ -166,13 +166,15 @@ class CoarseThenFine(SgbmMatcher):
     def search_px(self) -> float:
         return self._search_px * self._shrink
 
-    def spanning(self, search_px: float) -> Self:
+    def with_search_range(self, search_px: float) -> Self:
         return type(self)(search_px, shrink=4 if search_px > 24 else 1)
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
         size = left.shape[1] // self._shrink, left.shape[0] // self._shrink
-        found = super().match(resized(left, size), resized(right, size))
-        return enlarged(found * self._shrink, np.isfinite(found), (left.shape[1], left.shape[0]))
+        found = super().match(resize_image(left, size), resize_image(right, size))
+        return upsample_disparity(
+            found * self._shrink, np.isfinite(found), (left.shape[1], left.shape[0])
+        )
 
 
 def test_a_whole_image_with_layers_further_apart_than_the_window_is_refined_in_each() -> None:

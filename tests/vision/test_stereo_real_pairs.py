@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 
-from fieldcam.cli.networks import checked_models, open_raft
+from fieldcam.cli.networks import load_verified_models, open_raft
 from fieldcam.values import BoolMask, FloatMap, ImageU8, Matcher, StereoPair
 from fieldcam.vision.stereo.matching import StereoMatcher, match_whole
 from fieldcam.vision.stereo.sgbm import SgbmMatcher
@@ -75,7 +75,7 @@ class Accuracy:
 
 
 def matcher(name: Matcher, no_data: Path) -> StereoMatcher:
-    return SgbmMatcher() if name is Matcher.SGBM else open_raft(checked_models(no_data))
+    return SgbmMatcher() if name is Matcher.SGBM else open_raft(load_verified_models(no_data))
 
 
 @pytest.mark.real

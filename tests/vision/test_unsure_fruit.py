@@ -6,8 +6,15 @@ import numpy as np
 import pytest
 from made.evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
 
-from fieldcam.values import UNTAGGED_FROM, DisparityWindow, Expectation, Flag, ReasonCode, Status
-from fieldcam.vision.judging.doubt import unsure_places
+from fieldcam.values import (
+    FIRST_UNTAGGED_ID,
+    DisparityWindow,
+    Expectation,
+    Flag,
+    ReasonCode,
+    Status,
+)
+from fieldcam.vision.judging.doubt import find_uncertain_spots
 
 BESIDE = (880.0, 610.0)
 FAR_ASIDE = (620.0, 300.0)
@@ -40,7 +47,7 @@ def test_one_unsure_place_beside_three_fruitlets_is_usual() -> None:
 def test_much_that_may_be_fruit_is_asked_about(changes: dict[str, object]) -> None:
     verdict = judged(evidence(**changes))
     assert verdict.status is Status.CONFIRM
-    reasons = [r for r in verdict.reasons if r.code is ReasonCode.UNSURE_FRUIT]
+    reasons = [r for r in verdict.reasons if r.code is ReasonCode.UNCERTAIN_FRUIT]
     assert len(reasons) == 1
     assert "beside the tag may be fruit" in reasons[0].text
 
@@ -60,31 +67,31 @@ def test_a_cluster_is_asked_about_where_most_of_it_has_no_size(
 
 def test_an_untagged_cluster_without_any_size_is_taken_again() -> None:
     hidden = (make_fruitlet(BESIDE, (Flag.HIDDEN,)),)
-    seen = replace(evidence(fruitlets=hidden), tag=None, expectation=Expectation(UNTAGGED_FROM))
+    seen = replace(evidence(fruitlets=hidden), tag=None, expectation=Expectation(FIRST_UNTAGGED_ID))
     assert judged(seen).status is Status.RETAKE
 
 
 def test_a_doubtful_box_without_depth_is_asked_about_and_spoils_no_picture() -> None:
     leaf = make_fruitlet(BESIDE, (Flag.NO_DEPTH, Flag.BAD_OUTLINE), in_target=False)
     verdict = judged(evidence(fruitlets=(make_fruitlet(), leaf), expectation=Expectation()))
-    assert [reason.code for reason in verdict.reasons] == [ReasonCode.UNSURE_FRUIT]
+    assert [reason.code for reason in verdict.reasons] == [ReasonCode.UNCERTAIN_FRUIT]
 
 
 def test_what_hangs_elsewhere_is_no_doubt_about_this_cluster() -> None:
-    assert unsure_places(evidence(faint_px=(FAR_ASIDE,))) == ()
+    assert find_uncertain_spots(evidence(faint_px=(FAR_ASIDE,))) == ()
     behind = evidence(faint_px=(BESIDE,), window=_flat(520.0))
-    assert unsure_places(behind) == ()
+    assert find_uncertain_spots(behind) == ()
 
 
 def test_a_place_of_unknown_range_may_belong_to_the_cluster() -> None:
     nothing = DisparityWindow(SEARCHED, np.full((720, 720), np.nan, np.float32))
-    assert unsure_places(evidence(faint_px=(BESIDE,), window=nothing)) == (BESIDE,)
+    assert find_uncertain_spots(evidence(faint_px=(BESIDE,), window=nothing)) == (BESIDE,)
 
 
 def test_a_blurred_capture_keeps_the_low_confidence_reason() -> None:
     verdict = judged(evidence(faint_px=(BESIDE, BESIDE), tag_blur_px=9.0))
     assert verdict.status is Status.RETAKE
-    assert [r.code for r in verdict.reasons] == [ReasonCode.BLURRED, ReasonCode.UNSURE_FRUIT]
+    assert [r.code for r in verdict.reasons] == [ReasonCode.BLURRED, ReasonCode.UNCERTAIN_FRUIT]
 
 
 @pytest.mark.parametrize(
@@ -113,9 +120,9 @@ def test_a_cluster_as_near_to_the_tag_is_asked_about(
     ids=["one of four sized", "faint detections"],
 )
 def test_untagged_capture_gets_the_low_confidence_check(changes: dict[str, object]) -> None:
-    verdict = judged(evidence(tag=None, expectation=Expectation(UNTAGGED_FROM), **changes))
+    verdict = judged(evidence(tag=None, expectation=Expectation(FIRST_UNTAGGED_ID), **changes))
     assert verdict.status is Status.CONFIRM
-    assert [r.code for r in verdict.reasons] == [ReasonCode.UNSURE_FRUIT]
+    assert [r.code for r in verdict.reasons] == [ReasonCode.UNCERTAIN_FRUIT]
 
 
 @pytest.mark.parametrize(("sized", "without_depth", "in_target"), [(1, 3, True), (3, 2, False)])
@@ -125,4 +132,4 @@ def test_fruit_without_depth_counts_as_unmeasured(
     lost = make_fruitlet(BESIDE, (Flag.NO_DEPTH,), in_target)
     fruitlets = (make_fruitlet(),) * sized + (lost,) * without_depth
     verdict = judged(evidence(fruitlets=fruitlets, expectation=Expectation(17)))
-    assert [r.code for r in verdict.reasons] == [ReasonCode.UNSURE_FRUIT]
+    assert [r.code for r in verdict.reasons] == [ReasonCode.UNCERTAIN_FRUIT]

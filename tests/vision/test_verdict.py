@@ -23,7 +23,7 @@ from fieldcam.values import (
     Flag,
     Status,
 )
-from fieldcam.vision.judging.eye_matches import EyeMatches
+from fieldcam.vision.judging.eye_matches import PatchMatches
 
 HALF_SIZE = Calibration(1440, 1080, 858.5, 719.5, 539.5, 60.0)
 """As with 2 x 2 pixels binned: 1.95 pixels a mm at 440 mm."""
@@ -180,11 +180,11 @@ def test_rows_that_grow_with_nearness_mean_another_moment() -> None:
         (spots(rows_px=1.5), {"calibration_drift"}),
         (spots(rows_px=0.8), set()),
         (spots(found=3), {"mispaired"}),
-        (EyeMatches(2, np.zeros((0, 2))), set()),
+        (PatchMatches(2, np.zeros((0, 2))), set()),
     ],
 )
 def test_spots_speak_where_one_eye_does_not_read_the_tag(
-    eyes: EyeMatches, wanted: set[str]
+    eyes: PatchMatches, wanted: set[str]
 ) -> None:
     assert codes(evidence(right_tag=None, eyes=eyes)) == wanted
     assert codes(evidence(**UNREAD, eyes=eyes)) == wanted | {"no_tag"}

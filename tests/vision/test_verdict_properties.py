@@ -8,13 +8,13 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from made.evidence import evidence, in_right, judged, make_fruitlet, make_tag, spots
 
-from fieldcam.values import UNTAGGED_FROM, Expectation, Flag, ReasonCode, Status, Verdict
+from fieldcam.values import FIRST_UNTAGGED_ID, Expectation, Flag, ReasonCode, Status, Verdict
 from fieldcam.vision.judging.evidence import Evidence
 
 Fault = Callable[[Evidence], Evidence]
 SEVERITY = (Status.ACCEPT, Status.CONFIRM, Status.RETAKE)
 CENTERS_PX = ((860.0, 540.0), (870.0, 580.0), (900.0, 540.0), (890.0, 500.0), (910.0, 580.0))
-STEREO_CODES = {ReasonCode.CALIBRATION_DRIFT, ReasonCode.MISPAIRED, ReasonCode.SWAPPED_EYES}
+STEREO_CODES = {ReasonCode.CALIBRATION_DRIFT, ReasonCode.MISPAIRED, ReasonCode.SWAPPED_CAMERAS}
 
 
 def set_quality(**values: Any) -> Fault:  # noqa: ANN401
@@ -72,7 +72,7 @@ IMAGE_FAULTS: dict[str, Fault] = {
 }
 FAULTS = FRUIT_FAULTS | IMAGE_FAULTS
 EXPECTATIONS = st.sampled_from(
-    [Expectation(17), Expectation(17, 5), Expectation(17, 6), Expectation(UNTAGGED_FROM)]
+    [Expectation(17), Expectation(17, 5), Expectation(17, 6), Expectation(FIRST_UNTAGGED_ID)]
 )
 FAULT_SETS = st.sets(st.sampled_from(list(FAULTS)), max_size=3)
 
@@ -92,7 +92,7 @@ def judge_with(expectation: Expectation, faults: Collection[str]) -> Verdict:
 @example(Expectation(17), {"no fruit"})
 @example(Expectation(17), {"slight drift"})
 @example(Expectation(17), {"two unclustered"})
-@example(Expectation(UNTAGGED_FROM), {"no fruit"})
+@example(Expectation(FIRST_UNTAGGED_ID), {"no fruit"})
 def test_adding_a_fault_never_improves_the_verdict(
     expectation: Expectation, faults: set[str]
 ) -> None:

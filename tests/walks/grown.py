@@ -7,7 +7,7 @@ from pathlib import Path
 from made.clusters import made_view, ring
 from made.readings import encoded
 
-from fieldcam.store.readings import reading_row
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.fruit import CaliperIdentity
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.values import Action, TagPose
@@ -41,10 +41,10 @@ def photograph(
     sd_mm: float | None = None,
 ) -> None:
     capture = walk.take(visit, tag_id).key
-    reading = made_view("", [replace(each, sd_mm=sd_mm) for each in ring(sizes)]).reading
+    reading = made_view("", [replace(each, sd_mm=sd_mm) for each in ring(sizes)]).result
     assert isinstance(reading.tag, TagPose)
     read = replace(reading, tag=replace(reading.tag, id=tag_id))
-    (key,) = walk.store.append(reading_row(capture, encoded(read), 400.0))
+    (key,) = walk.store.append(build_result_row(capture, encoded(read), 400.0))
     walk.store.append(Decision(capture, Action.ACCEPT))
     walk.store.append(*(CaliperIdentity(key, n, str(n + 1)) for n in range(len(sizes))))
 

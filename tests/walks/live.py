@@ -14,14 +14,14 @@ from made.readings import TAG, encoded, made_fruitlet, made_reading
 
 from fieldcam.camera.port import FlashStereoDevice
 from fieldcam.camera.preview import Preview
-from fieldcam.codec.readings import EncodedReading
-from fieldcam.errors import CameraUnplugged
+from fieldcam.codec.readings import EncodedResult
+from fieldcam.errors import CameraUnpluggedError
 from fieldcam.positioning.fixes import Source
-from fieldcam.session.calibrating import OwnCalibration
+from fieldcam.session.calibrating import LatestCalibration
 from fieldcam.session.live import LiveWalk
 from fieldcam.values import (
+    AnalysisResult,
     Calibration,
-    ClusterReading,
     EntryId,
     Expectation,
     RawPair,
@@ -33,7 +33,7 @@ from fieldcam.values import (
 )
 from fieldcam.values import Status as VerdictStatus
 from fieldcam.values.commands import Command, Shoot
-from fieldcam.values.events import AnotherDay, Changed, LiveEvent, Saved, VerdictReady
+from fieldcam.values.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
 from fieldcam.values.state import WalkState
 from fieldcam.values.status import AnalysisState, AnalysisStatus
 from walks.stored import MadeWalk, raw_pair, small_store
@@ -57,13 +57,13 @@ class ToldCamera:
 
     def open(self) -> FlashStereoDevice:
         if not self.plugged:
-            raise CameraUnplugged("No camera answers.", "Plug it in.")
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
         self.opened += 1
         return self
 
     def capture(self, deadline_s: float) -> RawPair:
         if not self.plugged:
-            raise CameraUnplugged("No camera answers.", "Plug it in.")
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
         with self._taking:
             self.taken += 1
         return raw_pair(self.taken + 100)
@@ -76,17 +76,17 @@ class ToldCamera:
 
     def preview(self, deadline_s: float) -> Preview | None:
         if not self.plugged:
-            raise CameraUnplugged("No camera answers.", "Plug it in.")
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
         self.looks += 1
         return self.sight
 
-    def attend(self) -> None:
+    def check_connected(self) -> None:
         if not self.plugged:
-            raise CameraUnplugged("No camera answers.", "Plug it in.")
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
         if not self.plugged:
-            raise CameraUnplugged("No camera answers.", "Plug it in.")
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
         self.press = pressed
 
     def close(self) -> None:
@@ -105,9 +105,9 @@ class ToldAnalysis:
 
     def __init__(self) -> None:
         self.status = AnalysisStatus(AnalysisState.READY)
-        self.outcomes: list[ClusterReading | Exception] = []
+        self.outcomes: list[AnalysisResult | Exception] = []
         self.asked: list[tuple[SavedCapture, Expectation]] = []
-        self.waiting: list[Future[EncodedReading]] = []
+        self.waiting: list[Future[EncodedResult]] = []
         self.sights: list[tuple[TagPose, ...] | Exception] = []
         """Of the previews; the last one stays, without any a preview waits."""
         self.looked: list[Path] = []
@@ -123,8 +123,8 @@ class ToldAnalysis:
         *,
         urgent: bool = False,
         again: bool = False,
-    ) -> Future[EncodedReading]:
-        future: Future[EncodedReading] = Future()
+    ) -> Future[EncodedResult]:
+        future: Future[EncodedResult] = Future()
         self.asked.append((saved, expectation))
         if not self.outcomes:
             self.waiting.append(future)
@@ -134,7 +134,7 @@ class ToldAnalysis:
             future.set_result(encoded(outcome))
         return future
 
-    def look(
+    def find_tags(
         self, image: Path, shrunk: int, calibration: Path | None
     ) -> Future[tuple[TagPose, ...]]:
         future: Future[tuple[TagPose, ...]] = Future()
@@ -149,7 +149,7 @@ class ToldAnalysis:
                 future.set_result(sight)
         return future
 
-    answers = True
+    is_responsive = True
 
     def restart(self) -> None:
         self.status = AnalysisStatus(AnalysisState.READY)
@@ -192,8 +192,8 @@ class Walked:
 
     def start(
         self,
-        calibration: OwnCalibration | None = None,
-        another_day: Callable[[], AnotherDay | None] = lambda: None,
+        calibration: LatestCalibration | None = None,
+        another_day: Callable[[], DateChange | None] = lambda: None,
         find_gps: Callable[[], Source | None] = lambda: None,
     ) -> WalkState:
         self.live = LiveWalk(
@@ -215,15 +215,15 @@ class Walked:
         if callable(command):
             command()
         else:
-            self.live.do(command)
+            self.live.submit(command)
         event = self.heard.next(kind)
         return event, self.heard.next(Changed).state
 
-    def shoot(self, outcome: ClusterReading | Exception | None = None) -> WalkState:
+    def shoot(self, outcome: AnalysisResult | Exception | None = None) -> WalkState:
         """Take a picture; the state once its outcome is there."""
         if outcome is not None:
             self.analysis.outcomes.append(outcome)
-        kind = VerdictReady if isinstance(outcome, ClusterReading) else Saved
+        kind = VerdictReady if isinstance(outcome, AnalysisResult) else Saved
         return self.after(Shoot(), kind)[1]
 
 
@@ -232,7 +232,7 @@ def read(
     fruitlets: int = 5,
     status: VerdictStatus = VerdictStatus.ACCEPT,
     code: ReasonCode | None = None,
-) -> ClusterReading:
+) -> AnalysisResult:
     """A reading of a target and of a neighbouring cluster of three."""
     target = [made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n) for n in range(fruitlets)]
     others = [

@@ -7,12 +7,12 @@ from pathlib import Path
 import numpy as np
 from made.readings import CAMERA, TAG, encoded, made_fruitlet, made_reading
 
-from fieldcam.calibration.rectified_file import rectified_file
-from fieldcam.store.readings import reading_row
+from fieldcam.calibration.rectified_file import format_rectified_calibration
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
 from fieldcam.store.rows.judgements import FruitletMark, Note, TargetCorrection
 from fieldcam.values import (
-    ClusterReading,
+    AnalysisResult,
     DisparityWindow,
     EntryId,
     ImageU8,
@@ -34,7 +34,7 @@ def shaded_image(level: int) -> ImageU8:
     return np.stack([columns % 256, rows % 256, np.full_like(rows, level)], -1).astype(np.uint8)
 
 
-def two_clusters(tag_id: int) -> ClusterReading:
+def two_clusters(tag_id: int) -> AnalysisResult:
     """The tag's with three fruitlets, one of them not sized, and another with one."""
     target = [made_fruitlet(n, xy, 9.0 + n if n < 2 else None) for n, xy in enumerate(TARGET)]
     other = [made_fruitlet(3, OTHER[0], 8.0, in_target=False, cluster=1)]
@@ -51,7 +51,7 @@ class Photographed:
         self.store = small_store(folder)
         self.walk = MadeWalk(self.store)
         self.visit = self.walk.visit()
-        self._calibration = self.store.keep_calibration(rectified_file(CAMERA))
+        self._calibration = self.store.save_calibration(format_rectified_calibration(CAMERA))
         self._taken: datetime = START
 
     def take(self, tag_id: int, calibrated: bool = True) -> tuple[EntryId, EntryId]:
@@ -63,7 +63,7 @@ class Photographed:
         raw = RawPair(left, right, format_, self._taken, 5, 7, "L1", "R1", 3)
         calibration = self._calibration if calibrated else None
         saved = self.store.save(raw, visit=self.visit, tag_expected=tag_id, calibration=calibration)
-        row = reading_row(saved.key, encoded(two_clusters(tag_id)), 400.0)
+        row = build_result_row(saved.key, encoded(two_clusters(tag_id)), 400.0)
         (reading,) = self.store.append(row)
         self.store.append(self.walk.accepted(saved.key))
         return saved.key, reading

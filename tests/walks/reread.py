@@ -11,18 +11,18 @@ from recorded_pairs import write_calibration
 from fieldcam import __version__
 from fieldcam.analysis.batch.pool import Pool
 from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
-from fieldcam.codec.readings import dump_reading
-from fieldcam.errors import AnalysisFailed, FieldcamError
+from fieldcam.codec.readings import dump_result
+from fieldcam.errors import AnalysisError, FieldcamError
 from fieldcam.models import find_models
-from fieldcam.store.calibrations import next_calibration
-from fieldcam.store.queries.recipes import Recipe
+from fieldcam.store.calibrations import get_next_calibration_path
+from fieldcam.store.queries.recipes import AnalysisConfig
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.readings import stored_reading
+from fieldcam.store.readings import fetch_result
 from fieldcam.values import Expectation, SavedCapture, Settings
 from walks.grown import DAYS, grown_field
 
 SMALLER_MM = 0.3
-NEW = Recipe(find_models().hashes, Settings())
+NEW = AnalysisConfig(find_models().hashes, Settings())
 """What the second readings are made by."""
 Read = Callable[[object, SavedCapture, Expectation], str]
 
@@ -30,7 +30,7 @@ Read = Callable[[object, SavedCapture, Expectation], str]
 def calibrated_field(folder: Path) -> Path:
     """The data folder of `grown_field`, with a calibration of its camera."""
     grown_field(folder)
-    write_calibration(next_calibration(folder, DAYS[0]) / CALIBRATION_NAMES[0])
+    write_calibration(get_next_calibration_path(folder, DAYS[0]) / CALIBRATION_NAMES[0])
     return folder
 
 
@@ -39,7 +39,7 @@ def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> str:
     with closing(open_read_only(saved.record.parent)) as opened:
         sql = "SELECT id FROM result WHERE capture = ? ORDER BY rowid LIMIT 1"
         (key,) = (row["id"] for row in opened.database.query(sql, [saved.key]))
-        before = stored_reading(opened.database, key)
+        before = fetch_result(opened.database, key)
     found = [
         replace(f, id=3 - f.id, diameter_mm=f.diameter_mm - SMALLER_MM)
         for f in before.fruitlets[:-1]
@@ -47,7 +47,7 @@ def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> str:
     ]
     fruitlets = tuple(sorted(found, key=lambda f: f.id))
     models, version = dict(NEW.models), __version__
-    return dump_reading(
+    return dump_result(
         replace(before, fruitlets=fruitlets, models=models, software_version=version)
     )
 
@@ -58,4 +58,4 @@ def threads(executor: Executor, read: Read = smaller) -> Pool:
 
 
 def explained(error: BaseException) -> FieldcamError:
-    return AnalysisFailed(f"It ended: {error}.")
+    return AnalysisError(f"It ended: {error}.")

@@ -8,9 +8,9 @@ from pathlib import Path
 from made.clusters import Pose, Sphere, made_view, ring
 from made.readings import encoded
 
-from fieldcam.session.over_days.last_visit import LastVisit, last_visit
+from fieldcam.session.over_days.last_visit import LastVisit, load_last_visit
 from fieldcam.session.viewing import VisitView
-from fieldcam.store.readings import reading_row
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.values import Action, EntryId
 from fieldcam.values.state import WalkState
@@ -35,12 +35,12 @@ class Revisited:
         self, visit: EntryId, spheres: Sequence[Sphere], pose: Pose, view: int = 1
     ) -> EntryId:
         capture = self.made.take(visit, TAG, view).key
-        reading = made_view("", spheres, pose).reading
+        reading = made_view("", spheres, pose).result
         assert reading.tag is not None
-        before = VisitView(self.made.store, visit).expectation(TAG).fruitlets
+        before = VisitView(self.made.store, visit).get_expectation(TAG).fruitlets
         verdict = combine_findings(judge_count(len(reading.target), before))
         read = replace(reading, tag=replace(reading.tag, id=TAG), verdict=verdict)
-        (key,) = self.made.store.append(reading_row(capture, encoded(read), 400.0))
+        (key,) = self.made.store.append(build_result_row(capture, encoded(read), 400.0))
         if visit != self.visit:
             self.made.store.append(Decision(capture, Action.ACCEPT))
         return key
@@ -48,11 +48,11 @@ class Revisited:
     @property
     def state(self) -> WalkState:
         view = VisitView(self.made.store, self.visit)
-        shown = view.shown(TAG, view.route())
-        return replace(view.state(), tag_id=TAG, shown=shown, free_bytes=72_000_000_000)
+        shown = view.get_displayed(TAG, view.get_route())
+        return replace(view.build_state(), tag_id=TAG, shown=shown, free_bytes=72_000_000_000)
 
     def look_back(self, before: LastVisit | None = None) -> LastVisit:
-        found = last_visit(self.made.store.database, self.state, before)
+        found = load_last_visit(self.made.store.database, self.state, before)
         assert found is not None
         return found
 

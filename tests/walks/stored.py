@@ -11,12 +11,12 @@ from made.readings import TAG, encoded, made_fruitlet, made_reading
 from sqlite_utils import Database
 
 from fieldcam.store.clock import Moment
-from fieldcam.store.facts import CaptureFacts
-from fieldcam.store.readings import reading_row
+from fieldcam.store.facts import Sidecar
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.rows.walk import Capture
-from fieldcam.store.space import Space
+from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store, open_store
 from fieldcam.values import Action, DataKind, EntryId, PixelFormat, RawPair, SavedCapture
 
@@ -26,9 +26,9 @@ FIRST_DAY = date(2026, 5, 21)
 
 def _facts_without_rows(
     _database: Database, key: EntryId, capture: Capture, shutter: Moment | None
-) -> CaptureFacts:
+) -> Sidecar:
     """What stands beside a picture of a database of an older form."""
-    return CaptureFacts(key, capture, shutter, None, None, None)
+    return Sidecar(key, capture, shutter, None, None, None)
 
 
 class SteppingClock:
@@ -54,7 +54,7 @@ def raw_pair(seed: int = 1, shape: tuple[int, ...] = (6, 8), simulated: bool = F
 
 def small_store(path: Path, clock: SteppingClock | None = None) -> Store:
     """A field store that needs little room."""
-    space = Space(path, needed=1 << 16, reserve=1 << 16)
+    space = DiskSpace(path, needed=1 << 16, reserve=1 << 16)
     return open_store(path, DataKind.FIELD, clock or SteppingClock(), space)
 
 
@@ -73,14 +73,14 @@ class MadeWalk:
     def __init__(self, store: Store, seeds: Iterable[int] = range(10_000)) -> None:
         """`seeds` are those of its pictures, which no two stores may share where they meet."""
         self.store = store
-        self.block: EntryId = store.block(Block("North", "Home", "Gala", 2026))
+        self.block: EntryId = store.ensure_block(Block("North", "Home", "Gala", 2026))
         for tag_id in self.tags:
-            tree = store.tree(self.block, f"tree {tag_id // 10}")
+            tree = store.ensure_tree(self.block, f"tree {tag_id // 10}")
             store.append(Cluster(self.block, tag_id, tree))
         self._seeds: Iterator[int] = iter(seeds)
 
     def visit(self, days_later: int = 0) -> EntryId:
-        return self.store.visit(self.block, FIRST_DAY + timedelta(days=days_later))
+        return self.store.ensure_visit(self.block, FIRST_DAY + timedelta(days=days_later))
 
     def take(self, visit: EntryId, tag_id: int, view: int = 1) -> SavedCapture:
         """A saved picture, not analysed."""
@@ -97,7 +97,7 @@ class MadeWalk:
             for n in range(3)
         ]
         reading = made_reading([*target, *others], tag=replace(TAG, id=tag_read))
-        return self.store.append(reading_row(capture, encoded(reading), 400.0))[0]
+        return self.store.append(build_result_row(capture, encoded(reading), 400.0))[0]
 
     def accepted(self, capture: EntryId) -> Decision:
         return Decision(capture, Action.ACCEPT)

@@ -9,11 +9,11 @@ from measuring.size_coverage import walked
 
 from fieldcam.growth.by_sizes.walked import SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.store.readings import reading_row
+from fieldcam.store.readings import build_result_row
 from fieldcam.store.rows.judgements import Decision
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store
-from fieldcam.values import UNTAGGED_FROM, Action, EntryId, Expectation, Setting
+from fieldcam.values import FIRST_UNTAGGED_ID, Action, EntryId, Expectation, Setting
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 DAYS = (3, 12)
@@ -22,24 +22,24 @@ NAME = "Free"
 
 
 def untagged_block(store: Store) -> EntryId:
-    block = store.block(Block(NAME))
+    block = store.ensure_block(Block(NAME))
     store.append(BlockSetting(block, Setting.WITHOUT_TAGS, 1))
     return block
 
 
 def untagged_field(folder: Path) -> Path:
     """A data folder with the block Free; each walk took CLUSTERS other clusters."""
-    variety = Variety(mean_diameter_mm=8.0, persist_share=0.4, elongation=1.08)
+    variety = Variety(mean_diameter_mm=8.0, persist_fraction=0.4, elongation=1.08)
     with small_store(folder) as store:
         made, block = MadeWalk(store), untagged_block(store)
         for place, day in enumerate(DAYS):
             sample = walked(BlockPlan.plan(place, CLUSTERS, variety), day, place)
-            store.together(_keep, made, block, sample, UNTAGGED_FROM * (place + 1), day)
+            store.transact(_keep, made, block, sample, FIRST_UNTAGGED_ID * (place + 1), day)
     return folder
 
 
 def _keep(made: MadeWalk, block: EntryId, sample: SizeSample, first: int, day: int) -> None:
-    visit = made.store.visit(block, FIRST_DAY + timedelta(days=day))
+    visit = made.store.ensure_visit(block, FIRST_DAY + timedelta(days=day))
     for number, cluster in enumerate(sample.clusters, start=first + 1):
         fruitlets = [
             made_fruitlet(n, (100.0 + 30 * n, 100.0), float(np.round(mm, 2)))
@@ -47,5 +47,5 @@ def _keep(made: MadeWalk, block: EntryId, sample: SizeSample, first: int, day: i
         ]
         reading = made_reading(fruitlets, tag=None, expectation=Expectation(number))
         capture = made.take(visit, number).key
-        row = reading_row(capture, encoded(reading), 400.0)
+        row = build_result_row(capture, encoded(reading), 400.0)
         made.store.append(row, Decision(capture, Action.ACCEPT))

@@ -19,28 +19,28 @@ from threading import Timer
 from typing import TYPE_CHECKING, Self
 
 from fieldcam import __version__
-from fieldcam.codec.readings import dump_reading
-from fieldcam.errors import AnalysisFailed, FieldcamError, RemoteError
+from fieldcam.codec.readings import dump_result
+from fieldcam.errors import AnalysisError, FieldcamError, RemoteError
 from fieldcam.foreign.bounds import CALIBRATION
-from fieldcam.foreign.files import read_foreign
+from fieldcam.foreign.files import read_untrusted
 from fieldcam.models import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
-from fieldcam.store.captures import CaptureContent, read_back
+from fieldcam.store.captures import CaptureContent, read_capture
 from fieldcam.store.objects import CALIBRATION_SUFFIX
-from fieldcam.store.queries.lookups import cards_of
-from fieldcam.values import Calibration, ClusterReading, Expectation, SavedCapture, Settings
-from fieldcam.values.status import Setup
+from fieldcam.store.queries.lookups import read_tag_size_mm
+from fieldcam.values import AnalysisResult, Calibration, Expectation, SavedCapture, Settings
+from fieldcam.values.status import WorkerConfig
 
 if TYPE_CHECKING:
-    from fieldcam.analysis.work import VisionWork
+    from fieldcam.analysis.work import VisionBackend
 
-PAIR_S = 120.0
+PAIR_TIMEOUT_S = 120.0
 """The timeout per pair, including loading the networks."""
-HUNG = 75
+TIMEOUT_EXIT_STATUS = 75
 """The exit status of a cluster worker after a timeout."""
 
 
 @dataclass(frozen=True, slots=True)
-class Kit:
+class WorkerBundle:
     """The configuration and networks that a remote worker needs for all pairs."""
 
     camera: Calibration | None
@@ -52,18 +52,20 @@ class Kit:
     """The sender's version. Results of different versions are not comparable."""
 
     @classmethod
-    def of(cls, setup: Setup) -> Self:
+    def from_config(cls, setup: WorkerConfig) -> Self:
         """Bundle a configuration, raising ModelError if a network cannot be read."""
         assert not isinstance(setup.camera, Path)  # Each pair brings its own calibration file.
         models = find_models(setup.data, named=setup.models).files
-        facts = {str(each.role): {**each.facts, "file": f"{each.role}.onnx"} for each in models}
-        manifest = json.dumps({"schema": MANIFEST_SCHEMA, **facts}).encode()
+        entries = {
+            str(each.role): {**each.metadata, "file": f"{each.role}.onnx"} for each in models
+        }
+        manifest = json.dumps({"schema": MANIFEST_SCHEMA, **entries}).encode()
         files = ((f"{each.role}.onnx", each.path.read_bytes()) for each in models)
         return cls(setup.camera, setup.settings, ((MANIFEST_NAME, manifest), *files))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Parcel:
+class PackedCapture:
     """A saved pair with everything else needed to analyze it remotely."""
 
     content: CaptureContent
@@ -73,28 +75,28 @@ class Parcel:
     """The block's tag size, if it is set."""
 
     @classmethod
-    def of(cls, saved: SavedCapture) -> Self:
+    def from_saved(cls, saved: SavedCapture) -> Self:
         """Load a pair, raising StorageError or CalibrationError if its files are missing."""
         own = saved.calibration
-        calibration = None if own is None else read_foreign(own, CALIBRATION)
-        return cls(read_back(saved), calibration, cards_of(saved.record, saved.key))
+        calibration = None if own is None else read_untrusted(own, CALIBRATION)
+        return cls(read_capture(saved), calibration, read_tag_size_mm(saved.record, saved.key))
 
 
-def read_here(setup: Setup, saved: SavedCapture, expectation: Expectation) -> str:
+def analyze_locally(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:
     """Return a pair's serialized result, in a process with access to the data folder."""
-    return _text(lambda: _work(setup).analyse(saved, expectation))
+    return _serialize_result(lambda: _get_backend(setup).analyze(saved, expectation))
 
 
-def read_there(kit: Kit, parcel: Parcel, expectation: Expectation) -> str:
+def analyze_remotely(bundle: WorkerBundle, packed: PackedCapture, expectation: Expectation) -> str:
     """Return a pair's serialized result, in a process on another machine."""
     with _deadline():
-        return _text(lambda: _workplace(kit).read(parcel, expectation))
+        return _serialize_result(lambda: _get_workspace(bundle).analyze(packed, expectation))
 
 
 @contextmanager
 def _deadline() -> Iterator[None]:
     """Exit if a pair hangs. Dask has no task timeout but restarts dead workers."""
-    timer = Timer(PAIR_S, os._exit, [HUNG])
+    timer = Timer(PAIR_TIMEOUT_S, os._exit, [TIMEOUT_EXIT_STATUS])
     timer.daemon = True
     timer.start()
     try:
@@ -103,49 +105,55 @@ def _deadline() -> Iterator[None]:
         timer.cancel()
 
 
-def _text(read: Callable[[], ClusterReading]) -> str:
+def _serialize_result(analyze: Callable[[], AnalysisResult]) -> str:
     try:
-        return dump_reading(read())
+        return dump_result(analyze())
     except FieldcamError:
         raise
     except Exception as error:  # Other exception types may not survive the process boundary.
         traceback.print_exc()
-        raise AnalysisFailed(f"The analysis failed: {type(error).__name__}: {error}.") from None
+        raise AnalysisError(f"The analysis failed: {type(error).__name__}: {error}.") from None
 
 
 @lru_cache(maxsize=1)
-def _work(setup: Setup) -> VisionWork:
+def _get_backend(setup: WorkerConfig) -> VisionBackend:
     # Imported lazily so that the sender does not load OpenCV and onnxruntime.
-    from fieldcam.analysis.work import VisionWork
+    from fieldcam.analysis.work import VisionBackend
 
-    return VisionWork(setup)
+    return VisionBackend(setup)
 
 
 @lru_cache(maxsize=1)
-def _workplace(kit: Kit) -> _Workplace:
-    return _Workplace(kit)
+def _get_workspace(bundle: WorkerBundle) -> _Workspace:
+    return _Workspace(bundle)
 
 
-class _Workplace:
+class _Workspace:
     """A bundle unpacked into a temporary folder that lives as long as the process."""
 
-    def __init__(self, kit: Kit) -> None:
-        if kit.version != __version__:
+    def __init__(self, bundle: WorkerBundle) -> None:
+        if bundle.version != __version__:
             raise RemoteError(
-                f"A worker has fieldcam {__version__}, but this machine has {kit.version}.",
+                f"A worker has fieldcam {__version__}, but this machine has {bundle.version}.",
                 "Install the same version on both.",
             )
-        self._kept = TemporaryDirectory(prefix="fieldcam-")
-        self._folder = Path(self._kept.name)
-        for name, content in kit.networks:
+        self._temp_dir = TemporaryDirectory(prefix="fieldcam-")
+        self._folder = Path(self._temp_dir.name)
+        for name, content in bundle.networks:
             (self._folder / name).write_bytes(content)
-        self._analyst = _work(Setup(kit.camera, kit.settings, models=self._folder)).analyst
+        self._analyzer = _get_backend(
+            WorkerConfig(bundle.camera, bundle.settings, models=self._folder)
+        ).analyzer
 
-    def read(self, parcel: Parcel, expectation: Expectation) -> ClusterReading:
-        calibration = None if parcel.calibration is None else self._file(parcel.calibration)
-        return self._analyst.read(parcel.content, calibration, parcel.tag_size_mm, expectation)
+    def analyze(self, packed: PackedCapture, expectation: Expectation) -> AnalysisResult:
+        calibration = (
+            None if packed.calibration is None else self._write_calibration(packed.calibration)
+        )
+        return self._analyzer.analyze_content(
+            packed.content, calibration, packed.tag_size_mm, expectation
+        )
 
-    def _file(self, content: bytes) -> Path:
+    def _write_calibration(self, content: bytes) -> Path:
         """Write a calibration under its hash, so that its rectification maps are cached."""
         path = self._folder / f"{sha256(content).hexdigest()}{CALIBRATION_SUFFIX}"
         if not path.exists():

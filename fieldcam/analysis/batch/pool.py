@@ -13,14 +13,14 @@ from multiprocessing import get_context
 from pathlib import Path
 from typing import Any, ParamSpec, TypeVar
 
-from fieldcam.analysis.batch.parcels import PAIR_S, read_here
-from fieldcam.analysis.child import behave
-from fieldcam.analysis.process import ending, open_log
-from fieldcam.codec.readings import EncodedReading, parse_reading
-from fieldcam.errors import AnalysisFailed, AnalysisTimeout, FieldcamError
-from fieldcam.parentage import die_with
+from fieldcam.analysis.batch.parcels import PAIR_TIMEOUT_S, analyze_locally
+from fieldcam.analysis.child import limit_resources
+from fieldcam.analysis.process import describe_exit, open_log
+from fieldcam.codec.readings import EncodedResult, parse_result
+from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError
+from fieldcam.parentage import exit_with_parent
 from fieldcam.values import Expectation, SavedCapture
-from fieldcam.values.status import Setup
+from fieldcam.values.status import WorkerConfig
 
 _Given = ParamSpec("_Given")
 _Result = TypeVar("_Result")
@@ -33,7 +33,7 @@ class Pool:
     executor: Executor
     size: int
     """The number of pairs analyzed in parallel."""
-    read: Callable[..., str]
+    task: Callable[..., str]
     """The task function, called with `setup`, the output of `pack` and the expectation."""
     setup: object
     pack: Callable[[SavedCapture], object]
@@ -42,34 +42,36 @@ class Pool:
 
     def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[str]:
         """Submit a pair, raising StorageError if its files are missing."""
-        return self.executor.submit(self.read, self.setup, self.pack(saved), expectation)
+        return self.executor.submit(self.task, self.setup, self.pack(saved), expectation)
 
-    def outcome(self, done: Future[str]) -> EncodedReading:
+    def outcome(self, done: Future[str]) -> EncodedResult:
         """Return a finished task's result, or raise its FieldcamError."""
         if done.cancelled():
             raise self.explain(CancelledError())
         error = done.exception()
         if error is None:
-            return parse_reading(done.result())
+            return parse_result(done.result())
         raise error if isinstance(error, FieldcamError) else self.explain(error)
 
 
-def cores() -> int:
+def count_cores() -> int:
     """Return the number of cores that this process may use."""
     return len(os.sched_getaffinity(0))
 
 
 @contextmanager
-def local_pool(setup: Setup, size: int, log: Path) -> Iterator[Pool]:
+def local_pool(setup: WorkerConfig, size: int, log: Path) -> Iterator[Pool]:
     """Run a pool of local processes whose output goes to `log`.
 
     A pair that crashes its process does not affect other pairs.
     """
-    with _Processes(size, log) as executor:
-        yield Pool(executor, size, read_here, setup, lambda saved: saved, _explained)
+    with _PebbleExecutor(size, log) as executor:
+        yield Pool(
+            executor, size, analyze_locally, setup, lambda saved: saved, _explain_local_error
+        )
 
 
-class _Processes(Executor):
+class _PebbleExecutor(Executor):
     """An executor around Pebble's pool, with a timeout for each task."""
 
     def __init__(self, size: int, log: Path) -> None:
@@ -77,13 +79,16 @@ class _Processes(Executor):
 
         # Spawn, because a fork would inherit the locks of this process's threads.
         self._pool = ProcessPool(
-            size, initializer=_begin, initargs=(os.getpid(), log), context=get_context("spawn")
+            size,
+            initializer=_init_process,
+            initargs=(os.getpid(), log),
+            context=get_context("spawn"),
         )
 
     def submit(
         self, fn: Callable[_Given, _Result], /, *args: _Given.args, **kwargs: _Given.kwargs
     ) -> Future[_Result]:
-        return self._pool.schedule(fn, args, kwargs, timeout=PAIR_S)
+        return self._pool.schedule(fn, args, kwargs, timeout=PAIR_TIMEOUT_S)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Abandon running tasks, which have not stored anything yet."""
@@ -91,18 +96,20 @@ class _Processes(Executor):
         self._pool.join()
 
 
-def _begin(parent_pid: int, log: Path) -> None:
+def _init_process(parent_pid: int, log: Path) -> None:
     """Tie a pool process to its parent, redirect its output and limit its resources."""
-    die_with(parent_pid)
+    exit_with_parent(parent_pid)
     with open_log(log) as output:
         for descriptor in (1, 2):
             os.dup2(output.fileno(), descriptor)
-    behave()
+    limit_resources()
 
 
-def _explained(error: BaseException) -> FieldcamError:
+def _explain_local_error(error: BaseException) -> FieldcamError:
     if isinstance(error, TimeoutError):
-        return AnalysisTimeout(f"The analysis took longer than {PAIR_S:g} s and was stopped.")
+        return AnalysisTimeoutError(
+            f"The analysis took longer than {PAIR_TIMEOUT_S:g} s and was stopped."
+        )
     code: Any = getattr(error, "exitcode", None)
-    how = type(error).__name__ if code is None else ending(code)
-    return AnalysisFailed(f"The analysis crashed ({how}).")
+    cause = type(error).__name__ if code is None else describe_exit(code)
+    return AnalysisError(f"The analysis crashed ({cause}).")

@@ -10,7 +10,7 @@ import numpy as np
 
 from fieldcam.calibration.formats.documents import Array, CalibrationDocument
 from fieldcam.calibration.formats.lens_models import read_lens
-from fieldcam.calibration.rig import EyeLens
+from fieldcam.calibration.rig import RigLens
 
 PROJECTION = ("P", "p", "projection_matrix")
 CAMERA_MATRIX = ("K", "k", "camera_matrix")
@@ -22,7 +22,7 @@ NO_ENTRY = ("", "null", "none", "~")
 
 
 @dataclass(frozen=True, slots=True)
-class Window:
+class SensorWindow:
     """The region of interest and binning of a sensor."""
 
     x_px: int
@@ -38,7 +38,7 @@ class Window:
         """The width and height of the resulting images."""
         return self.width_px // self.binning_x, self.height_px // self.binning_y
 
-    def applied(self, matrix: Array) -> Array:
+    def apply(self, matrix: Array) -> Array:
         """Adjust a full-sensor (3, 3) camera or (3, 4) projection matrix to this window."""
         moved, finer = np.eye(3), (0.5 * (1 / np.array([self.binning_x, self.binning_y]) - 1))
         moved[0] = 1 / self.binning_x, 0, finer[0] - self.x_px / self.binning_x
@@ -46,52 +46,52 @@ class Window:
         return moved @ matrix
 
 
-def window(document: CalibrationDocument, size_px: tuple[int, int]) -> Window:
+def read_sensor_window(document: CalibrationDocument, size_px: tuple[int, int]) -> SensorWindow:
     """Read the sensor window, raising CalibrationError if it is empty or too large."""
-    binning = [max(_whole(document, name), 1) for name in ("binning_x", "binning_y")]
+    binning = [max(_read_integer(document, name), 1) for name in ("binning_x", "binning_y")]
     if max(binning) > MAX_BINNED:
-        raise document.refuse(f"has an unsupported binning of {binning[0]} x {binning[1]}.")
+        raise document.make_error(f"has an unsupported binning of {binning[0]} x {binning[1]}.")
     x, y, width, height = 0, 0, *size_px
     if _is_given(document, "roi"):
-        roi = document.part("roi")
-        x, y = _whole(roi, "x_offset"), _whole(roi, "y_offset")
-        width = _whole(roi, "width") or size_px[0] - x
-        height = _whole(roi, "height") or size_px[1] - y
+        roi = document.section("roi")
+        x, y = _read_integer(roi, "x_offset"), _read_integer(roi, "y_offset")
+        width = _read_integer(roi, "width") or size_px[0] - x
+        height = _read_integer(roi, "height") or size_px[1] - y
     if x + width > size_px[0] or y + height > size_px[1] or width <= 0 or height <= 0:
-        raise document.refuse(
+        raise document.make_error(
             f"has a roi of {width} x {height} pixels at ({x}, {y}), which does not fit an"
             f" image of {size_px[0]} x {size_px[1]}."
         )
-    return Window(x, y, width, height, *binning)
+    return SensorWindow(x, y, width, height, *binning)
 
 
-def check_picture(
-    document: CalibrationDocument, seen: Window, size_px: tuple[int, int] | None
+def check_image_size(
+    document: CalibrationDocument, window: SensorWindow, size_px: tuple[int, int] | None
 ) -> None:
     """Reject a full-sensor image size if the file specifies binning or a region of interest.
 
     Camera drivers write the sensor size into the file, but some programs write the image size.
     """
-    if size_px is None or size_px == seen.size_px or size_px != document.size_px():
+    if size_px is None or size_px == window.size_px or size_px != document.size_px():
         return
-    (width, height), (fewer, lower) = size_px, seen.size_px
-    raise document.refuse(
-        f"specifies {seen.binning_x} x {seen.binning_y} binning or a roi that gives images"
-        f" of {fewer} x {lower}, but this image has the full {width} x {height}.",
+    (width, height), (window_width, window_height) = size_px, window.size_px
+    raise document.make_error(
+        f"specifies {window.binning_x} x {window.binning_y} binning or a roi that gives images"
+        f" of {window_width} x {window_height}, but this image has the full {width} x {height}.",
         "If the file's width, height, K and P already describe this image, remove"
         " binning_x, binning_y and roi.",
     )
 
 
-def raw_eye(document: CalibrationDocument, seen: Window) -> EyeLens:
+def read_rig_lens(document: CalibrationDocument, window: SensorWindow) -> RigLens:
     """Read the lens, adjusted to the sensor window."""
     matrix, distortion = read_lens(document, CAMERA_MATRIX, DISTORTION)
-    return EyeLens(seen.applied(matrix), distortion, document.rotation(*RECTIFICATION))
+    return RigLens(window.apply(matrix), distortion, document.rotation(*RECTIFICATION))
 
 
-def projection(document: CalibrationDocument, seen: Window) -> Array:
+def read_projection(document: CalibrationDocument, window: SensorWindow) -> Array:
     """Read the rectified (3, 4) projection in pixels, adjusted to the sensor window."""
-    return seen.applied(document.matrix((3, 4), *PROJECTION))
+    return window.apply(document.matrix((3, 4), *PROJECTION))
 
 
 def _is_given(document: CalibrationDocument, name: str) -> bool:
@@ -99,11 +99,11 @@ def _is_given(document: CalibrationDocument, name: str) -> bool:
     return not (isinstance(entry, str) and entry.lower() in NO_ENTRY)
 
 
-def _whole(document: CalibrationDocument, name: str) -> int:
+def _read_integer(document: CalibrationDocument, name: str) -> int:
     """Read a nonnegative integer that defaults to 0."""
     if not _is_given(document, name):
         return 0
     found = document.matrix((1,), name)[0]
     if found < 0 or not float(found).is_integer():
-        raise document.refuse(f"has the invalid value {found:g} under {name}.")
+        raise document.make_error(f"has the invalid value {found:g} under {name}.")
     return int(found)

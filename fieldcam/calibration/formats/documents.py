@@ -11,14 +11,14 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.errors import CalibrationError
 
 CALIBRATION_NAMES = ("calibration.yml", "calibration.yaml")
 """The names of a combined stereo calibration file. fieldcam writes the first."""
 MAX_SIDE_PX = 20_000
 UNITS = re.compile(r"(?:([0-9]{1,9}(?:\.[0-9]{1,9})?) ?)?([a-z]{1,20})", re.ASCII)
 
-MILLIMETRES_PER_UNIT = {
+MM_PER_UNIT = {
     "m": 1000.0,
     "metre": 1000.0,
     "metres": 1000.0,
@@ -49,29 +49,29 @@ class CalibrationDocument:
         """Return whether any of the named entries exists."""
         return any(name in self.entries for name in names)
 
-    def refuse(self, sentence: str, hint: str = "") -> CalibrationInvalid:
+    def make_error(self, message: str, hint: str = "") -> CalibrationError:
         """Return an error for this file, with `message` following the file name."""
-        return CalibrationInvalid(f"{self.path} {sentence}", hint)
+        return CalibrationError(f"{self.path} {message}", hint)
 
     def entry(self, *names: str) -> object:
         """Return the first of the named entries that exists."""
         for name in names:
             if name in self.entries:
                 return self.entries[name]
-        raise self.refuse(f"has no entry {' or '.join(names)}.")
+        raise self.make_error(f"has no entry {' or '.join(names)}.")
 
-    def part(self, name: str) -> CalibrationDocument:
+    def section(self, name: str) -> CalibrationDocument:
         """Return a nested mapping as a document."""
         entry = self.entry(name)
         if not isinstance(entry, Mapping):
-            raise self.refuse(f"has an entry {name} that is not a mapping.")
+            raise self.make_error(f"has an entry {name} that is not a mapping.")
         return CalibrationDocument(self.path, entry)
 
     def text(self, name: str) -> str:
         """Return a text entry, or an empty string if it is missing."""
         entry = self.entries.get(name, "")
         if not isinstance(entry, str):
-            raise self.refuse(f"has a list under {name} instead of text.")
+            raise self.make_error(f"has a list under {name} instead of text.")
         return entry.strip()
 
     def numbers(self, *names: str) -> Array:
@@ -81,16 +81,18 @@ class CalibrationDocument:
             entry = entry.get("data")
         rows = entry if isinstance(entry, list) else [entry]
         items = [item for row in rows for item in (row if isinstance(row, list) else [row])]
-        values = np.array([_number(item) for item in items], dtype=np.float64)
+        values = np.array([_parse_number(item) for item in items], dtype=np.float64)
         if not np.isfinite(values).all():
-            raise self.refuse(f"has an entry {names[0]} that does not consist of finite numbers.")
+            raise self.make_error(
+                f"has an entry {names[0]} that does not consist of finite numbers."
+            )
         return values
 
     def matrix(self, shape: tuple[int, ...], *names: str) -> Array:
         """Return an entry as a float64 array of the given shape."""
         values = self.numbers(*names)
         if values.size != math.prod(shape):
-            raise self.refuse(
+            raise self.make_error(
                 f"has {values.size} numbers under {names[0]} instead of {math.prod(shape)}."
             )
         return values.reshape(shape)
@@ -100,7 +102,7 @@ class CalibrationDocument:
         rotation = self.matrix((3, 3), *names)
         deviation = np.abs(rotation @ rotation.T - np.eye(3)).max()
         if deviation > 1e-3 or np.linalg.det(rotation) < 0:
-            raise self.refuse(f"has an entry {names[0]} that is not a rotation matrix.")
+            raise self.make_error(f"has an entry {names[0]} that is not a rotation matrix.")
         return rotation
 
     def size_px(self) -> tuple[int, int] | None:
@@ -114,18 +116,18 @@ class CalibrationDocument:
                 return self._checked_size(size[:1], size[1:])
         return None
 
-    def millimetres_per_unit(self) -> float:
+    def mm_per_unit(self) -> float:
         """Return the file's length unit in mm. The default unit is the meter.
 
         A file whose lengths are in board squares gives the square size, as in `units: 25 mm`.
         """
-        said = self.text("units").lower()
-        written = UNITS.fullmatch(said or "m")
-        count, unit = written.groups() if written else (None, said)
-        known = MILLIMETRES_PER_UNIT.get(unit, math.nan) * float(count or 1)
+        units = self.text("units").lower()
+        match = UNITS.fullmatch(units or "m")
+        count, unit = match.groups() if match else (None, units)
+        known = MM_PER_UNIT.get(unit, math.nan) * float(count or 1)
         if not (math.isfinite(known) and known > 0):
-            raise self.refuse(
-                f"has the unknown units {said[:40]!r}.",
+            raise self.make_error(
+                f"has the unknown units {units[:40]!r}.",
                 "Use m, cm, mm or the length of one unit, such as 25 mm.",
             )
         return known
@@ -137,14 +139,14 @@ class CalibrationDocument:
 
     def _checked_size(self, width: Array, height: Array) -> tuple[int, int]:
         if width.size != 1 or height.size != 1:
-            raise self.refuse("has a list as its image width or height.")
+            raise self.make_error("has a list as its image width or height.")
         size = int(width[0]), int(height[0])
         if not all(0 < side <= MAX_SIDE_PX for side in size):
-            raise self.refuse(f"has an invalid image size of {size[0]} x {size[1]} pixels.")
+            raise self.make_error(f"has an invalid image size of {size[0]} x {size[1]} pixels.")
         return size
 
 
-def _number(item: object) -> float:
+def _parse_number(item: object) -> float:
     """Parse a number, returning NaN for anything else, such as OpenCV's `.Nan` and `-.Inf`."""
     if not isinstance(item, str):
         return math.nan

@@ -10,8 +10,8 @@ import re
 
 from fieldcam.calibration.formats.yaml_entries import Entry
 
-SECTION = re.compile(r"\[([^\[\]]{1,200})\]")
-NAMES = {
+OST_SECTION = re.compile(r"\[([^\[\]]{1,200})\]")
+OST_KEYS = {
     "width": "image_width",
     "height": "image_height",
     "camera matrix": "camera_matrix",
@@ -24,25 +24,25 @@ NAMES = {
 
 def is_ost(text: str) -> bool:
     """Return whether text is an `ost.txt` from ROS's camera_calibration."""
-    return SECTION.search(text) is not None and "camera matrix" in text and "width" in text
+    return OST_SECTION.search(text) is not None and "camera matrix" in text and "width" in text
 
 
-def ost_eyes(text: str) -> dict[str, dict[str, Entry]]:
+def parse_ost(text: str) -> dict[str, dict[str, Entry]]:
     """Parse `ost.txt` into CameraInfo entries by section, such as `narrow_stereo/right`."""
     image: dict[str, Entry] = {}
-    eyes: dict[str, dict[str, Entry]] = {}
-    here, name = image, ""
+    cameras: dict[str, dict[str, Entry]] = {}
+    section, name = image, ""
     for line in text.splitlines():
-        words = line.strip()
-        if match := SECTION.fullmatch(words):
+        stripped = line.strip()
+        if match := OST_SECTION.fullmatch(stripped):
             if match[1] == "image":  # Occurs once per camera.
-                here = image = {}
+                section = image = {}
             else:
-                here = eyes[match[1]] = image.copy()
+                section = cameras[match[1]] = image.copy()
             name = ""
-        elif words.lower() in NAMES:
-            name = NAMES[words.lower()]
-        elif name and words and not words.startswith("#"):
-            known = here.get(name)
-            here[name] = [*(known if isinstance(known, list) else []), *words.split()]
-    return eyes
+        elif stripped.lower() in OST_KEYS:
+            name = OST_KEYS[stripped.lower()]
+        elif name and stripped and not stripped.startswith("#"):
+            known = section.get(name)
+            section[name] = [*(known if isinstance(known, list) else []), *stripped.split()]
+    return cameras

@@ -12,11 +12,11 @@ import numpy as np
 
 from fieldcam.calibration.formats.camera_info import (
     PROJECTION,
-    Window,
-    check_picture,
-    projection,
-    raw_eye,
-    window,
+    SensorWindow,
+    check_image_size,
+    read_projection,
+    read_rig_lens,
+    read_sensor_window,
 )
 from fieldcam.calibration.formats.documents import Array, CalibrationDocument
 from fieldcam.calibration.formats.lens_models import read_lens
@@ -31,20 +31,20 @@ from fieldcam.calibration.formats.sources import (
 )
 from fieldcam.calibration.rig import (
     FOCAL_TOLERANCE,
-    EyeLens,
+    RigLens,
     StereoRig,
     assemble_rig,
     check_translation,
     projection_baseline_mm,
     projection_focal_px,
 )
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.errors import CalibrationError
 from fieldcam.values import Calibration
 
 MATRICES = ("M{}", "K{}", "cameraMatrix{}", "CM{}")
 COEFFICIENTS = ("D{}", "distCoeffs{}", "dist{}")
 """The keys that programs use for cameras 1 and 2."""
-CENTRE_TOLERANCE_PX = 0.1
+CENTER_TOLERANCE_PX = 0.1
 """A disparity error of 0.1 px changes a size by 0.04%."""
 
 
@@ -54,20 +54,20 @@ def load_rectified(path: Path, size_px: tuple[int, int] | None = None) -> Calibr
     The file's D and K are not applied. `size_px` is the images' (width, height), if known.
     """
     if path.is_dir():
-        raise CalibrationInvalid(
+        raise CalibrationError(
             f"{path} is a folder, not a calibration file.",
             "Use the right camera's file, or add --rectify if the images are not rectified.",
         )
     documents = open_documents(path)
-    document = _rectified(path, documents)
+    document = _select_right_document(path, documents)
     if not document.has(*PROJECTION):
-        raise _without_projection(document)
-    seen = window(document, _known_size(document, None))
-    check_picture(document, seen, size_px)
-    matrix = projection(document, seen)
-    left = documents.get(LEFT) or _left_beside(path)
+        raise _make_no_projection_error(document)
+    seen = read_sensor_window(document, _require_size(document, None))
+    check_image_size(document, seen, size_px)
+    matrix = read_projection(document, seen)
+    left = documents.get(LEFT) or _find_left_document(path)
     if left is not None and left.has(*PROJECTION):
-        _check_one_camera(document, matrix, projection(left, seen))
+        _check_shared_intrinsics(document, matrix, read_projection(left, seen))
     width_px, height_px = seen.size_px
     return Calibration(
         width_px=width_px,
@@ -96,7 +96,7 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
     if whole is None and len(documents) == 1 and not path.is_dir():
         (whole,) = documents.values()
     if whole is None:
-        raise CalibrationInvalid(
+        raise CalibrationError(
             f"{path} contains no stereo calibration.",
             "It needs left.yml and right.yml, or intrinsics.yml and extrinsics.yml.",
         )
@@ -106,71 +106,71 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
 def load_camera(path: Path, size_px: tuple[int, int] | None = None) -> Calibration | StereoRig:
     """Load either a rectified calibration or a stereo rig, whichever the path describes."""
     documents = open_documents(path)
-    one_eye = len(documents) == 1 and not any(map(_is_opencv_rig, documents.values()))
-    load = load_rectified if one_eye and not path.is_dir() else load_stereo_rig
+    is_single = len(documents) == 1 and not any(map(_is_opencv_rig, documents.values()))
+    load = load_rectified if is_single and not path.is_dir() else load_stereo_rig
     return load(path, size_px)
 
 
-def _rectified(path: Path, documents: Documents) -> CalibrationDocument:
+def _select_right_document(path: Path, documents: Documents) -> CalibrationDocument:
     """Return the right camera's document, or else one that has a projection matrix."""
     if not documents:
-        raise CalibrationInvalid(
+        raise CalibrationError(
             f"{path} contains no calibration.", "It needs right.yaml or the right camera's ost.txt."
         )
     return documents.get(RIGHT) or max(documents.values(), key=lambda each: each.has(*PROJECTION))
 
 
-def _left_beside(path: Path) -> CalibrationDocument | None:
+def _find_left_document(path: Path) -> CalibrationDocument | None:
     """Read the left camera's file if it is next to the right one and named alike."""
     left = path.with_name(path.name.replace(RIGHT, LEFT))
     if left != path and left.is_file():
-        with suppress(CalibrationInvalid):  # It is used only for a consistency check.
+        with suppress(CalibrationError):  # It is used only for a consistency check.
             return read_document(left)
     return None
 
 
-def _check_one_camera(document: CalibrationDocument, right: Array, left: Array) -> None:
+def _check_shared_intrinsics(document: CalibrationDocument, right: Array, left: Array) -> None:
     """Check that two (3, 4) projections share their focal length and principal point."""
     if abs(left[0, 0] - right[0, 0]) > FOCAL_TOLERANCE * abs(right[0, 0]):
-        raise document.refuse(
+        raise document.make_error(
             f"and the left camera's file have different focal lengths: {right[0, 0]:g} and"
             f" {left[0, 0]:g} px.",
-            _ONE_CAMERA,
+            _SHARED_INTRINSICS_HINT,
         )
-    if np.abs(left[:2, 2] - right[:2, 2]).max() > CENTRE_TOLERANCE_PX:
+    if np.abs(left[:2, 2] - right[:2, 2]).max() > CENTER_TOLERANCE_PX:
         right_px, left_px = (f"({each[0, 2]:g}, {each[1, 2]:g})" for each in (right, left))
-        raise document.refuse(
+        raise document.make_error(
             f"has its principal point at {right_px} px, but the left camera's is at"
             f" {left_px}, so distances would be wrong.",
-            _ONE_CAMERA,
+            _SHARED_INTRINSICS_HINT,
         )
 
 
-_ONE_CAMERA = (
+_SHARED_INTRINSICS_HINT = (
     "Use raw images with --rectify, or rectify both images to the same principal point"
     " and focal length, as OpenCV does with CALIB_ZERO_DISPARITY."
 )
 
 
-def _without_projection(document: CalibrationDocument) -> CalibrationInvalid:
+def _make_no_projection_error(document: CalibrationDocument) -> CalibrationError:
     if _is_opencv_rig(document):
-        return document.refuse(
+        return document.make_error(
             "describes a camera whose images are not rectified.", "Add --rectify to rectify them."
         )
-    _refuse_other_names(document)
-    if _lens_alone(document):
-        return document.refuse(
+    _reject_unknown_keys(document)
+    if _is_single_lens(document):
+        return document.make_error(
             "describes a single lens, without the position of the other camera.",
             "Calibrate both cameras together with `fieldcam calibrate` and photos of a board.",
         )
-    return document.refuse("has no entry P or projection_matrix.")
+    return document.make_error("has no entry P or projection_matrix.")
 
 
-def _refuse_other_names(document: CalibrationDocument) -> None:
+def _reject_unknown_keys(document: CalibrationDocument) -> None:
     """Raise CalibrationError if a file has several camera matrices under unknown keys."""
     names = [name for name in document.entries if _is_camera_matrix(document, name)]
     if len(names) > 1:
-        raise document.refuse(
+        raise document.make_error(
             f"describes two unrectified cameras under unknown keys ({' and '.join(names)}).",
             "Name them M1, D1, M2, D2 (1 is the left camera), R and T, and add --rectify.",
         )
@@ -179,19 +179,21 @@ def _refuse_other_names(document: CalibrationDocument) -> None:
 def _is_camera_matrix(document: CalibrationDocument, name: str) -> bool:
     try:
         values = document.numbers(name)
-    except CalibrationInvalid:
+    except CalibrationError:
         return False
     return values.size == 9 and values[0] > 1 < values[4] and values[6:].tolist() == [0, 0, 1]
 
 
-def _lens_alone(document: CalibrationDocument) -> bool:
+def _is_single_lens(document: CalibrationDocument) -> bool:
     return document.has("camera_matrix", "K", "k", "cameraMatrix", "intrinsics", "mtx")
 
 
-def _known_size(document: CalibrationDocument, fallback: tuple[int, int] | None) -> tuple[int, int]:
+def _require_size(
+    document: CalibrationDocument, fallback: tuple[int, int] | None
+) -> tuple[int, int]:
     size = document.size_px() or fallback
     if size is None:
-        raise document.refuse(
+        raise document.make_error(
             "does not specify the image size.", "Add image_width and image_height to it."
         )
     return size
@@ -200,58 +202,62 @@ def _known_size(document: CalibrationDocument, fallback: tuple[int, int] | None)
 def _camera_info_rig(
     left: CalibrationDocument, right: CalibrationDocument, size_px: tuple[int, int] | None
 ) -> StereoRig:
-    windows = [window(eye, _known_size(eye, size_px)) for eye in (left, right)]
-    check_picture(right, windows[1], size_px)
+    windows = [read_sensor_window(side, _require_size(side, size_px)) for side in (left, right)]
+    check_image_size(right, windows[1], size_px)
     sizes_px = {seen.size_px for seen in windows}
     if len(sizes_px) > 1:
-        raise right.refuse(f"and {left.path.name} have different image sizes.")
-    (left_eye, of_left), (right_eye, of_right) = map(_eye_of, (left, right), windows)
-    return assemble_rig(right, left_eye, right_eye, (of_left, of_right), sizes_px.pop())
+        raise right.make_error(f"and {left.path.name} have different image sizes.")
+    (left_lens, left_projection), (right_lens, right_projection) = map(
+        _read_side, (left, right), windows
+    )
+    return assemble_rig(
+        right, left_lens, right_lens, (left_projection, right_projection), sizes_px.pop()
+    )
 
 
-def _eye_of(document: CalibrationDocument, seen: Window) -> tuple[EyeLens, Array]:
-    return raw_eye(document, seen), projection(document, seen)
+def _read_side(document: CalibrationDocument, seen: SensorWindow) -> tuple[RigLens, Array]:
+    return read_rig_lens(document, seen), read_projection(document, seen)
 
 
 def _is_opencv_rig(document: CalibrationDocument) -> bool:
-    return all(document.has(*_numbered(MATRICES, eye)) for eye in "12")
+    return all(document.has(*_format_keys(MATRICES, side)) for side in "12")
 
 
-def _numbered(names: tuple[str, ...], eye: str) -> tuple[str, ...]:
-    return tuple(name.format(eye) for name in names)
+def _format_keys(names: tuple[str, ...], side: str) -> tuple[str, ...]:
+    return tuple(name.format(side) for name in names)
 
 
 def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) -> StereoRig:
     if not _is_opencv_rig(document):
         if document.has(*PROJECTION):
-            raise document.refuse(
+            raise document.make_error(
                 "describes one camera, but --rectify needs both.",
                 "Use a folder with left.yml and right.yml, or omit --rectify if the images"
                 " are already rectified.",
             )
-        _refuse_other_names(document)
-        raise document.refuse(
+        _reject_unknown_keys(document)
+        raise document.make_error(
             "does not describe both unrectified cameras.",
             "Use a file with M1, D1, M2, D2, R and T, or a folder with both cameras' files.",
         )
-    size = _known_size(document, size_px)
-    left, right = (_opencv_lens(document, eye) for eye in "12")
+    size = _require_size(document, size_px)
+    left, right = (_opencv_lens(document, side) for side in "12")
     translation = document.matrix((3,), "T")
     check_translation(document, translation)
     if document.has("P1") and document.has("P2"):
-        turns = document.rotation("R1"), document.rotation("R2")
+        rotations = document.rotation("R1"), document.rotation("R2")
         projections = document.matrix((3, 4), "P1"), document.matrix((3, 4), "P2")
     else:
-        turns, projections = _rectified_eyes(document, left, right, translation, size)
-    eyes = EyeLens(*left, turns[0]), EyeLens(*right, turns[1])
-    return assemble_rig(document, *eyes, projections, size)
+        rotations, projections = _compute_rectification(document, left, right, translation, size)
+    rig_lenses = RigLens(*left, rotations[0]), RigLens(*right, rotations[1])
+    return assemble_rig(document, *rig_lenses, projections, size)
 
 
-def _opencv_lens(document: CalibrationDocument, eye: str) -> tuple[Array, Array]:
-    return read_lens(document, _numbered(MATRICES, eye), _numbered(COEFFICIENTS, eye))
+def _opencv_lens(document: CalibrationDocument, side: str) -> tuple[Array, Array]:
+    return read_lens(document, _format_keys(MATRICES, side), _format_keys(COEFFICIENTS, side))
 
 
-def _rectified_eyes(
+def _compute_rectification(
     document: CalibrationDocument,
     left: tuple[Array, Array],
     right: tuple[Array, Array],
@@ -268,8 +274,10 @@ def _rectified_eyes(
     try:
         found = cv2.stereoRectify(*left, *right, size_px, rotation, shift, alpha=0)
     except cv2.error as error:
-        raise document.refuse("describes a pair that cannot be rectified.") from error
-    turn1, turn2, projection1, projection2 = (np.asarray(each, np.float64) for each in found[:4])
+        raise document.make_error("describes a pair that cannot be rectified.") from error
+    rotation1, rotation2, projection1, projection2 = (
+        np.asarray(each, np.float64) for each in found[:4]
+    )
     if not np.isfinite((projection1, projection2)).all():
-        raise document.refuse("describes a pair that cannot be rectified.")
-    return (turn1, turn2), (projection1, projection2)
+        raise document.make_error("describes a pair that cannot be rectified.")
+    return (rotation1, rotation2), (projection1, projection2)

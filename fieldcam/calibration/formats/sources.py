@@ -12,14 +12,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from fieldcam.calibration.formats.documents import CalibrationDocument
-from fieldcam.calibration.formats.kalibr import is_kalibr, spelt_out
-from fieldcam.calibration.formats.ost_text import is_ost, ost_eyes
-from fieldcam.calibration.formats.printed import one_camera, unwrapped
-from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES, tarball_texts
-from fieldcam.calibration.formats.yaml_entries import Entry, YamlRefused, yaml_mappings
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.calibration.formats.kalibr import convert_kalibr, is_kalibr
+from fieldcam.calibration.formats.ost_text import is_ost, parse_ost
+from fieldcam.calibration.formats.printed import deduplicate_printouts, unwrap_mapping
+from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES, read_tarball
+from fieldcam.calibration.formats.yaml_entries import Entry, YamlError, parse_yaml_mappings
+from fieldcam.errors import CalibrationError
 from fieldcam.foreign.bounds import CALIBRATION, TARBALL
-from fieldcam.foreign.files import open_foreign, too_large
+from fieldcam.foreign.files import make_size_error, open_untrusted
 
 LEFT, RIGHT = "left", "right"
 INTRINSICS, EXTRINSICS = "intrinsics", "extrinsics"
@@ -30,12 +30,12 @@ WHOLE = "camera"
 
 TAR_STARTS = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ")
 TAR_MAGIC_AT = 257
-WIDE = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
-LETTERS = 64
+UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+UTF16_PROBE_BYTES = 64
 """The number of leading bytes whose zeros are checked to detect UTF-16."""
 AS_YAML = "Save the calibration as .yml."
 AS_OPENCV = "Save M1, D1, M2, D2, R and T as OpenCV's .yml."
-OTHERS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
+UNSUPPORTED_FORMATS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
     (b"<", "XML", AS_YAML),
     (b"PK\x03\x04", "a zip archive (such as NumPy's .npz)", AS_OPENCV),
     (b"MATLAB", "a MATLAB file", AS_OPENCV),
@@ -54,18 +54,18 @@ Documents = Mapping[str, CalibrationDocument]
 def open_documents(path: Path) -> Documents:
     """Parse a calibration file, tarball or folder, or raise CalibrationError."""
     if path.is_dir():
-        return _by_name(path, _folder_texts(path))
-    content = _start(path)
+        return _parse_files(path, _read_folder(path))
+    content = _read_prefix(path)
     if content.startswith(TAR_STARTS) or content[TAR_MAGIC_AT:].startswith(b"ustar"):
-        return _by_name(path, tarball_texts(path).items())
-    return _parsed(path, content)
+        return _parse_files(path, read_tarball(path).items())
+    return _parse_file(path, content)
 
 
 def read_serials(path: Path) -> tuple[str, str] | None:
     """Return the left and right serial number in a calibration, or None if it has none.
 
     Raises:
-        CalibrationInvalid: If the calibration cannot be read.
+        CalibrationError: If the calibration cannot be read.
     """
     named = (document.serials() for document in open_documents(path).values())
     return next((serials for serials in named if serials is not None), None)
@@ -75,76 +75,76 @@ def read_document(path: Path) -> CalibrationDocument:
     """Read a file that holds exactly one calibration document."""
     found = tuple(open_documents(path).values())
     if len(found) != 1:
-        raise CalibrationInvalid(
+        raise CalibrationError(
             f"{path} describes {len(found)} cameras.", "Use a file that describes only one."
         )
     return found[0]
 
 
-def _start(path: Path) -> bytes:
+def _read_prefix(path: Path) -> bytes:
     """Read a whole text file, or the beginning of an archive."""
-    with open_foreign(path, TARBALL) as file:
-        content = file.read(CALIBRATION.most_bytes + 1)
+    with open_untrusted(path, TARBALL) as file:
+        content = file.read(CALIBRATION.max_bytes + 1)
     if not content.strip():
-        raise CalibrationInvalid(f"{path} is empty.")
+        raise CalibrationError(f"{path} is empty.")
     return content
 
 
-def _folder_texts(folder: Path) -> Iterator[tuple[str, bytes]]:
+def _read_folder(folder: Path) -> Iterator[tuple[str, bytes]]:
     paths = (folder / f"{stem}{suffix}" for stem in STEMS for suffix in SUFFIXES)
     for path in paths:
         if path.is_file():
-            yield path.name, _start(path)
+            yield path.name, _read_prefix(path)
 
 
-def _by_name(path: Path, texts: Iterable[tuple[str, bytes]]) -> Documents:
+def _parse_files(path: Path, texts: Iterable[tuple[str, bytes]]) -> Documents:
     """Parse files until a stereo camera is complete, since the rest may be unrelated."""
     found: dict[str, CalibrationDocument] = {}
     for name, content in texts:
-        for part, document in _parsed(path / name, content).items():
+        for part, document in _parse_file(path / name, content).items():
             found.setdefault(Path(name).stem if part == WHOLE else part, document)
         if any(pair <= found.keys() for pair in PAIRS):
             break
     return found
 
 
-def _parsed(path: Path, content: bytes) -> Documents:
-    if len(content) > CALIBRATION.most_bytes:
-        raise too_large(str(path), CALIBRATION)
-    for start, what, hint in OTHERS:
+def _parse_file(path: Path, content: bytes) -> Documents:
+    if len(content) > CALIBRATION.max_bytes:
+        raise make_size_error(str(path), CALIBRATION)
+    for start, what, hint in UNSUPPORTED_FORMATS:
         if content.lstrip().startswith(start):
-            raise CalibrationInvalid(f"{path} is {what}, not a supported calibration file.", hint)
-    text = _decoded(content)
+            raise CalibrationError(f"{path} is {what}, not a supported calibration file.", hint)
+    text = _decode_text(content)
     if is_ost(text):
-        return _of_eyes(path, ost_eyes(text))
+        return _key_by_side(path, parse_ost(text))
     if text.startswith("%YAML"):  # OpenCV's `%YAML:1.0` is not valid YAML.
         text = text.partition("\n")[2]
     try:
-        mappings = yaml_mappings(text)
-    except YamlRefused as error:
-        raise CalibrationInvalid(f"{path} {error}.") from error
-    document = CalibrationDocument(path, one_camera(path, mappings))
+        mappings = parse_yaml_mappings(text)
+    except YamlError as error:
+        raise CalibrationError(f"{path} {error}.") from error
+    document = CalibrationDocument(path, deduplicate_printouts(path, mappings))
     if is_kalibr(document):
-        return {WHOLE: spelt_out(document)}
-    return {WHOLE: CalibrationDocument(path, unwrapped(document.entries))}
+        return {WHOLE: convert_kalibr(document)}
+    return {WHOLE: CalibrationDocument(path, unwrap_mapping(document.entries))}
 
 
-def _decoded(content: bytes) -> str:
+def _decode_text(content: bytes) -> str:
     """Decode UTF-8 or UTF-16 (written by PowerShell's `>`), replacing invalid bytes."""
-    if content.startswith(WIDE):
+    if content.startswith(UTF16_BOMS):
         return content.decode("utf-16", errors="replace")
     for begin, code in ((1, "utf-16-le"), (0, "utf-16-be")):
-        if content[:LETTERS] and not any(content[begin:LETTERS:2]):
+        if content[:UTF16_PROBE_BYTES] and not any(content[begin:UTF16_PROBE_BYTES:2]):
             return content.decode(code, errors="replace")
     return content.decode("utf-8-sig", errors="replace")
 
 
-def _of_eyes(path: Path, eyes: Mapping[str, dict[str, Entry]]) -> Documents:
+def _key_by_side(path: Path, cameras: Mapping[str, dict[str, Entry]]) -> Documents:
     """Key the documents by side, or as `WHOLE` if there is only one."""
-    if len(eyes) == 1:
-        return {WHOLE: CalibrationDocument(path, next(iter(eyes.values())))}
+    if len(cameras) == 1:
+        return {WHOLE: CalibrationDocument(path, next(iter(cameras.values())))}
     found = {}
-    for name, entries in eyes.items():
-        eye = next((eye for eye in (LEFT, RIGHT) if eye in name.lower()), name)
-        found[eye] = CalibrationDocument(path, entries)
+    for name, entries in cameras.items():
+        side = next((side for side in (LEFT, RIGHT) if side in name.lower()), name)
+        found[side] = CalibrationDocument(path, entries)
     return found

@@ -4,25 +4,25 @@ import tarfile
 import zlib
 from pathlib import Path, PurePosixPath
 
-from fieldcam.errors import CalibrationInvalid
+from fieldcam.errors import CalibrationError
 from fieldcam.foreign.bounds import CALIBRATION, TARBALL
-from fieldcam.foreign.child import read_in_child
+from fieldcam.foreign.child import read_in_subprocess
 
 STEMS = ("intrinsics", "extrinsics", "left", "right", "ost", "camchain")
 """File stems in order of precedence."""
 SUFFIXES = (".yml", ".yaml", ".txt")
 
 
-def tarball_texts(path: Path) -> dict[str, bytes]:
+def read_tarball(path: Path) -> dict[str, bytes]:
     """Return the archive's calibration files by stem, in order, or raise CalibrationError.
 
     Extraction runs in a subprocess because a small archive can unpack to any size.
     """
-    found = read_in_child(unpacked_texts, path, TARBALL)
+    found = read_in_subprocess(extract_calibration_files, path, TARBALL)
     return {stem: found[stem] for stem in STEMS if stem in found}
 
 
-def unpacked_texts(path: Path) -> dict[str, bytes]:
+def extract_calibration_files(path: Path) -> dict[str, bytes]:
     """Extract the files that may describe a camera, keyed by stem."""
     found: dict[str, bytes] = {}
     try:
@@ -33,7 +33,7 @@ def unpacked_texts(path: Path) -> dict[str, bytes]:
                     continue
                 file = archive.extractfile(member)
                 assert file is not None  # The member is a regular file.
-                found.setdefault(name.stem, file.read(CALIBRATION.most_bytes + 1))
+                found.setdefault(name.stem, file.read(CALIBRATION.max_bytes + 1))
     except (tarfile.TarError, zlib.error, EOFError, OSError, ValueError) as error:
-        raise CalibrationInvalid(f"{path} is a corrupted archive.", "Copy it again.") from error
+        raise CalibrationError(f"{path} is a corrupted archive.", "Copy it again.") from error
     return found

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 import yaml
 
-from fieldcam.foreign.bounds import DEEPEST_YAML, MAX_YAML_PARTS
+from fieldcam.foreign.bounds import MAX_YAML_DEPTH, MAX_YAML_PARTS
 
 LOADER = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 """The C loader is ten times faster if PyYAML was built with libyaml."""
@@ -18,32 +18,32 @@ LOADER = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 Entry = str | list["Entry"] | dict[str, "Entry"]
 
 
-class YamlRefused(Exception):
+class YamlError(Exception):
     """YAML input is invalid. The message follows the file name, as in `is not valid YAML`."""
 
 
-def yaml_mappings(text: str) -> list[dict[str, Entry]]:
+def parse_yaml_mappings(text: str) -> list[dict[str, Entry]]:
     """Return the one or more mapping documents of a YAML stream.
 
     Errors after a complete document are ignored, because an interrupted printout can end anywhere.
     """
     found: list[dict[str, Entry]] = []
     try:
-        for document in _documents(text):
+        for document in _parse_documents(text):
             if isinstance(document, dict):
                 found.append(document)
             elif not found:
-                raise YamlRefused("is not a calibration file: it has no named entries")
+                raise YamlError("is not a calibration file: it has no named entries")
     except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
         if not found:
-            raise YamlRefused("is not valid YAML") from error
+            raise YamlError("is not valid YAML") from error
     if not found:
-        raise YamlRefused("is not a calibration file: it has no named entries")
+        raise YamlError("is not a calibration file: it has no named entries")
     return found
 
 
 @dataclass(slots=True)
-class _Open:
+class _OpenContainer:
     """A list or mapping that is still being parsed."""
 
     entry: list[Entry] | dict[str, Entry]
@@ -56,15 +56,15 @@ class _Open:
 class _Builder:
     """A builder of one document from parser events."""
 
-    stack: list[_Open] = field(default_factory=list)
+    stack: list[_OpenContainer] = field(default_factory=list)
     anchors: dict[str, tuple[Entry, int]] = field(default_factory=dict)
     """Each anchor's entry and its number of parts."""
     done: Entry | None = None
 
     def open(self, entry: list[Entry] | dict[str, Entry], anchor: str | None) -> None:
-        if len(self.stack) >= DEEPEST_YAML:
-            raise YamlRefused("is nested too deeply for a calibration")
-        self.stack.append(_Open(entry, anchor))
+        if len(self.stack) >= MAX_YAML_DEPTH:
+            raise YamlError("is nested too deeply for a calibration")
+        self.stack.append(_OpenContainer(entry, anchor))
 
     def close(self) -> None:
         ended = self.stack.pop()
@@ -72,7 +72,7 @@ class _Builder:
 
     def use(self, anchor: str | None) -> None:
         if anchor is None or anchor not in self.anchors:
-            raise YamlRefused(f"uses the undefined alias {anchor!r}")
+            raise YamlError(f"uses the undefined alias {anchor!r}")
         self.add(*self.anchors[anchor], None)
 
     def add(self, entry: Entry, parts: int, anchor: str | None) -> None:
@@ -84,7 +84,7 @@ class _Builder:
         holder = self.stack[-1]
         holder.parts += parts
         if holder.parts > MAX_YAML_PARTS:
-            raise YamlRefused("has too many entries for a calibration")
+            raise YamlError("has too many entries for a calibration")
         if isinstance(holder.entry, list):
             holder.entry.append(entry)
         elif holder.key is not None:
@@ -93,10 +93,10 @@ class _Builder:
         elif isinstance(entry, str):
             holder.key = entry
         else:
-            raise YamlRefused("has a key that is not plain text")
+            raise YamlError("has a key that is not plain text")
 
 
-def _documents(text: str) -> Iterator[Entry]:
+def _parse_documents(text: str) -> Iterator[Entry]:
     builder = _Builder()
     for event in yaml.parse(text, Loader=LOADER):
         match event:

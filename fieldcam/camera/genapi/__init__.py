@@ -8,7 +8,7 @@ ambiguous it follows the standard's reference implementation, except for operato
 
 from fieldcam.camera.genapi.access import Access
 from fieldcam.camera.genapi.choices import BooleanFeature, CommandFeature, EnumerationFeature
-from fieldcam.camera.genapi.feature_file import FeatureFile, load_feature_file, plain_xml
+from fieldcam.camera.genapi.feature_file import FeatureFile, extract_xml, load_feature_file
 from fieldcam.camera.genapi.listing import Entry, declared_entries, present_entries
 from fieldcam.camera.genapi.node_map import NodeMap
 from fieldcam.camera.genapi.number_features import FloatFeature, IntegerFeature
@@ -27,7 +27,7 @@ __all__ = [
     "NodeMap",
     "Registers",
     "declared_entries",
+    "extract_xml",
     "load_feature_file",
-    "plain_xml",
     "present_entries",
 ]

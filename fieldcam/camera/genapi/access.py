@@ -31,7 +31,7 @@ class Access(StrEnum):
         """Whether reading or writing is allowed."""
         return self.readable or self.writable
 
-    def within(self, other: Access) -> Access:
+    def intersect(self, other: Access) -> Access:
         """Return the access that both modes allow."""
         if Access.NOT_IMPLEMENTED in (self, other):
             return Access.NOT_IMPLEMENTED
@@ -39,7 +39,7 @@ class Access(StrEnum):
 
     def locked(self) -> Access:
         """Return this mode without write access."""
-        return self.within(Access.READ_ONLY)
+        return self.intersect(Access.READ_ONLY)
 
 
 _ACCESS = {

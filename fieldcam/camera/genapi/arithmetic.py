@@ -12,23 +12,23 @@ from types import MappingProxyType
 
 Number = int | float
 
-LOWEST_INT = -(2**63)
-HIGHEST_INT = 2**63 - 1
+MIN_INT = -(2**63)
+MAX_INT = 2**63 - 1
 MAX_FLOAT = sys.float_info.max
 _MODULUS = 2**64
-_WORD_BITS = 64
+_INT_BITS = 64
 
 
 def wrap(value: int) -> int:
     """Wrap an integer to the signed 64-bit range."""
-    return (value - LOWEST_INT) % _MODULUS + LOWEST_INT
+    return (value - MIN_INT) % _MODULUS + MIN_INT
 
 
 def to_int(value: Number) -> int:
     """Truncate toward zero, as C does."""
     if isinstance(value, int):
         return value
-    if not LOWEST_INT <= value <= HIGHEST_INT:  # NaN also fails this test.
+    if not MIN_INT <= value <= MAX_INT:  # NaN also fails this test.
         raise OverflowError(f"{value} is not a 64-bit integer")
     return wrap(int(value))
 
@@ -52,19 +52,19 @@ def _arithmetic(exact: Callable[[Number, Number], Number]) -> Callable[[Number, 
 
 def _comparison(holds: Callable[[Number, Number], bool]) -> Callable[[Number, Number], Number]:
     def operate(left: Number, right: Number) -> Number:
-        return _like(int(holds(left, right)), left, right)
+        return _match_type(int(holds(left, right)), left, right)
 
     return operate
 
 
 def _bitwise(exact: Callable[[int, int], int]) -> Callable[[Number, Number], Number]:
     def operate(left: Number, right: Number) -> Number:
-        return _like(wrap(exact(to_int(left), to_int(right))), left, right)
+        return _match_type(wrap(exact(to_int(left), to_int(right))), left, right)
 
     return operate
 
 
-def _like(result: int, left: Number, right: Number) -> Number:
+def _match_type(result: int, left: Number, right: Number) -> Number:
     return result if isinstance(left, int) and isinstance(right, int) else float(result)
 
 
@@ -81,7 +81,7 @@ def _remainder(left: Number, right: Number) -> Number:
         raise ZeroDivisionError("remainder of a division by zero")
     if isinstance(left, int) and isinstance(right, int):
         return int(math.copysign(1, left)) * (abs(left) % abs(right))
-    return _defined(math.fmod)(left, right)
+    return _with_domain_check(math.fmod)(left, right)
 
 
 def _power(base: Number, exponent: Number) -> Number:
@@ -90,12 +90,12 @@ def _power(base: Number, exponent: Number) -> Number:
             return pow(base, exponent, _MODULUS)
         return to_int(1 / base ** min(-exponent, 2)) if abs(base) != 1 else base ** (exponent % 2)
     try:
-        return _defined(math.pow)(base, exponent)
+        return _with_domain_check(math.pow)(base, exponent)
     except OverflowError:
         return math.copysign(math.inf, base)
 
 
-def _defined(function: Callable[..., float]) -> Callable[..., float]:
+def _with_domain_check(function: Callable[..., float]) -> Callable[..., float]:
     """Wrap a function so that a domain error raises ArithmeticError."""
 
     def call(*arguments: Number) -> float:
@@ -136,8 +136,8 @@ BINARY: Mapping[str, Callable[[Number, Number], Number]] = MappingProxyType(
         "|": _bitwise(operator.or_),
         "^": _bitwise(operator.xor),
         # Like a CPU, use only the low six bits of the shift count.
-        "<<": _bitwise(lambda value, count: value << count % _WORD_BITS),
-        ">>": _bitwise(lambda value, count: value >> count % _WORD_BITS),
+        "<<": _bitwise(lambda value, count: value << count % _INT_BITS),
+        ">>": _bitwise(lambda value, count: value >> count % _INT_BITS),
     }
 )
 """The operators that do not short-circuit."""
@@ -156,15 +156,15 @@ FUNCTIONS: Mapping[str, tuple[Callable[..., Number], int, int]] = MappingProxyTy
         "SGN": (_sign, 1, 1),
         "NEG": (UNARY["-"], 1, 1),
         "ABS": (lambda value: BINARY["*"](value, _sign(value)), 1, 1),
-        "SQRT": (_defined(math.sqrt), 1, 1),
+        "SQRT": (_with_domain_check(math.sqrt), 1, 1),
         "EXP": (math.exp, 1, 1),
-        "LN": (_defined(math.log), 1, 1),
-        "LG": (_defined(math.log10), 1, 1),
-        "SIN": (_defined(math.sin), 1, 1),
-        "COS": (_defined(math.cos), 1, 1),
-        "TAN": (_defined(math.tan), 1, 1),
-        "ASIN": (_defined(math.asin), 1, 1),
-        "ACOS": (_defined(math.acos), 1, 1),
+        "LN": (_with_domain_check(math.log), 1, 1),
+        "LG": (_with_domain_check(math.log10), 1, 1),
+        "SIN": (_with_domain_check(math.sin), 1, 1),
+        "COS": (_with_domain_check(math.cos), 1, 1),
+        "TAN": (_with_domain_check(math.tan), 1, 1),
+        "ASIN": (_with_domain_check(math.asin), 1, 1),
+        "ACOS": (_with_domain_check(math.acos), 1, 1),
         "ATAN": (math.atan, 1, 1),
         "ATAN2": (math.atan2, 2, 2),
         "TRUNC": (lambda value: float(to_int(value)), 1, 1),

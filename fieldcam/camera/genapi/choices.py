@@ -5,18 +5,18 @@ from functools import cached_property
 
 from fieldcam.camera.genapi.access import Access
 from fieldcam.camera.genapi.arithmetic import Number
-from fieldcam.camera.genapi.elements import Element, number, whole_number
-from fieldcam.camera.genapi.feature import Feature, Numeric, Valued, listed
-from fieldcam.camera.genapi.sources import HandedOn
+from fieldcam.camera.genapi.elements import Element, parse_integer, parse_number
+from fieldcam.camera.genapi.feature import Feature, Numeric, Valued, format_values
+from fieldcam.camera.genapi.sources import DelegatingNode
 from fieldcam.camera.genapi.visits import SETTING
-from fieldcam.errors import FeatureRefused
+from fieldcam.errors import FeatureAccessError
 
 DEFAULT_POLLING_S = 0.01
-SPELT_OUT = {"true": 1, "false": 0}
+BOOLEAN_LITERALS = {"true": 1, "false": 0}
 """The Boolean literals that some files use as constants."""
 
 
-class BooleanFeature(HandedOn, Valued[bool], Numeric):
+class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
     """An on/off feature, stored as 1 and 0 unless the file specifies other values."""
 
     kind = "boolean"
@@ -35,24 +35,26 @@ class BooleanFeature(HandedOn, Valued[bool], Numeric):
 
     def _check(self, value: bool) -> None:
         if not isinstance(value, bool):
-            raise self._refuse(value, "True and False")
+            raise self._make_value_error(value, "True and False")
 
     def _read(self) -> bool:
-        found = self._held()
+        found = self._read_number()
         if found not in (self._code(True), self._code(False)):
-            raise FeatureRefused(f"{self.name} has the value {found}, which is neither on nor off.")
+            raise FeatureAccessError(
+                f"{self.name} has the value {found}, which is neither on nor off."
+            )
         return found == self._code(True)
 
     def _write(self, value: bool) -> None:
-        self._hand_on(self._code(value))
+        self._write_number(self._code(value))
 
     def _code(self, value: bool) -> int:
         child = self._element.first("OnValue" if value else "OffValue")
-        return int(value) if child is None else whole_number(child)
+        return int(value) if child is None else parse_integer(child)
 
     def _constant(self, child: Element) -> Number:
-        spelt_out = SPELT_OUT.get(child.text.lower())
-        return number(child) if spelt_out is None else spelt_out
+        literal = BOOLEAN_LITERALS.get(child.text.lower())
+        return parse_number(child) if literal is None else literal
 
 
 class EnumEntry(Feature):
@@ -61,29 +63,29 @@ class EnumEntry(Feature):
     @property
     def symbol(self) -> str:
         """The value of the enumeration when this entry is selected."""
-        return self._element.words("Symbolic", self._element.name)
+        return self._element.child_text("Symbolic", self._element.name)
 
     @property
     def self_clearing(self) -> bool:
         """Whether the camera resets this entry automatically."""
-        return self._element.words("IsSelfClearing") == "Yes"
+        return self._element.child_text("IsSelfClearing") == "Yes"
 
     @cached_property
     def code(self) -> int:
         """The entry's integer value in the camera."""
-        return whole_number(self._needed("Value"))
+        return parse_integer(self._require_child("Value"))
 
     @cached_property
     def numeric(self) -> Number:
         """The entry's value in formulas."""
         child = self._element.first("NumericValue")
-        return self.code if child is None else number(child)
+        return self.code if child is None else parse_number(child)
 
     def _own_access(self) -> Access:
         return Access.READ_ONLY
 
 
-class EnumerationFeature(HandedOn, Valued[str], Numeric):
+class EnumerationFeature(DelegatingNode, Valued[str], Numeric):
     """A choice among named entries, whose value is the selected entry's symbol."""
 
     kind = "enumeration"
@@ -105,13 +107,15 @@ class EnumerationFeature(HandedOn, Valued[str], Numeric):
     def number(self) -> Number:
         """Return the selected entry's numeric value."""
         self._require_readable()
-        return self._answer("number", lambda: self._chosen().numeric)
+        return self._memoize("number", lambda: self._chosen().numeric)
 
     def assign(self, value: Number) -> None:
         """Select the entry with this integer value."""
         symbol = next((entry.symbol for entry in self.entries if entry.code == value), None)
         if symbol is None:
-            raise self._refuse(value, listed([entry.code for entry in self.entries]))
+            raise self._make_value_error(
+                value, format_values([entry.code for entry in self.entries])
+            )
         self.value = symbol
 
     def bounds(self) -> tuple[int, int]:
@@ -132,23 +136,23 @@ class EnumerationFeature(HandedOn, Valued[str], Numeric):
     def _write(self, value: str) -> None:
         for entry in self.entries:
             if entry.symbol == value and entry.available:
-                self._hand_on(entry.code)
+                self._write_number(entry.code)
                 if entry.self_clearing:
                     self.refresh()
                 return
-        raise self._refuse(value, listed(self.symbols))
+        raise self._make_value_error(value, format_values(self.symbols))
 
     def _chosen(self) -> EnumEntry:
-        code = self._whole(self._held())
+        code = self._to_int(self._read_number())
         for entry in self.entries:
             if entry.code == code:
                 return entry
-        raise FeatureRefused(
+        raise FeatureAccessError(
             f"{self.name} has the value {code}, which matches none of its entries."
         )
 
 
-class CommandFeature(HandedOn):
+class CommandFeature(DelegatingNode):
     """An action that the camera starts when a value is written."""
 
     kind = "command"
@@ -157,22 +161,22 @@ class CommandFeature(HandedOn):
         """Start the command without waiting for it to finish."""
         self._require_writable()
         with self._visit(SETTING):
-            self._hand_on(self._code())
+            self._write_number(self._code())
 
     @property
     def done(self) -> bool:
         """Whether the command has finished, which queries the camera each time."""
         with self._visit("done"):
-            if not all(carrier.readable for carrier in self._carriers()):
+            if not all(delegate.readable for delegate in self._delegates()):
                 return True
             self.refresh()
-            return self._held() != self._code()
+            return self._read_number() != self._code()
 
     @property
     def polling_s(self) -> float:
         """The interval at which to poll `done`."""
         child = self._element.first("PollingTime")
-        return DEFAULT_POLLING_S if child is None else max(0.001, whole_number(child) / 1000)
+        return DEFAULT_POLLING_S if child is None else max(0.001, parse_integer(child) / 1000)
 
     def run(self, deadline_s: float) -> None:
         """Execute the command and wait, raising FeatureAccessError after `deadline_s`."""
@@ -180,7 +184,7 @@ class CommandFeature(HandedOn):
         self.execute()
         while not self.done:
             if time.monotonic() >= ends_at:
-                raise FeatureRefused(f"{self.name} did not finish within {deadline_s:g} s.")
+                raise FeatureAccessError(f"{self.name} did not finish within {deadline_s:g} s.")
             time.sleep(self.polling_s)
 
     def _code(self) -> Number:

@@ -6,11 +6,11 @@ from functools import cached_property
 from fieldcam.camera.genapi.access import Access
 from fieldcam.camera.genapi.arithmetic import Number
 from fieldcam.camera.genapi.choices import EnumerationFeature
-from fieldcam.camera.genapi.elements import Element, number
+from fieldcam.camera.genapi.elements import Element, parse_number
 from fieldcam.camera.genapi.feature import Feature, Numeric
 from fieldcam.camera.genapi.formula import Formula, Lookup, parse_formula
-from fieldcam.camera.genapi.number_features import Kind, Ranged
-from fieldcam.errors import FeatureFileInvalid, FeatureRefused
+from fieldcam.camera.genapi.number_features import NumberType, Ranged
+from fieldcam.errors import FeatureAccessError, FeatureFileError
 
 PROPERTIES: Mapping[str, Callable[[Numeric], Number | None]] = {
     "": lambda node: node.number(),
@@ -23,17 +23,17 @@ PROPERTIES: Mapping[str, Callable[[Numeric], Number | None]] = {
 ENTRY_PREFIXES = ("Entry.", "Enum.")
 
 
-class OfFormulas(Ranged[Kind]):
+class FormulaNode(Ranged[NumberType]):
     """A node with formulas and the names that they can use."""
 
     def _result(self, tag: str, **given: Number) -> Number:
         """Evaluate the formula under `tag`, with extra variables from `given`."""
-        return self._evaluated(
-            self._needed(tag).text,
+        return self._evaluate(
+            self._require_child(tag).text,
             lambda name: given[name] if name in given else self._lookup(name),
         )
 
-    def _feeders(self) -> Sequence[Feature]:
+    def _inputs(self) -> Sequence[Feature]:
         return [self._numeric(node) for node in self._variables.values()]
 
     @cached_property
@@ -42,7 +42,7 @@ class OfFormulas(Ranged[Kind]):
         return {child.name: child.text for child in self._element.all("pVariable")}
 
     @cached_property
-    def _spelt_out(self) -> dict[str, Element]:
+    def _definitions(self) -> dict[str, Element]:
         """The named expressions and constants. A constant overrides an expression."""
         tags = ("Expression", "Constant")
         return {child.name: child for tag in tags for child in self._element.all(tag)}
@@ -52,7 +52,7 @@ class OfFormulas(Ranged[Kind]):
         """The parsed formulas by their text."""
         return {}
 
-    def _evaluated(self, text: str, lookup: Lookup) -> Number:
+    def _evaluate(self, text: str, lookup: Lookup) -> Number:
         if text not in self._parsed:
             self._parsed[text] = parse_formula(text, self.domain)
         self._scope.visits.charge(self.name, len(text))
@@ -60,13 +60,13 @@ class OfFormulas(Ranged[Kind]):
 
     def _lookup(self, name: str) -> Number | None:
         """Return the value of a name in a formula, or None if it is unknown."""
-        child = self._spelt_out.get(name)
+        child = self._definitions.get(name)
         if child is None:
             return self._variable(name)
         if child.tag == "Constant":
-            return number(child)
+            return parse_number(child)
         text = child.text
-        return self._answer(f"expression {name}", lambda: self._evaluated(text, self._lookup))
+        return self._memoize(f"expression {name}", lambda: self._evaluate(text, self._lookup))
 
     def _variable(self, name: str) -> Number | None:
         """Resolve a variable, whose property can be in its declared name or in the formula."""
@@ -75,45 +75,45 @@ class OfFormulas(Ranged[Kind]):
         if named is None:
             return None
         node = self._numeric(named)
-        found = PROPERTIES[asked](node) if asked in PROPERTIES else _entry(node, asked)
+        found = PROPERTIES[asked](node) if asked in PROPERTIES else _entry_number(node, asked)
         if found is None:
-            raise FeatureFileInvalid(
+            raise FeatureFileError(
                 f"A formula of {self.name} uses the unsupported property {asked} of {named}."
             )
         return found
 
 
-class Computed(OfFormulas[Kind]):
+class Computed(FormulaNode[NumberType]):
     """A read-only node whose value is computed by a formula."""
 
     def _own_access(self) -> Access:
         return Access.READ_ONLY
 
-    def _read(self) -> Kind:
-        return self._typed(self._result("Formula"))
+    def _read(self) -> NumberType:
+        return self._convert(self._result("Formula"))
 
-    def _write(self, value: Kind) -> None:
+    def _write(self, value: NumberType) -> None:
         raise AssertionError("a formula's result is never writable")
 
 
-class Converted(OfFormulas[Kind]):
+class Converted(FormulaNode[NumberType]):
     """A node that converts another node's value.
 
     FormulaFrom converts the delegate's value to the shown one, and FormulaTo converts it back.
     """
 
     @property
-    def _carrier(self) -> Numeric:
-        return self._numeric(self._needed("pValue").text)
+    def _delegate(self) -> Numeric:
+        return self._numeric(self._require_child("pValue").text)
 
-    def _carriers(self) -> Sequence[Feature]:
-        return (self._carrier,)
+    def _delegates(self) -> Sequence[Feature]:
+        return (self._delegate,)
 
-    def _read(self) -> Kind:
-        return self._typed(self._shown(self._carrier.number()))
+    def _read(self) -> NumberType:
+        return self._convert(self._shown(self._delegate.number()))
 
-    def _write(self, value: Kind) -> None:
-        self._carrier.assign(self._result("FormulaTo", FROM=value))
+    def _write(self, value: NumberType) -> None:
+        self._delegate.assign(self._result("FormulaTo", FROM=value))
 
     def _bound(self, end: int) -> Number:
         """Convert the delegate's bounds, falling back to the widest range.
@@ -121,21 +121,21 @@ class Converted(OfFormulas[Kind]):
         The slope is inferred from the converted ends because files declare it inconsistently. Only
         Varying makes the ends unusable.
         """
-        ends = [] if self._element.words("Slope") == "Varying" else list(self._ends())
+        ends = [] if self._element.child_text("Slope") == "Varying" else list(self._ends())
         return sorted(ends)[end] if len(ends) == 2 else super()._bound(end)
 
     def _ends(self) -> Iterator[Number]:
-        for bound in self._carrier.bounds():
+        for bound in self._delegate.bounds():
             try:
                 yield self._shown(bound)
-            except FeatureRefused:  # Usually a division by zero at the very end of the range.
+            except FeatureAccessError:  # Usually a division by zero at the very end of the range.
                 continue
 
-    def _shown(self, carried: Number) -> Number:
-        return self._result("FormulaFrom", TO=carried)
+    def _shown(self, raw: Number) -> Number:
+        return self._result("FormulaFrom", TO=raw)
 
 
-def _entry(node: Numeric, asked: str) -> Number | None:
+def _entry_number(node: Numeric, asked: str) -> Number | None:
     """Return the number of an enumeration entry, as in `Entry.On`."""
     symbol = next((asked[len(p) :] for p in ENTRY_PREFIXES if asked.startswith(p)), None)
     if symbol is None or not isinstance(node, EnumerationFeature):

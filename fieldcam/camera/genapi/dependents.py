@@ -10,11 +10,11 @@ from functools import cached_property
 
 from fieldcam.camera.genapi.elements import Element
 
-STRUCTURE = frozenset({"pFeature", "pPort", "pAlias", "pCastAlias", "pError", "pTerminal"})
+STRUCTURAL_TAGS = frozenset({"pFeature", "pPort", "pAlias", "pCastAlias", "pError", "pTerminal"})
 """References that carry no value."""
-AFFECTS_CARRIERS = frozenset({"pInvalidator", "pSelected"})
+INVALIDATING_TAGS = frozenset({"pInvalidator", "pSelected"})
 """These references also invalidate the nodes below the target, such as its register."""
-CARRIES = frozenset({"pValue", "pValueIndexed", "pValueDefault"})
+DELEGATING_TAGS = frozenset({"pValue", "pValueIndexed", "pValueDefault"})
 
 
 class Dependents:
@@ -24,36 +24,38 @@ class Dependents:
         self._nodes = nodes
         self._found: dict[str, frozenset[str]] = {}
 
-    def of(self, name: str) -> frozenset[str]:
+    def affected_by(self, name: str) -> frozenset[str]:
         """Return all nodes affected by a change to a node."""
         if name not in self._found:
             self._found[name] = self._reach(name)
         return self._found[name]
 
-    def carriers(self, name: str) -> frozenset[str]:
+    def delegates(self, name: str) -> frozenset[str]:
         """Return a node and all the nodes to which it delegates its value."""
-        return frozenset(self._downwards(name, set()))
+        return frozenset(self._collect_delegates(name, set()))
 
-    def _downwards(self, name: str, passed: set[str]) -> set[str]:
+    def _collect_delegates(self, name: str, visited: set[str]) -> set[str]:
         """Return the delegates that are not yet in `visited`, and add them to it."""
         found, rest = {name}, [name]
         while rest:
             here = rest.pop()
-            passed.add(here)
+            visited.add(here)
             element = self._nodes.get(here)
             children = element.children if element is not None else ()
-            below = {child.text for child in children if child.tag in CARRIES} - passed - found
+            below = (
+                {child.text for child in children if child.tag in DELEGATING_TAGS} - visited - found
+            )
             found |= below
             rest += below
         return found
 
     def _reach(self, name: str) -> frozenset[str]:
         reached: set[str] = set()
-        passed: set[str] = set()
+        visited: set[str] = set()
         rest = [name]
         while rest:
-            for effect, with_carriers in self._effects[rest.pop()]:
-                above = self._downwards(effect, passed) if with_carriers else {effect}
+            for effect, with_delegates in self._effects[rest.pop()]:
+                above = self._collect_delegates(effect, visited) if with_delegates else {effect}
                 rest += above - reached
                 reached |= above
         return frozenset(reached)
@@ -67,13 +69,13 @@ class Dependents:
                 cause, effect = reference.text, name
                 if reference.tag == "pSelected":
                     cause, effect = effect, cause
-                effects[cause].add((effect, reference.tag in AFFECTS_CARRIERS))
+                effects[cause].add((effect, reference.tag in INVALIDATING_TAGS))
         return effects
 
 
 def _references(element: Element) -> Iterator[Element]:
     """Yield the references of a node and of its nested elements."""
     for child in element.children:
-        if child.tag[:1] == "p" and child.tag not in STRUCTURE:
+        if child.tag[:1] == "p" and child.tag not in STRUCTURAL_TAGS:
             yield child
         yield from _references(child)

@@ -6,10 +6,10 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from fieldcam.camera.genapi.arithmetic import HIGHEST_INT, LOWEST_INT, MAX_FLOAT, Number
-from fieldcam.errors import FeatureFileInvalid
+from fieldcam.camera.genapi.arithmetic import MAX_FLOAT, MAX_INT, MIN_INT, Number
+from fieldcam.errors import FeatureFileError
 
-HIGHEST_ADDRESS = 2**64 - 1
+MAX_ADDRESS = 2**64 - 1
 
 
 @dataclass(slots=True, eq=False)
@@ -35,40 +35,40 @@ class Element:
         """Iterate over the children with one of these tags, in file order."""
         return (child for child in self.children if child.tag in tags)
 
-    def words(self, tag: str, otherwise: str = "") -> str:
+    def child_text(self, tag: str, default: str = "") -> str:
         """Return the text of the first child with this tag."""
         child = self.first(tag)
-        return otherwise if child is None else child.text
+        return default if child is None else child.text
 
 
-def whole_number(element: Element) -> int:
+def parse_integer(element: Element) -> int:
     """Parse an element's text as an integer, clamped to the signed 64-bit range."""
-    return max(LOWEST_INT, min(HIGHEST_INT, _integer(element)))
+    return max(MIN_INT, min(MAX_INT, _integer(element)))
 
 
-def address(element: Element) -> int:
+def parse_address(element: Element) -> int:
     """Parse an element's text as a 64-bit address."""
-    return _integer(element) & HIGHEST_ADDRESS
+    return _integer(element) & MAX_ADDRESS
 
 
-def number(element: Element) -> Number:
+def parse_number(element: Element) -> Number:
     """Parse an element's text as an integer or float, clamping infinity to the largest float."""
     try:
-        return whole_number(element)
-    except FeatureFileInvalid:
+        return parse_integer(element)
+    except FeatureFileError:
         return max(-MAX_FLOAT, min(MAX_FLOAT, _float(element)))
 
 
 def _integer(element: Element) -> int:
     text = element.text
     if len(text) > 40:
-        raise _no_number(element)
+        raise _make_number_error(element)
     try:
         return int(text, 16) if "x" in text.lower() else int(text)
     except ValueError:
         value = _float(element)
     if not value.is_integer():
-        raise _no_number(element)
+        raise _make_number_error(element)
     return int(value)  # Some files write integers as 1e+06 or 4.0.
 
 
@@ -76,14 +76,14 @@ def _float(element: Element) -> float:
     try:
         value = float(element.text)
     except ValueError as error:
-        raise _no_number(element) from error
+        raise _make_number_error(element) from error
     if math.isnan(value):
-        raise _no_number(element)
+        raise _make_number_error(element)
     return value
 
 
-def _no_number(element: Element) -> FeatureFileInvalid:
-    return FeatureFileInvalid(
+def _make_number_error(element: Element) -> FeatureFileError:
+    return FeatureFileError(
         f"The camera's feature file has {element.text[:40]!r} under {element.tag} instead"
         " of a number."
     )

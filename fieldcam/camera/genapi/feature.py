@@ -10,10 +10,10 @@ from typing import ClassVar, Generic, Protocol, TypeVar
 
 from fieldcam.camera.genapi.access import Access, Visibility
 from fieldcam.camera.genapi.arithmetic import Number, nearest_int
-from fieldcam.camera.genapi.elements import Element, number
+from fieldcam.camera.genapi.elements import Element, parse_number
 from fieldcam.camera.genapi.registers import RegisterCache, Registers
-from fieldcam.camera.genapi.visits import SETTING, Visits
-from fieldcam.errors import FeatureFileInvalid, FeatureRefused
+from fieldcam.camera.genapi.visits import SETTING, EvaluationGuard
+from fieldcam.errors import FeatureAccessError, FeatureFileError
 
 Choice = TypeVar("Choice", bound=StrEnum)
 Found = TypeVar("Found")
@@ -26,7 +26,7 @@ class Scope(Protocol):
     """The node map's interface for its nodes."""
 
     cache: RegisterCache
-    visits: Visits
+    visits: EvaluationGuard
 
     def __contains__(self, name: object) -> bool: ...
 
@@ -69,22 +69,22 @@ class Feature:
     @property
     def display_name(self) -> str:
         """The name for display."""
-        return self._element.words("DisplayName", self.name)
+        return self._element.child_text("DisplayName", self.name)
 
     @property
     def tooltip(self) -> str:
         """The short help text."""
-        return self._element.words("ToolTip")
+        return self._element.child_text("ToolTip")
 
     @property
     def description(self) -> str:
         """The long help text, or else the tooltip."""
-        return self._element.words("Description") or self.tooltip
+        return self._element.child_text("Description") or self.tooltip
 
     @property
     def visibility(self) -> Visibility:
         """The user level that the feature is intended for."""
-        return one_of(Visibility, self._element.words("Visibility"), Visibility.BEGINNER)
+        return parse_enum(Visibility, self._element.child_text("Visibility"), Visibility.BEGINNER)
 
     @property
     def selected(self) -> tuple[str, ...]:
@@ -94,17 +94,17 @@ class Feature:
     @property
     def declared_access(self) -> Access:
         """The access that the feature file allows, determined without querying the camera."""
-        return self._answer("declared access", self._work_out_declared_access)
+        return self._memoize("declared access", self._compute_declared_access)
 
     @property
     def access(self) -> Access:
         """The current access mode."""
-        return self._scope.visits.access(self.name, self._work_out_access)
+        return self._scope.visits.access(self.name, self._compute_access)
 
     @property
     def conditional(self) -> bool:
         """Whether its access depends on the camera's state."""
-        return self._answer("conditional", self._work_out_conditional)
+        return self._memoize("conditional", self._compute_conditional)
 
     @property
     def available(self) -> bool:
@@ -125,24 +125,24 @@ class Feature:
         """Make the next read query the camera again."""
         self._scope.refresh(self.name)
 
-    def _work_out_declared_access(self) -> Access:
-        access = self._own_access().within(self._imposed_access())
-        for carrier in self._declared_carriers():
-            access = access.within(carrier.declared_access)
+    def _compute_declared_access(self) -> Access:
+        access = self._own_access().intersect(self._imposed_access())
+        for delegate in self._declared_delegates():
+            access = access.intersect(delegate.declared_access)
         return access
 
-    def _work_out_conditional(self) -> bool:
+    def _compute_conditional(self) -> bool:
         own = self._element.first("pIsImplemented", "pIsAvailable", "pIsLocked")
-        return own is not None or any(c.conditional for c in self._declared_carriers())
+        return own is not None or any(c.conditional for c in self._declared_delegates())
 
-    def _work_out_access(self) -> Access:
+    def _compute_access(self) -> Access:
         if not self._holds("pIsImplemented"):
             return Access.NOT_IMPLEMENTED
-        access = self._access_now().within(self._imposed_access())
-        for carrier in self._carriers():
-            access = access.within(carrier.access)
-        for feeder in self._feeders():
-            access = access.within(_FED[feeder.access])
+        access = self._access_now().intersect(self._imposed_access())
+        for delegate in self._delegates():
+            access = access.intersect(delegate.access)
+        for source in self._inputs():
+            access = access.intersect(_ACCESS_BY_INPUT[source.access])
         if access is Access.NOT_IMPLEMENTED:
             return access
         if not self._holds("pIsAvailable"):
@@ -152,8 +152,8 @@ class Feature:
     def _visit(self, question: str) -> AbstractContextManager[None]:
         return self._scope.visits.visit(self.name, question)
 
-    def _answer(self, question: str, work_out: Callable[[], Found]) -> Found:
-        return self._scope.visits.answer(self.name, question, work_out)
+    def _memoize(self, question: str, compute: Callable[[], Found]) -> Found:
+        return self._scope.visits.memoize(self.name, question, compute)
 
     def _own_access(self) -> Access:
         """Return the access that this node type allows on its own."""
@@ -163,20 +163,20 @@ class Feature:
         """Return the node's own access in the camera's current state."""
         return self._own_access()
 
-    def _carriers(self) -> Sequence[Feature]:
+    def _delegates(self) -> Sequence[Feature]:
         """Return the nodes to which this one delegates reads and writes."""
         return ()
 
-    def _declared_carriers(self) -> Sequence[Feature]:
+    def _declared_delegates(self) -> Sequence[Feature]:
         """Return the delegates that are known without querying the camera."""
-        return self._carriers()
+        return self._delegates()
 
-    def _feeders(self) -> Sequence[Feature]:
+    def _inputs(self) -> Sequence[Feature]:
         """Return the nodes that must be readable to locate or compute this node's value."""
         return ()
 
     def _imposed_access(self) -> Access:
-        return one_of(Access, self._element.words("ImposedAccessMode"), Access.READ_WRITE)
+        return parse_enum(Access, self._element.child_text("ImposedAccessMode"), Access.READ_WRITE)
 
     def _holds(self, condition: str) -> bool:
         child = self._element.first(condition)
@@ -201,39 +201,39 @@ class Feature:
         if node is not None:
             return self._numeric(node.text).number()
         child = self._element.first(tag)
-        return None if child is None else number(child)
+        return None if child is None else parse_number(child)
 
-    def _needed(self, *tags: str) -> Element:
+    def _require_child(self, *tags: str) -> Element:
         """Return the first child with one of these tags, which is required."""
         child = self._element.first(*tags)
         if child is None:
-            raise FeatureFileInvalid(
-                f"The camera's feature file has no {tags[-1]} for {self.name}."
-            )
+            raise FeatureFileError(f"The camera's feature file has no {tags[-1]} for {self.name}.")
         return child
 
-    def _whole(self, value: Number) -> int:
+    def _to_int(self, value: Number) -> int:
         """Round a value to a 64-bit integer."""
         try:
             return nearest_int(value)
         except ArithmeticError as error:
-            raise FeatureRefused(f"{self.name} needs a 64-bit integer, not {value:g}.") from error
+            raise FeatureAccessError(
+                f"{self.name} needs a 64-bit integer, not {value:g}."
+            ) from error
 
     def _require_readable(self) -> None:
         access = self.access
         if not access.readable:
-            raise FeatureRefused(f"{self.name} cannot be read: {_WHY_NOT_READ[access]}.")
+            raise FeatureAccessError(f"{self.name} cannot be read: {_UNREADABLE_REASONS[access]}.")
 
     def _require_writable(self) -> None:
         access = self.access
         if not access.writable:
-            raise FeatureRefused(f"{self.name} cannot be set: {_WHY_NOT_WRITTEN[access]}.")
+            raise FeatureAccessError(f"{self.name} cannot be set: {_UNWRITABLE_REASONS[access]}.")
 
-    def _refuse(self, value: object, allowed: str) -> FeatureRefused:
-        return FeatureRefused(f"{self.name} cannot be {value!r}: it accepts {allowed}.")
+    def _make_value_error(self, value: object, allowed: str) -> FeatureAccessError:
+        return FeatureAccessError(f"{self.name} cannot be {value!r}: it accepts {allowed}.")
 
 
-_FED = {
+_ACCESS_BY_INPUT = {
     Access.NOT_IMPLEMENTED: Access.NOT_IMPLEMENTED,
     Access.NOT_AVAILABLE: Access.NOT_AVAILABLE,
     Access.WRITE_ONLY: Access.NOT_AVAILABLE,
@@ -241,12 +241,14 @@ _FED = {
     Access.READ_WRITE: Access.READ_WRITE,
 }
 """The most access that a node can have, given the access of one of its inputs."""
-_NOT_THERE = {
+_UNAVAILABLE_REASONS = {
     Access.NOT_IMPLEMENTED: "this camera does not have it",
     Access.NOT_AVAILABLE: "it is not available with the camera's current settings",
 }
-_WHY_NOT_READ = _NOT_THERE | {Access.WRITE_ONLY: "it is write-only"}
-_WHY_NOT_WRITTEN = _NOT_THERE | {Access.READ_ONLY: "it is read-only or currently locked"}
+_UNREADABLE_REASONS = _UNAVAILABLE_REASONS | {Access.WRITE_ONLY: "it is write-only"}
+_UNWRITABLE_REASONS = _UNAVAILABLE_REASONS | {
+    Access.READ_ONLY: "it is read-only or currently locked"
+}
 
 
 class Valued(Feature, ABC, Generic[Value]):
@@ -256,7 +258,7 @@ class Valued(Feature, ABC, Generic[Value]):
     def value(self) -> Value:
         """The current value."""
         self._require_readable()
-        return self._answer("value", self._read)
+        return self._memoize("value", self._read)
 
     @value.setter
     def value(self, value: Value) -> None:
@@ -293,15 +295,15 @@ class Numeric(Feature, ABC):
         return None
 
 
-def one_of(kind: type[Choice], text: str, otherwise: Choice) -> Choice:
+def parse_enum(kind: type[Choice], text: str, default: Choice) -> Choice:
     """Parse an enum value, using `default` for the invalid ones found in hand-made files."""
     try:
         return kind(text)
     except ValueError:
-        return otherwise
+        return default
 
 
-def listed(values: Sequence[object]) -> str:
+def format_values(values: Sequence[object]) -> str:
     """Format allowed values for a message."""
     if not values:
         return "no value at present"

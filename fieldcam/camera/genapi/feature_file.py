@@ -9,13 +9,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from fieldcam.camera.genapi.elements import Element
-from fieldcam.camera.genapi.unpacking import ASK_THE_MAKER, STARTS, unzipped_xml
-from fieldcam.camera.genapi.xml_text import xml_text
-from fieldcam.camera.genapi.xml_tree import parsed
-from fieldcam.errors import FeatureFileInvalid
+from fieldcam.camera.genapi.unpacking import ASK_MANUFACTURER_HINT, ZIP_SIGNATURES, unzip_xml
+from fieldcam.camera.genapi.xml_text import decode_xml
+from fieldcam.camera.genapi.xml_tree import parse_xml
+from fieldcam.errors import FeatureFileError
 from fieldcam.foreign.bounds import FEATURES, MAX_FEATURE_ELEMENTS, MIB
 
-_NOT_ENTRIES = ("StructEntry", "Extension", "ToolTip", "Description", "DisplayName")
+_NOT_INHERITED = ("StructEntry", "Extension", "ToolTip", "Description", "DisplayName")
 """The children of a StructReg that its entries do not inherit."""
 
 
@@ -33,30 +33,31 @@ class FeatureFile:
 
 def load_feature_file(data: bytes) -> FeatureFile:
     """Parse a plain or zipped feature file, or raise FeatureFileError."""
-    root = parsed(xml_text(plain_xml(data)))
+    root = parse_xml(decode_xml(extract_xml(data)))
     if root.tag != "RegisterDescription":
-        raise FeatureFileInvalid(
+        raise FeatureFileError(
             f"The XML root element is {root.tag[:40]} instead of RegisterDescription.",
-            ASK_THE_MAKER,
+            ASK_MANUFACTURER_HINT,
         )
-    return _describe(root)
+    return _build_feature_file(root)
 
 
-def plain_xml(data: bytes) -> bytes:
+def extract_xml(data: bytes) -> bytes:
     """Return the XML, unzipping it if necessary, or raise FeatureFileError."""
     padded = data.lstrip(b"\0")
-    plain = unzipped_xml(padded) if padded.startswith(STARTS) else data
-    if len(plain) > FEATURES.most_bytes:
-        raise FeatureFileInvalid(
-            f"The feature file is larger than {FEATURES.most_bytes // MIB} MiB.", ASK_THE_MAKER
+    plain = unzip_xml(padded) if padded.startswith(ZIP_SIGNATURES) else data
+    if len(plain) > FEATURES.max_bytes:
+        raise FeatureFileError(
+            f"The feature file is larger than {FEATURES.max_bytes // MIB} MiB.",
+            ASK_MANUFACTURER_HINT,
         )
     return plain
 
 
-def _describe(root: Element) -> FeatureFile:
+def _build_feature_file(root: Element) -> FeatureFile:
     attributes = root.attributes
     # The last declaration of a name wins, as in other implementations.
-    nodes = {element.name: element for element in _declared(root)}
+    nodes = {element.name: element for element in _iter_nodes(root)}
     return FeatureFile(
         vendor=attributes.get("VendorName", ""),
         model=attributes.get("ModelName", ""),
@@ -67,22 +68,22 @@ def _describe(root: Element) -> FeatureFile:
     )
 
 
-def _declared(parent: Element) -> Iterator[Element]:
+def _iter_nodes(parent: Element) -> Iterator[Element]:
     for element in parent.children:
         if element.tag == "Group":
-            yield from _declared(element)
+            yield from _iter_nodes(element)
         elif element.tag == "StructReg":
-            yield from _entries(element)
+            yield from _expand_structure(element)
         elif element.name:
             yield element
 
 
-def _entries(structure: Element) -> Iterator[Element]:
+def _expand_structure(structure: Element) -> Iterator[Element]:
     """Expand a structure into one register per entry, each with the shared children."""
-    shared = [child for child in structure.children if child.tag not in _NOT_ENTRIES]
+    shared = [child for child in structure.children if child.tag not in _NOT_INHERITED]
     entries = list(structure.all("StructEntry"))
     if len(entries) * len(shared) > MAX_FEATURE_ELEMENTS:
-        raise FeatureFileInvalid(
+        raise FeatureFileError(
             f"The feature file's structure {structure.name or 'without a name'} is too large."
         )
     for entry in entries:

@@ -14,9 +14,9 @@ from fieldcam.camera.genapi.arithmetic import (
     BINARY,
     CONSTANTS,
     FUNCTIONS,
-    HIGHEST_INT,
-    LOWEST_INT,
     MAX_FLOAT,
+    MAX_INT,
+    MIN_INT,
     UNARY,
     Number,
     nearest_int,
@@ -24,7 +24,7 @@ from fieldcam.camera.genapi.arithmetic import (
     to_int,
     wrap,
 )
-from fieldcam.errors import FeatureFileInvalid, FeatureRefused
+from fieldcam.errors import FeatureAccessError, FeatureFileError
 from fieldcam.foreign.bounds import MAX_FORMULA_CHARS
 
 LEVELS: tuple[frozenset[str], ...] = (
@@ -45,7 +45,7 @@ LEVELS: tuple[frozenset[str], ...] = (
 LOGIC = {"||": any, "&&": all}
 """The short-circuit operators."""
 
-BINDING = {sign: level for level, signs in enumerate(LEVELS) for sign in signs}
+PRECEDENCE = {sign: level for level, signs in enumerate(LEVELS) for sign in signs}
 
 _TOKEN = re.compile(
     r"\s*(?:(?P<hexadecimal>0[xX][0-9A-Fa-f]+)"
@@ -62,23 +62,23 @@ Term = Callable[[Lookup], Number]
 """A function that evaluates part of a formula."""
 
 
-def _variable(name: str) -> Term:
+def _variable_term(name: str) -> Term:
     def evaluate(lookup: Lookup) -> Number:
         value = lookup(name)
         if value is None:
             value = CONSTANTS.get(name.upper())
         if value is None:
-            raise FeatureFileInvalid(f"A formula uses the undefined name {name}.")
+            raise FeatureFileError(f"A formula uses the undefined name {name}.")
         return value
 
     return evaluate
 
 
-def _called(function: Callable[..., Number], arguments: Sequence[Term]) -> Term:
+def _call_term(function: Callable[..., Number], arguments: Sequence[Term]) -> Term:
     return lambda lookup: function(*(argument(lookup) for argument in arguments))
 
 
-def _chained(first: Term, rest: Sequence[tuple[str, Term]]) -> Term:
+def _chain_term(first: Term, rest: Sequence[tuple[str, Term]]) -> Term:
     """Chain operators of one level from left to right, so that long sums do not recurse."""
     if rest[0][0] in LOGIC:
         settle, terms = LOGIC[rest[0][0]], (first, *(term for _, term in rest))
@@ -93,11 +93,11 @@ def _chained(first: Term, rest: Sequence[tuple[str, Term]]) -> Term:
     return evaluate
 
 
-def _chosen(cases: Sequence[tuple[Term, Term]], otherwise: Term) -> Term:
+def _conditional_term(cases: Sequence[tuple[Term, Term]], default: Term) -> Term:
     """Build a chain of `condition ? value :` cases with a final default."""
 
     def evaluate(lookup: Lookup) -> Number:
-        value = next((value for condition, value in cases if condition(lookup)), otherwise)
+        value = next((value for condition, value in cases if condition(lookup)), default)
         return value(lookup)
 
     return evaluate
@@ -113,14 +113,14 @@ class Domain:
     limits: tuple[Number, Number]
 
 
-WHOLE = Domain(
+INTEGER_DOMAIN = Domain(
     literal=lambda value: value,
     variable=nearest_int,
     result=to_int,
-    limits=(LOWEST_INT, HIGHEST_INT),
+    limits=(MIN_INT, MAX_INT),
 )
 """The domain of integer nodes: 64-bit integers, with the result truncated."""
-REAL = Domain(float, float, float, limits=(-MAX_FLOAT, MAX_FLOAT))
+FLOAT_DOMAIN = Domain(float, float, float, limits=(-MAX_FLOAT, MAX_FLOAT))
 """The domain of float nodes."""
 
 
@@ -147,23 +147,23 @@ class Formula:
         try:
             return self.domain.result(to_finite(self.term(variable)))
         except ArithmeticError as error:
-            raise FeatureRefused(
-                f"Cannot evaluate the camera's formula {_shortened(self.text)}: {error}."
+            raise FeatureAccessError(
+                f"Cannot evaluate the camera's formula {_truncate(self.text)}: {error}."
             ) from error
 
 
 def parse_formula(text: str, domain: Domain) -> Formula:
     """Parse a formula, or raise FeatureFileError."""
     if len(text) > MAX_FORMULA_CHARS:
-        raise FeatureFileInvalid(f"A formula is too long ({len(text)} characters).")
+        raise FeatureFileError(f"A formula is too long ({len(text)} characters).")
     parser = _Parser(text, domain)
     try:
         return Formula(text, parser.parse(), domain)
     except RecursionError as error:
-        raise parser.refuse("is nested too deeply") from error
+        raise parser.make_error("is nested too deeply") from error
 
 
-def _shortened(text: str) -> str:
+def _truncate(text: str) -> str:
     plain = " ".join(text.split())
     return plain if len(plain) <= 80 else f"{plain[:79]}…"
 
@@ -178,23 +178,23 @@ class _Parser:
         self._advance()
 
     def parse(self) -> Term:
-        term = self._choice()
+        term = self._conditional()
         if self._kind:
-            raise self.refuse(f"has {self._token!r} where it should end")
+            raise self.make_error(f"has {self._token!r} where it should end")
         return term
 
-    def refuse(self, complaint: str) -> FeatureFileInvalid:
-        return FeatureFileInvalid(f"The formula {_shortened(self._text)!r} {complaint}.")
+    def make_error(self, complaint: str) -> FeatureFileError:
+        return FeatureFileError(f"The formula {_truncate(self._text)!r} {complaint}.")
 
     def _tokenize(self) -> Iterator[tuple[str, str]]:
-        place, end = 0, len(self._text.rstrip())
-        while place < end:
-            found = _TOKEN.match(self._text, place)
+        position, end = 0, len(self._text.rstrip())
+        while position < end:
+            found = _TOKEN.match(self._text, position)
             if found is None:
-                raise self.refuse(f"cannot be parsed at {self._text[place:][:10].strip()!r}")
+                raise self.make_error(f"cannot be parsed at {self._text[position:][:10].strip()!r}")
             kind = found.lastgroup or ""
             yield kind, found[kind]
-            place = found.end()
+            position = found.end()
 
     def _advance(self) -> None:
         self._kind, self._token = next(self._tokens, ("", ""))
@@ -208,23 +208,23 @@ class _Parser:
 
     def _expect(self, sign: str) -> None:
         if not self._take(sign):
-            raise self.refuse(f"has {self._token or 'its end'!r} where {sign!r} is expected")
+            raise self.make_error(f"has {self._token or 'its end'!r} where {sign!r} is expected")
 
-    def _choice(self) -> Term:
+    def _conditional(self) -> Term:
         cases: list[tuple[Term, Term]] = []
         while True:
             term = self._binary(0)
             if not self._take("?"):
-                return _chosen(cases, term) if cases else term
-            value = self._choice()
+                return _conditional_term(cases, term) if cases else term
+            value = self._conditional()
             self._expect(":")
             cases.append((term, value))
 
-    def _binary(self, loosest: int) -> Term:
+    def _binary(self, min_level: int) -> Term:
         """Parse an operand and all following operators of at least this precedence."""
         term = self._unary()
-        while self._kind == "sign" and BINDING.get(self._token, -1) >= loosest:
-            term = self._chain(term, BINDING[self._token])
+        while self._kind == "sign" and PRECEDENCE.get(self._token, -1) >= min_level:
+            term = self._chain(term, PRECEDENCE[self._token])
         return term
 
     def _chain(self, first: Term, level: int) -> Term:
@@ -233,19 +233,19 @@ class _Parser:
             sign = self._token
             self._advance()
             rest.append((sign, self._binary(level + 1)))
-        return _chained(first, rest)
+        return _chain_term(first, rest)
 
     def _unary(self) -> Term:
         if self._kind == "sign" and self._token in UNARY:
             function = UNARY[self._token]
             self._advance()
-            return _called(function, (self._unary(),))
+            return _call_term(function, (self._unary(),))
         return self._primary()
 
     def _primary(self) -> Term:
         kind, token = self._kind, self._token
         if self._take("("):
-            term = self._choice()
+            term = self._conditional()
             self._expect(")")
             return term
         self._advance()
@@ -255,8 +255,8 @@ class _Parser:
             whole = token.isdigit() and len(token) < 20
             return self._constant(wrap(int(token)) if whole else float(token))
         if kind == "name":
-            return self._call(token) if self._take("(") else _variable(token)
-        raise self.refuse(f"has {token or 'its end'!r} where a value is expected")
+            return self._call(token) if self._take("(") else _variable_term(token)
+        raise self.make_error(f"has {token or 'its end'!r} where a value is expected")
 
     def _constant(self, value: Number) -> Term:
         found = self._literal(value)
@@ -264,12 +264,14 @@ class _Parser:
 
     def _call(self, name: str) -> Term:
         if name.upper() not in FUNCTIONS:
-            raise self.refuse(f"calls the unknown function {name}")
+            raise self.make_error(f"calls the unknown function {name}")
         function, least, most = FUNCTIONS[name.upper()]
-        arguments = [self._choice()]
+        arguments = [self._conditional()]
         while self._take(","):
-            arguments.append(self._choice())
+            arguments.append(self._conditional())
         self._expect(")")
         if not least <= len(arguments) <= most:
-            raise self.refuse(f"calls {name} with the wrong number of arguments ({len(arguments)})")
-        return _called(function, arguments)
+            raise self.make_error(
+                f"calls {name} with the wrong number of arguments ({len(arguments)})"
+            )
+        return _call_term(function, arguments)

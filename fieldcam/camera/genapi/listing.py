@@ -14,15 +14,15 @@ from fieldcam.camera.genapi.choices import BooleanFeature, EnumEntry, Enumeratio
 from fieldcam.camera.genapi.feature import Feature
 from fieldcam.camera.genapi.node_map import NodeMap
 from fieldcam.camera.genapi.number_features import FloatFeature, IntegerFeature
-from fieldcam.camera.genapi.registers import NotConnected
+from fieldcam.camera.genapi.registers import NotConnectedError
 from fieldcam.camera.genapi.texts import CategoryFeature, RegisterFeature, StringFeature
-from fieldcam.errors import CameraRefused, FeatureFileInvalid, FeatureRefused
+from fieldcam.errors import CameraRefusedError, FeatureAccessError, FeatureFileError
 from fieldcam.foreign.bounds import MAX_LISTING_CPU_S
 
 Entry = dict[str, Any]
 Found = TypeVar("Found")
 
-MAX_REGISTER_BYTES = 256
+MAX_LISTED_REGISTER_BYTES = 256
 """A longer register holds a file or table rather than a setting."""
 
 
@@ -42,17 +42,17 @@ def present_entries(features: NodeMap) -> Iterator[Entry]:
 
 
 def _entries(root: CategoryFeature, state: Callable[[Feature], Entry]) -> Iterator[Entry]:
-    told = {root.name}
-    yield from _absent(0, root)
+    listed_categories = {root.name}
+    yield from _undeclared_entries(0, root)
     ends_s = time.process_time() + MAX_LISTING_CPU_S
     for depth, feature in root.walk():
-        yield _entry(depth, feature, state if time.process_time() < ends_s else _not_asked)
-        if isinstance(feature, CategoryFeature) and feature.name not in told:
-            told.add(feature.name)
-            yield from _absent(depth + 1, feature)
+        yield _entry(depth, feature, state if time.process_time() < ends_s else _raise_skipped)
+        if isinstance(feature, CategoryFeature) and feature.name not in listed_categories:
+            listed_categories.add(feature.name)
+            yield from _undeclared_entries(depth + 1, feature)
 
 
-def _absent(depth: int, category: CategoryFeature) -> Iterator[Entry]:
+def _undeclared_entries(depth: int, category: CategoryFeature) -> Iterator[Entry]:
     """List a category's undeclared features, which indicate a truncated or faulty file."""
     for name in category.absent:
         yield {
@@ -80,12 +80,12 @@ def _entry(depth: int, feature: Feature, state: Callable[[Feature], Entry]) -> E
     }
     try:
         return entry | state(feature)
-    except (FeatureFileInvalid, FeatureRefused, CameraRefused) as error:
+    except (FeatureFileError, FeatureAccessError, CameraRefusedError) as error:
         return entry | {"access": None, "problem": error.message}
 
 
-def _not_asked(feature: Feature) -> Entry:
-    raise FeatureRefused("Skipped because the previous features took too long.")
+def _raise_skipped(feature: Feature) -> Entry:
+    raise FeatureAccessError("Skipped because the previous features took too long.")
 
 
 def _declared(feature: Feature) -> Entry:
@@ -102,23 +102,23 @@ def _values(feature: Feature) -> Entry:
     if isinstance(feature, IntegerFeature | FloatFeature):
         return {
             "unit": feature.unit,
-            "value": _known(lambda: _finite(feature.value)),
-            "min": _known(lambda: _finite(feature.min)),
-            "max": _known(lambda: _finite(feature.max)),
-            "increment": _known(lambda: _finite(feature.increment)),
+            "value": _try_query(lambda: _finite(feature.value)),
+            "min": _try_query(lambda: _finite(feature.min)),
+            "max": _try_query(lambda: _finite(feature.max)),
+            "increment": _try_query(lambda: _finite(feature.increment)),
         }
     if isinstance(feature, EnumerationFeature):
         entries = [_choice(entry) for entry in feature.entries]
-        return {"value": _known(lambda: feature.value), "entries": entries}
+        return {"value": _try_query(lambda: feature.value), "entries": entries}
     if isinstance(feature, BooleanFeature | StringFeature):
-        return {"value": _known(lambda: feature.value)}
+        return {"value": _try_query(lambda: feature.value)}
     if isinstance(feature, RegisterFeature):
-        return {"value": _known(lambda: _hexadecimal(feature))}
+        return {"value": _try_query(lambda: _hexadecimal(feature))}
     return {}
 
 
 def _choice(entry: EnumEntry) -> Entry:
-    available = _known(lambda: entry.available)
+    available = _try_query(lambda: entry.available)
     return {"name": entry.symbol, "code": entry.code, "available": available}
 
 
@@ -128,12 +128,12 @@ def _finite(value: float | None) -> float | None:
 
 
 def _hexadecimal(feature: RegisterFeature) -> str | None:
-    return feature.value.hex() if feature.length <= MAX_REGISTER_BYTES else None
+    return feature.value.hex() if feature.length <= MAX_LISTED_REGISTER_BYTES else None
 
 
-def _known(ask: Callable[[], Found]) -> Found | None:
+def _try_query(query: Callable[[], Found]) -> Found | None:
     """Return a query's result, or None if its registers are unavailable or unreadable."""
     try:
-        return ask()
-    except (NotConnected, FeatureRefused):
+        return query()
+    except (NotConnectedError, FeatureAccessError):
         return None

@@ -11,8 +11,8 @@ from fieldcam.camera.genapi.feature import Feature, Numeric, Scope
 from fieldcam.camera.genapi.feature_file import FeatureFile
 from fieldcam.camera.genapi.number_features import FloatFeature, IntegerFeature
 from fieldcam.camera.genapi.registers import RegisterCache, Registers
-from fieldcam.camera.genapi.visits import Visits
-from fieldcam.errors import FeatureFileInvalid, FeatureMissing
+from fieldcam.camera.genapi.visits import EvaluationGuard
+from fieldcam.errors import FeatureFileError, MissingFeatureError
 
 ROOT = "Root"
 Kind = TypeVar("Kind", bound=Feature)
@@ -51,7 +51,7 @@ class NodeMap:
         self._nodes: dict[str, Feature] = {}
         self._inner: dict[int, Numeric] = {}
         self._dependents = Dependents(document.nodes)
-        self.visits = Visits()
+        self.visits = EvaluationGuard()
 
     def __contains__(self, name: object) -> bool:
         element = self.document.nodes.get(name) if isinstance(name, str) else None
@@ -68,7 +68,7 @@ class NodeMap:
     def __getitem__(self, name: str) -> Feature:
         """Return a feature, or raise MissingFeatureError."""
         if name not in self:
-            raise FeatureMissing(f"The camera has no feature {name}.")
+            raise MissingFeatureError(f"The camera has no feature {name}.")
         if name not in self._nodes:
             element = self.document.nodes[name]
             self._nodes[name] = NODE_TYPES[element.tag](element, self, name)
@@ -78,41 +78,41 @@ class NodeMap:
     def root(self) -> texts.CategoryFeature:
         """The top-level category of all visible features."""
         if ROOT not in self:
-            raise FeatureFileInvalid(f"The camera's feature file has no category {ROOT}.")
-        return self._of_kind(ROOT, texts.CategoryFeature)
+            raise FeatureFileError(f"The camera's feature file has no category {ROOT}.")
+        return self._get_typed(ROOT, texts.CategoryFeature)
 
     def integer(self, name: str) -> IntegerFeature:
         """Return an integer feature, raising MissingFeatureError if there is none of that type."""
-        return self._of_kind(name, IntegerFeature)
+        return self._get_typed(name, IntegerFeature)
 
     def floating(self, name: str) -> FloatFeature:
         """Return a float feature."""
-        return self._of_kind(name, FloatFeature)
+        return self._get_typed(name, FloatFeature)
 
     def boolean(self, name: str) -> choices.BooleanFeature:
         """Return a Boolean feature."""
-        return self._of_kind(name, choices.BooleanFeature)
+        return self._get_typed(name, choices.BooleanFeature)
 
     def enumeration(self, name: str) -> choices.EnumerationFeature:
         """Return an enumeration feature."""
-        return self._of_kind(name, choices.EnumerationFeature)
+        return self._get_typed(name, choices.EnumerationFeature)
 
     def command(self, name: str) -> choices.CommandFeature:
         """Return a command feature."""
-        return self._of_kind(name, choices.CommandFeature)
+        return self._get_typed(name, choices.CommandFeature)
 
     def string(self, name: str) -> texts.StringFeature:
         """Return a string feature."""
-        return self._of_kind(name, texts.StringFeature)
+        return self._get_typed(name, texts.StringFeature)
 
     def register(self, name: str) -> texts.RegisterFeature:
         """Return a raw register feature."""
-        return self._of_kind(name, texts.RegisterFeature)
+        return self._get_typed(name, texts.RegisterFeature)
 
     def node(self, name: str, wanted_by: str) -> Feature:
         """Return a node that `wanted_by` refers to, or raise FeatureFileError."""
         if name not in self:
-            raise FeatureFileInvalid(
+            raise FeatureFileError(
                 f"In the camera's feature file, {wanted_by} refers to the missing node {name}."
             )
         return self[name]
@@ -121,7 +121,7 @@ class NodeMap:
         """Return a numeric node that `wanted_by` refers to, or raise FeatureFileError."""
         node = self.node(name, wanted_by)
         if not isinstance(node, Numeric):
-            raise FeatureFileInvalid(
+            raise FeatureFileError(
                 f"In the camera's feature file, {wanted_by} needs a number from {name},"
                 " which is not numeric."
             )
@@ -137,32 +137,32 @@ class NodeMap:
 
     def registers(self, port: str) -> Registers | None:
         """Return a port's registers, or None for a chunk or event port."""
-        return None if port in self._foreign_ports else self._registers
+        return None if port in self._external_ports else self._registers
 
     def changed(self, name: str) -> None:
         """Invalidate everything that depends on a node that was written."""
-        self.visits.forget()
-        self.cache.forget_nodes(self._dependents.of(name))
+        self.visits.invalidate()
+        self.cache.invalidate_nodes(self._dependents.affected_by(name))
 
     def refresh(self, name: str) -> None:
         """Invalidate the cached data behind a node's value."""
-        self.visits.forget()
-        self.cache.forget_nodes(self._dependents.carriers(name))
+        self.visits.invalidate()
+        self.cache.invalidate_nodes(self._dependents.delegates(name))
 
-    def forget(self) -> None:
+    def invalidate_all(self) -> None:
         """Invalidate all caches after the camera changed its state, as when loading a user set."""
-        self.visits.forget()
+        self.visits.invalidate()
         self.cache.clear()
 
-    def _of_kind(self, name: str, kind: type[Kind]) -> Kind:
+    def _get_typed(self, name: str, kind: type[Kind]) -> Kind:
         feature = self[name]
         if isinstance(feature, kind):
             return feature
         tag = self.document.nodes[name].tag
-        raise FeatureMissing(f"The camera's feature {name} has type {tag}, not {kind.kind}.")
+        raise MissingFeatureError(f"The camera's feature {name} has type {tag}, not {kind.kind}.")
 
     @cached_property
-    def _foreign_ports(self) -> frozenset[str]:
+    def _external_ports(self) -> frozenset[str]:
         """The chunk and event ports, which are not the camera's own registers."""
         return frozenset(
             name

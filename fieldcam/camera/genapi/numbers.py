@@ -3,13 +3,13 @@
 import struct
 from typing import Literal
 
-from fieldcam.camera.genapi.arithmetic import HIGHEST_INT, Number, wrap
+from fieldcam.camera.genapi.arithmetic import MAX_INT, Number, wrap
 from fieldcam.camera.genapi.computed import Computed, Converted
-from fieldcam.camera.genapi.elements import whole_number
+from fieldcam.camera.genapi.elements import parse_integer
 from fieldcam.camera.genapi.number_features import FloatFeature, IntegerFeature
-from fieldcam.camera.genapi.sources import HandedOnNumber
-from fieldcam.camera.genapi.stretch import InRegister
-from fieldcam.errors import FeatureFileInvalid
+from fieldcam.camera.genapi.sources import DelegatingNumber
+from fieldcam.camera.genapi.stretch import RegisterNode
+from fieldcam.errors import FeatureFileError
 
 MAX_INTEGER_BYTES = 8
 LAYOUTS = {4: "f", 8: "d"}
@@ -17,11 +17,11 @@ LAYOUTS = {4: "f", 8: "d"}
 MAX_SINGLE = float(2**128 - 2**104)
 
 
-class Integer(HandedOnNumber[int], IntegerFeature):
+class Integer(DelegatingNumber[int], IntegerFeature):
     """An integer that is a constant or is delegated to another node."""
 
 
-class Float(HandedOnNumber[float], FloatFeature):
+class Float(DelegatingNumber[float], FloatFeature):
     """A float that is a constant or is delegated to another node."""
 
 
@@ -41,7 +41,7 @@ class Converter(Converted[float], FloatFeature):
     """A float converted from another node's value."""
 
 
-class IntReg(InRegister, IntegerFeature):
+class IntReg(RegisterNode, IntegerFeature):
     """An integer that fills a whole register."""
 
     def _read(self) -> int:
@@ -60,7 +60,7 @@ class IntReg(InRegister, IntegerFeature):
 
     @property
     def _signed(self) -> bool:
-        return self._element.words("Sign") == "Signed"
+        return self._element.child_text("Sign") == "Signed"
 
     def _data(self) -> bytes:
         self._bits()
@@ -70,7 +70,7 @@ class IntReg(InRegister, IntegerFeature):
         """Return the register's width in bits."""
         length = self.length
         if length > MAX_INTEGER_BYTES:
-            raise FeatureFileInvalid(
+            raise FeatureFileError(
                 f"The camera's feature file gives the integer {self.name} an invalid length"
                 f" of {length} bytes."
             )
@@ -91,18 +91,20 @@ class MaskedIntReg(IntReg):
         mask = 2**bits - 1 << shift
         # The other bits of a write-only register are unknown.
         kept = self._data() if self._own_access().readable else b""
-        word = int.from_bytes(kept, self._order) & ~mask | value << shift & mask
-        self._store(word.to_bytes(self.length, self._order))
+        bits_value = int.from_bytes(kept, self._order) & ~mask | value << shift & mask
+        self._store(bits_value.to_bytes(self.length, self._order))
 
     def _bound(self, end: int) -> int:
         return _bounds_of_bits(self._field()[1], self._signed)[end]
 
     def _field(self) -> tuple[int, int]:
         """Return the field's shift from the least significant bit, and its width."""
-        first, last = sorted(whole_number(self._needed("Bit", tag)) for tag in ("LSB", "MSB"))
+        first, last = sorted(
+            parse_integer(self._require_child("Bit", tag)) for tag in ("LSB", "MSB")
+        )
         register_bits = self._bits()
         if not 0 <= first <= last < register_bits:
-            raise FeatureFileInvalid(
+            raise FeatureFileError(
                 f"The camera's feature file gives {self.name} bits {first} to {last} of a"
                 f" {register_bits}-bit register."
             )
@@ -110,7 +112,7 @@ class MaskedIntReg(IntReg):
         return shift, last - first + 1
 
 
-class FloatReg(InRegister, FloatFeature):
+class FloatReg(RegisterNode, FloatFeature):
     """A register that holds an IEEE 754 float."""
 
     def _read(self) -> float:
@@ -126,7 +128,7 @@ class FloatReg(InRegister, FloatFeature):
 
     def _layout(self) -> str:
         if self.length not in LAYOUTS:
-            raise FeatureFileInvalid(
+            raise FeatureFileError(
                 f"The camera's feature file gives the float {self.name} an invalid length"
                 f" of {self.length} bytes."
             )
@@ -136,4 +138,4 @@ class FloatReg(InRegister, FloatFeature):
 def _bounds_of_bits(bits: int, signed: bool) -> tuple[int, int]:
     if signed:
         return -(2 ** (bits - 1)), 2 ** (bits - 1) - 1
-    return 0, min(2**bits - 1, HIGHEST_INT)
+    return 0, min(2**bits - 1, MAX_INT)

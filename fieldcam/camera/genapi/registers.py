@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Protocol
 
-from fieldcam.errors import CameraUnplugged
+from fieldcam.errors import CameraUnpluggedError
 
 
 class Registers(Protocol):
@@ -25,7 +25,7 @@ class Registers(Protocol):
     def write(self, address: int, data: bytes) -> None: ...
 
 
-class NotConnected(CameraUnplugged):
+class NotConnectedError(CameraUnpluggedError):
     """A register was accessed, but there is only a feature file and no camera."""
 
     def __init__(self) -> None:
@@ -37,11 +37,11 @@ class NoCamera:
 
     def read(self, address: int, length: int) -> bytes:
         """Raise NotConnectedError."""
-        raise NotConnected
+        raise NotConnectedError
 
     def write(self, address: int, data: bytes) -> None:
         """Raise NotConnectedError."""
-        raise NotConnected
+        raise NotConnectedError
 
 
 class Caching(StrEnum):
@@ -74,7 +74,7 @@ class RegisterRange:
 
 
 @dataclass(frozen=True, slots=True)
-class _Remembered:
+class _CacheEntry:
     data: bytes
     read_at_s: float
 
@@ -87,35 +87,35 @@ class RegisterCache:
     """
 
     def __init__(self) -> None:
-        self._entries: dict[RegisterRange, _Remembered] = {}
+        self._entries: dict[RegisterRange, _CacheEntry] = {}
         self._read_by: defaultdict[str, set[RegisterRange]] = defaultdict(set)
 
-    def find(self, node: str, place: RegisterRange, polling_s: float | None) -> bytes | None:
+    def find(self, node: str, span: RegisterRange, polling_s: float | None) -> bytes | None:
         """Return a range's cached data, unless it is older than the node's polling time."""
-        entry = self._entries.get(place)
+        entry = self._entries.get(span)
         if entry is None:
             return None
         if polling_s is not None and time.monotonic() - entry.read_at_s >= polling_s:
             return None
-        self._read_by[node].add(place)
+        self._read_by[node].add(span)
         return entry.data
 
-    def remember(self, node: str, place: RegisterRange, data: bytes) -> None:
+    def store(self, node: str, span: RegisterRange, data: bytes) -> None:
         """Cache a range's data if its caching mode allows it."""
-        if place.caching is not Caching.NO_CACHE:
-            self._entries[place] = _Remembered(data, time.monotonic())
-            self._read_by[node].add(place)
+        if span.caching is not Caching.NO_CACHE:
+            self._entries[span] = _CacheEntry(data, time.monotonic())
+            self._read_by[node].add(span)
 
-    def forget_place(self, place: RegisterRange) -> None:
+    def invalidate_range(self, span: RegisterRange) -> None:
         """Invalidate all entries that overlap a range."""
-        for other in [other for other in self._entries if other.overlaps(place)]:
+        for other in [other for other in self._entries if other.overlaps(span)]:
             del self._entries[other]
 
-    def forget_nodes(self, nodes: Iterable[str]) -> None:
+    def invalidate_nodes(self, nodes: Iterable[str]) -> None:
         """Invalidate the entries that these nodes have read."""
         for node in nodes:
-            for place in self._read_by.pop(node, ()):
-                self._entries.pop(place, None)
+            for span in self._read_by.pop(node, ()):
+                self._entries.pop(span, None)
 
     def clear(self) -> None:
         """Invalidate all entries."""

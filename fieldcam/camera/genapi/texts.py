@@ -5,8 +5,8 @@ from functools import cached_property
 
 from fieldcam.camera.genapi.access import Access
 from fieldcam.camera.genapi.feature import Feature, Valued
-from fieldcam.camera.genapi.stretch import InRegister
-from fieldcam.errors import FeatureFileInvalid
+from fieldcam.camera.genapi.stretch import RegisterNode
+from fieldcam.errors import FeatureFileError
 
 
 class StringFeature(Valued[str]):
@@ -18,38 +18,38 @@ class StringFeature(Valued[str]):
 class String(StringFeature):
     """A string that is a constant or is delegated to another node."""
 
-    def _carriers(self) -> Sequence[Feature]:
-        return (self._carrier,) if self._carrier else ()
+    def _delegates(self) -> Sequence[Feature]:
+        return (self._delegate,) if self._delegate else ()
 
     def _read(self) -> str:
-        return self._carrier.value if self._carrier else self._text
+        return self._delegate.value if self._delegate else self._text
 
     def _write(self, value: str) -> None:
-        if self._carrier:
-            self._carrier.value = value
+        if self._delegate:
+            self._delegate.value = value
         else:
             self._text = value
             self._scope.changed(self.name)
 
     @cached_property
     def _text(self) -> str:
-        return self._element.words("Value")
+        return self._element.child_text("Value")
 
     @cached_property
-    def _carrier(self) -> StringFeature | None:
+    def _delegate(self) -> StringFeature | None:
         child = self._element.first("pValue")
         if child is None:
             return None
         node = self._scope.node(child.text, self.name)
         if not isinstance(node, StringFeature):
-            raise FeatureFileInvalid(
+            raise FeatureFileError(
                 f"In the camera's feature file, {self.name} needs text from {node.name},"
                 " which is not a string."
             )
         return node
 
 
-class StringReg(InRegister, StringFeature):
+class StringReg(RegisterNode, StringFeature):
     """A string in a register, NUL-terminated unless it fills the register."""
 
     def _read(self) -> str:
@@ -62,18 +62,18 @@ class StringReg(InRegister, StringFeature):
     def _write(self, value: str) -> None:
         data, length = value.encode("utf-8"), self.length
         if len(data) > length or b"\0" in data:
-            raise self._refuse(value, f"text of at most {length} bytes")
+            raise self._make_value_error(value, f"text of at most {length} bytes")
         self._store(data.ljust(length, b"\0"))
 
 
-class RegisterFeature(InRegister, Valued[bytes]):
+class RegisterFeature(RegisterNode, Valued[bytes]):
     """A register of raw bytes, such as a lookup table."""
 
     kind = "register"
 
     def _check(self, value: bytes) -> None:
         if len(value) != self.length:
-            raise self._refuse(value, f"{self.length} bytes")
+            raise self._make_value_error(value, f"{self.length} bytes")
 
     def _read(self) -> bytes:
         return self._load()

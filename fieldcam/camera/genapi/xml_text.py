@@ -7,42 +7,42 @@ no other file, and its features are written in ASCII.
 import codecs
 import re
 
-WIDE = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 _DECLARATION = re.compile(r"<\?xml\s[^<>]{0,400}\?>")
 _ENCODING = re.compile(rb"<\?xml\s[^<>]{0,200}?encoding\s{0,9}=\s{0,9}[\"']([-A-Za-z0-9_.]{1,40})")
 _TEXT_CODES = ("utf-8", "ascii", "latin", "iso8859", "cp", "gb", "big5", "shift", "euc", "koi8")
 """The prefixes of Python's names for ASCII-compatible encodings."""
-_LINE_BEFORE = 4000
+_MAX_PREAMBLE = 4000
 """The characters allowed before the XML, where common tools print the camera's name."""
 _CONTROLS = re.compile("[\\x00-\\x08\\x0b\\x0c\\x0e-\\x1f\\ufffe\\uffff]")
 """Characters that XML does not allow."""
 _STRAY_AMPERSAND = re.compile(r"&(?!(?:amp|lt|gt|quot|apos|#\d{1,7}|#x[0-9A-Fa-f]{1,6});)")
 
 
-def xml_text(data: bytes) -> str:
+def decode_xml(data: bytes) -> str:
     """Decode a feature file leniently, dropping padding and any text before the XML.
 
     Invalid bytes can only affect descriptions, because feature names are ASCII.
     """
-    text = _CONTROLS.sub(" ", _decoded(data))
-    declaration = _DECLARATION.search(text, 0, _LINE_BEFORE)
+    text = _CONTROLS.sub(" ", _decode_bytes(data))
+    declaration = _DECLARATION.search(text, 0, _MAX_PREAMBLE)
     if declaration is not None:
         return text[declaration.end() :].strip()
-    begin = text.find("<", 0, _LINE_BEFORE)
+    begin = text.find("<", 0, _MAX_PREAMBLE)
     return text[max(begin, 0) :].strip()
 
 
-def with_ampersands_escaped(text: str) -> str:
+def escape_ampersands(text: str) -> str:
     """Escape stray ampersands and unknown entities."""
     return text if "<![CDATA[" in text else _STRAY_AMPERSAND.sub("&amp;", text)
 
 
-def _decoded(data: bytes) -> str:
-    if data.startswith(WIDE):
+def _decode_bytes(data: bytes) -> str:
+    if data.startswith(UTF16_BOMS):
         return data.decode("utf-16", errors="replace")
     if data[:2] in (b"<\0", b"\0<"):
         return data.decode("utf-16-le" if data[0] else "utf-16-be", errors="replace")
-    declared = _ENCODING.search(data[:_LINE_BEFORE])
+    declared = _ENCODING.search(data[:_MAX_PREAMBLE])
     code = "utf-8" if declared is None else declared[1].decode("ascii")
     try:
         known = codecs.lookup(code).name

@@ -3,32 +3,32 @@
 from xml.parsers import expat
 
 from fieldcam.camera.genapi.elements import Element
-from fieldcam.camera.genapi.unpacking import ASK_THE_MAKER
-from fieldcam.camera.genapi.xml_text import with_ampersands_escaped
-from fieldcam.errors import FeatureFileInvalid
-from fieldcam.foreign.bounds import DEEPEST_ELEMENTS, MAX_FEATURE_ELEMENTS, MAX_FORMULA_TEXT
+from fieldcam.camera.genapi.unpacking import ASK_MANUFACTURER_HINT
+from fieldcam.camera.genapi.xml_text import escape_ampersands
+from fieldcam.errors import FeatureFileError
+from fieldcam.foreign.bounds import MAX_FEATURE_ELEMENTS, MAX_FORMULA_TEXT, MAX_XML_DEPTH
 
-FORMULAS = ("Formula", "Expression")
+FORMULA_TAGS = ("Formula", "Expression")
 """The tag prefixes of elements that contain a formula."""
 
 
-def parsed(text: str) -> Element:
+def parse_xml(text: str) -> Element:
     """Return the root element, ignoring trailing data, or raise FeatureFileError."""
     try:
-        return _Tree().parse(text)
+        return _TreeBuilder().parse(text)
     except expat.ExpatError as strict:
-        escaped = with_ampersands_escaped(text)
+        escaped = escape_ampersands(text)
         if escaped != text:
             try:
-                return _Tree().parse(escaped)
+                return _TreeBuilder().parse(escaped)
             except expat.ExpatError:
                 pass  # Report the error for the original text.
-        raise FeatureFileInvalid(
-            f"The feature file is not valid XML ({strict}).", ASK_THE_MAKER
+        raise FeatureFileError(
+            f"The feature file is not valid XML ({strict}).", ASK_MANUFACTURER_HINT
         ) from strict
 
 
-class _Tree:
+class _TreeBuilder:
     """A builder of elements from parser events, which drops namespace prefixes."""
 
     def __init__(self) -> None:
@@ -38,8 +38,8 @@ class _Tree:
         self._parser = expat.ParserCreate("utf-8")
         self._parser.buffer_text = True
         # A DOCTYPE is allowed, but declarations would enable entity expansion.
-        self._parser.EntityDeclHandler = self._refuse_declaration
-        self._parser.AttlistDeclHandler = self._refuse_declaration
+        self._parser.EntityDeclHandler = self._reject_declaration
+        self._parser.AttlistDeclHandler = self._reject_declaration
         self._parser.StartElementHandler = self._start
         self._parser.EndElementHandler = self._end
         self._parser.CharacterDataHandler = self._text
@@ -53,16 +53,16 @@ class _Tree:
         assert self._root is not None  # The parser rejects a document without a root.
         return self._root
 
-    def _refuse_declaration(self, *_declared: object) -> None:
-        raise FeatureFileInvalid(
+    def _reject_declaration(self, *_declared: object) -> None:
+        raise FeatureFileError(
             "The feature file's DOCTYPE contains declarations, which are not allowed.",
-            ASK_THE_MAKER,
+            ASK_MANUFACTURER_HINT,
         )
 
     def _start(self, tag: str, attributes: dict[str, str]) -> None:
         self._elements += 1
-        if self._elements > MAX_FEATURE_ELEMENTS or len(self._open) >= DEEPEST_ELEMENTS:
-            raise FeatureFileInvalid(
+        if self._elements > MAX_FEATURE_ELEMENTS or len(self._open) >= MAX_XML_DEPTH:
+            raise FeatureFileError(
                 "The feature file has too many elements or is nested too deeply."
             )
         element = Element(tag.rpartition(":")[2], attributes)
@@ -75,10 +75,10 @@ class _Tree:
     def _end(self, _tag: str) -> None:
         element, pieces = self._open.pop()
         element.text = "".join(pieces).strip()
-        if element.tag.startswith(FORMULAS):
+        if element.tag.startswith(FORMULA_TAGS):
             self._formula_text += len(element.text)
             if self._formula_text > MAX_FORMULA_TEXT:
-                raise FeatureFileInvalid("The feature file's formulas are too long.")
+                raise FeatureFileError("The feature file's formulas are too long.")
 
     def _text(self, text: str) -> None:
         self._open[-1][1].append(text)

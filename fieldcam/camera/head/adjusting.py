@@ -14,11 +14,16 @@ from fieldcam.camera.genapi import (
     IntegerFeature,
     NodeMap,
 )
-from fieldcam.errors import CameraRefused, FeatureFileInvalid, FeatureMissing, FeatureRefused
+from fieldcam.errors import (
+    CameraRefusedError,
+    FeatureAccessError,
+    FeatureFileError,
+    MissingFeatureError,
+)
 
 Value = int | float | bool | str
 Numbers = BooleanFeature | FloatFeature | IntegerFeature
-CLOSE_ENOUGH = 0.01
+READBACK_TOLERANCE = 0.01
 """The relative tolerance of a value that is read back, because cameras round to their clock."""
 
 
@@ -29,7 +34,7 @@ class Need(Enum):
     """No capture is possible without it."""
     SHOULD = auto()
     """Captures continue with a warning."""
-    IF_THERE = auto()
+    IF_PRESENT = auto()
     """It is skipped silently if the camera lacks it."""
 
 
@@ -39,104 +44,111 @@ class Adjustment:
 
     name: str
     value: Value
-    at: tuple[str, str] | None = None
+    selector: tuple[str, str] | None = None
     """The selector and entry to set first, if the camera has that selector."""
     need: Need = Need.SHOULD
-    at_others: tuple[str, ...] = ()
+    alternative_entries: tuple[str, ...] = ()
     """Alternative selector entries, because the standard lets cameras choose which to offer."""
 
     @property
     def label(self) -> str:
         """The feature name with its selector entry, if any."""
-        return self.name if self.at is None else f"{self.name}[{self.at[1]}]"
+        return self.name if self.selector is None else f"{self.name}[{self.selector[1]}]"
 
 
 @dataclass(slots=True)
-class Adjusted:
+class AdjustmentResult:
     """The outcome of applying adjustments."""
 
     values: dict[str, Value] = field(default_factory=dict)
     """The values read back from the camera, by label."""
-    lacks: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
     """A warning for each adjustment that failed."""
 
 
-def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> Adjusted:
+def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
     """Apply adjustments in order and read them back.
 
     A required adjustment that fails raises MissingFeatureError, FeatureAccessError or
     CameraRefusedError.
     """
-    done = Adjusted()
+    done = AdjustmentResult()
     for each in wanted:
-        if each.need is Need.IF_THERE and not has(features, each.name):
+        if each.need is Need.IF_PRESENT and not has_feature(features, each.name):
             continue
         try:
             found = _set(features, each)
-        except (FeatureMissing, FeatureRefused, CameraRefused, FeatureFileInvalid) as error:
+        except (
+            MissingFeatureError,
+            FeatureAccessError,
+            CameraRefusedError,
+            FeatureFileError,
+        ) as error:
             if each.need is Need.MUST:
                 raise
-            lack = _at_its_line(each, error.message)
-            done.lacks += [] if lack in done.lacks else [lack]
+            warning = _prefix_entry(each, error.message)
+            done.warnings += [] if warning in done.warnings else [warning]
             continue
         done.values[each.label] = found
-        if not _alike(found, each.value):
-            done.lacks.append(f"{each.label} was set to {each.value} but reads back as {found}.")
+        if not _is_close(found, each.value):
+            done.warnings.append(f"{each.label} was set to {each.value} but reads back as {found}.")
     return done
 
 
-def has(features: NodeMap, name: str) -> bool:
+def has_feature(features: NodeMap, name: str) -> bool:
     """Return whether the camera has a feature and it is currently available."""
     return name in features and features[name].available
 
 
-def _at_its_line(wanted: Adjustment, sentence: str) -> str:
+def _prefix_entry(wanted: Adjustment, message: str) -> str:
     """Prefix a message with the selector entry, unless the message already names it."""
-    if wanted.at is None or wanted.at[1] in sentence:
-        return sentence
-    return f"{wanted.at[1]}: {sentence}"
+    if wanted.selector is None or wanted.selector[1] in message:
+        return message
+    return f"{wanted.selector[1]}: {message}"
 
 
 def _set(features: NodeMap, wanted: Adjustment) -> Value:
-    if wanted.at is not None and has(features, wanted.at[0]):
-        features.enumeration(wanted.at[0]).value = _offered(features, wanted, *wanted.at)
+    if wanted.selector is not None and has_feature(features, wanted.selector[0]):
+        features.enumeration(wanted.selector[0]).value = _choose_entry(
+            features, wanted, *wanted.selector
+        )
     feature = features[wanted.name]
-    if not feature.readable or not _alike(value_of(features, wanted.name), wanted.value):
+    if not feature.readable or not _is_close(read_feature(features, wanted.name), wanted.value):
         _write(features, wanted.name, wanted.value)
         feature.refresh()
-    return value_of(features, wanted.name) if feature.readable else wanted.value
+    return read_feature(features, wanted.name) if feature.readable else wanted.value
 
 
-def _offered(features: NodeMap, wanted: Adjustment, selector: str, entry: str) -> str:
+def _choose_entry(features: NodeMap, wanted: Adjustment, selector: str, entry: str) -> str:
     offered = features.enumeration(selector).symbols
-    return next((each for each in (entry, *wanted.at_others) if each in offered), entry)
+    return next((each for each in (entry, *wanted.alternative_entries) if each in offered), entry)
 
 
 def _write(features: NodeMap, name: str, value: Value) -> None:
-    feature, plain = features[name], _switched(value)
+    feature, plain = features[name], _normalize_switch(value)
     if isinstance(feature, EnumerationFeature):
         feature.value = ("Off", "On")[value] if isinstance(value, bool) else str(value)
     elif isinstance(feature, Numbers) and not isinstance(plain, str):
         feature.assign(plain)
     else:
-        raise FeatureMissing(f"The camera's feature {name} does not accept {value}.")
+        raise MissingFeatureError(f"The camera's feature {name} does not accept {value}.")
 
 
-def value_of(features: NodeMap, name: str) -> Value:
+def read_feature(features: NodeMap, name: str) -> Value:
     """Read a simple feature, raising MissingFeatureError or FeatureAccessError."""
     feature = features[name]
     if isinstance(feature, EnumerationFeature | Numbers):
         return feature.value
-    raise FeatureMissing(f"The camera's feature {name} has no simple value.")
+    raise MissingFeatureError(f"The camera's feature {name} has no simple value.")
 
 
-def _alike(found: Value, wanted: Value) -> bool:
-    found, wanted = _switched(found), _switched(wanted)
+def _is_close(found: Value, wanted: Value) -> bool:
+    found, wanted = _normalize_switch(found), _normalize_switch(wanted)
     if isinstance(found, str) or isinstance(wanted, str):
         return found == wanted
-    return abs(found - wanted) <= CLOSE_ENOUGH * abs(wanted)
+    return abs(found - wanted) <= READBACK_TOLERANCE * abs(wanted)
 
 
-def _switched(value: Value) -> Value:
+def _normalize_switch(value: Value) -> Value:
     """Convert On and Off to Booleans, because cameras use either."""
     return {"On": True, "Off": False}.get(value, value) if isinstance(value, str) else value

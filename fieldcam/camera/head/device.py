@@ -12,23 +12,28 @@ from enum import Enum, auto
 from typing import Self
 
 from fieldcam.camera.head.adjusting import Adjustment, adjust
-from fieldcam.camera.head.exposing import exposed
-from fieldcam.camera.head.opening import OpenHead
-from fieldcam.camera.head.pairing import EyePair, raw_pair
-from fieldcam.camera.head.pictures import brightness, flash_fired, next_exposure_us, shrunk
-from fieldcam.camera.head.plan import for_aiming, for_flash
+from fieldcam.camera.head.exposing import acquire_pair
+from fieldcam.camera.head.opening import OpenRig
+from fieldcam.camera.head.pairing import FramePair, to_raw_pair
+from fieldcam.camera.head.pictures import (
+    has_flash,
+    make_preview_image,
+    measure_brightness,
+    next_exposure_us,
+)
+from fieldcam.camera.head.plan import plan_flash, plan_preview
 from fieldcam.camera.head.settings import SOFTWARE
-from fieldcam.camera.head.watching import Rest, ShutterWatch, line_is_high
+from fieldcam.camera.head.watching import IdleTimer, ShutterWatch, is_line_high
 from fieldcam.camera.preview import Preview
 from fieldcam.errors import (
-    CameraPowerLost,
-    CameraRefused,
-    CameraUnplugged,
+    CameraPowerError,
+    CameraRefusedError,
+    CameraUnpluggedError,
     DeviceError,
-    FeatureMissing,
-    FeatureRefused,
-    FlashMissing,
-    FrameIncomplete,
+    FeatureAccessError,
+    FlashError,
+    IncompleteFrameError,
+    MissingFeatureError,
 )
 from fieldcam.values import Calibration, RawPair
 
@@ -37,7 +42,7 @@ POWER_LOST_S = 0.25
 
 The margin allows `SLICE_S` for the other camera to give up, plus delays on a busy machine.
 """
-MAX_EYES = 2
+MAX_CAMERAS = 2
 
 log = logging.getLogger(__name__)
 
@@ -50,7 +55,7 @@ class Lighting(Enum):
 
 
 @dataclass(slots=True)
-class _Aiming:
+class _PreviewState:
     """The exposure state learned from previews."""
 
     exposure_us: float
@@ -59,24 +64,26 @@ class _Aiming:
     possible: bool = True
 
 
-class UsbStereoHead:
+class UsbStereoRig:
     """A `FlashStereoDevice` that releases its cameras when idle and reopens them on demand."""
 
-    def __init__(self, open_cameras: Callable[[], OpenHead]) -> None:
+    def __init__(self, open_cameras: Callable[[], OpenRig]) -> None:
         """Open the cameras, raising the same errors as `open_rig`."""
         self._open_cameras = open_cameras
         self._lock = threading.RLock()
-        self._head: OpenHead | None = open_cameras()
-        self.serials, self.notes = self._head.serials, self._head.notes
-        settings = self._head.settings
+        self._rig: OpenRig | None = open_cameras()
+        self.serials, self.notes = self._rig.serials, self._rig.notes
+        settings = self._rig.settings
         self._settings = settings
-        self._aiming = _Aiming(settings.preview_us)
+        self._aiming = _PreviewState(settings.preview_us)
         self._streaming, self._light, self._flashed_s = False, Lighting.FLASH, float("-inf")
         self._triggers = 0
         self._watch: ShutterWatch | None = None
-        self._pool = ThreadPoolExecutor(MAX_EYES, thread_name_prefix="eye")
+        self._pool = ThreadPoolExecutor(MAX_CAMERAS, thread_name_prefix="eye")
         self._thread_errors: list[Exception] = []
-        self._rest = Rest(settings.rest_after_s, self._lie_down, self._thread_errors.append)
+        self._idle_timer = IdleTimer(
+            settings.rest_after_s, self._go_idle, self._thread_errors.append
+        )
         self._log_condition("opened")
 
     @property
@@ -91,42 +98,42 @@ class UsbStereoHead:
         """
         ends_s = time.monotonic() + deadline_s
         with self._lock:
-            head = self._awake()
-            self._light_by(head, Lighting.FLASH)
+            rig = self._wake()
+            self._set_lighting(rig, Lighting.FLASH)
             self._await_flash(ends_s)
             taken_at = datetime.now().astimezone()
-            pair = self._exposed(head, ends_s)
+            pair = self._expose(rig, ends_s)
             self._check_flash(pair)
             self._triggers += 1
-            return raw_pair(pair, taken_at, self.serials, self._triggers)
+            return to_raw_pair(pair, taken_at, self.serials, self._triggers)
 
     def preview(self, deadline_s: float) -> Preview | None:
         """Return a preview, or None if the flash cannot be disabled or a line is the trigger."""
         self._raise_thread_error()
         ends_s = time.monotonic() + deadline_s
         with self._lock:
-            head = self._awake()
+            rig = self._wake()
             if self._settings.trigger != SOFTWARE or not self._aiming.possible:
                 return None
             try:
-                self._light_by(head, Lighting.DAY)
-            except (FeatureMissing, FeatureRefused, CameraRefused) as error:
+                self._set_lighting(rig, Lighting.DAY)
+            except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
                 log.warning("no preview: %s", error.message)
                 self._aiming.possible = False
                 return None
-            with suppress(FrameIncomplete):
-                pair = self._exposed(head, ends_s)
-                self._follow_light(head, pair)
-                left, step = shrunk(pair.left.image, pair.left.pixel_format)
-                return Preview(left, step, self._flash_is_ready(head))
+            with suppress(IncompleteFrameError):
+                pair = self._expose(rig, ends_s)
+                self._adjust_preview_exposure(rig, pair)
+                left, step = make_preview_image(pair.left.image, pair.left.pixel_format)
+                return Preview(left, step, self._flash_is_ready(rig))
             return None
 
-    def attend(self) -> None:
+    def check_connected(self) -> None:
         """Check that the cameras respond, unless they were released while idle."""
         self._raise_thread_error()
         with self._lock:
-            for eye in () if self._head is None else self._head.eyes:
-                eye.answer()
+            for camera in () if self._rig is None else self._rig.cameras:
+                camera.ping()
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
         """Register a callback for the shutter button, if the settings name its line."""
@@ -134,20 +141,20 @@ class UsbStereoHead:
             return
         self._stop_watching()
         with self._lock:
-            leader = self._awake().leader
+            leader = self._wake().leader
             self._watch = ShutterWatch(
                 leader, self._settings.shutter_line, self._lock, pressed, self._thread_errors.append
             )
 
     def close(self) -> None:
         """Stop the background threads and release the cameras."""
-        self._rest.close()
+        self._idle_timer.close()
         self._stop_watching()
         with self._lock:
-            if self._head is not None:
+            if self._rig is not None:
                 self._log_condition("closed")
-                self._head.close()
-                self._head = None
+                self._rig.close()
+                self._rig = None
         self._pool.shutdown()
 
     def __enter__(self) -> Self:
@@ -161,30 +168,30 @@ class UsbStereoHead:
         if self._thread_errors:
             raise self._thread_errors.pop()
 
-    def _awake(self) -> OpenHead:
-        self._rest.stir()
-        if self._head is None:
-            self._head = self._open_cameras()
+    def _wake(self) -> OpenRig:
+        self._idle_timer.reset()
+        if self._rig is None:
+            self._rig = self._open_cameras()
             self._light = Lighting.FLASH
         if not self._streaming:
-            self._head.start()
+            self._rig.start()
             self._streaming = True
-        return self._head
+        return self._rig
 
-    def _lie_down(self) -> None:
+    def _go_idle(self) -> None:
         """Stop the cameras to keep them cool, and release them unless a button is watched."""
         with self._lock:
-            if self._head is None:
+            if self._rig is None:
                 return
             self._streaming = False
             try:
-                for eye in self._head.eyes:
-                    eye.stop()
+                for camera in self._rig.cameras:
+                    camera.stop()
             except DeviceError as error:
                 log.warning("going idle: %s", error)
             if self._watch is None:
-                self._head.close()
-                self._head = None
+                self._rig.close()
+                self._rig = None
 
     def _stop_watching(self) -> None:
         """Stop the button thread without holding the lock, which that thread may need."""
@@ -192,15 +199,15 @@ class UsbStereoHead:
         if watch is not None:
             watch.close()
 
-    def _light_by(self, head: OpenHead, light: Lighting) -> None:
+    def _set_lighting(self, rig: OpenRig, light: Lighting) -> None:
         if light is self._light:
             return
-        features = head.leader.features
+        features = rig.leader.features
         if light is Lighting.DAY:
             line, exposure_us = self._settings.strobe_line, self._aiming.exposure_us
-            adjust(features, for_aiming(features, line, exposure_us))
+            adjust(features, plan_preview(features, line, exposure_us))
         else:
-            adjust(features, for_flash(self._settings))
+            adjust(features, plan_flash(self._settings))
         self._light = light
 
     def _await_flash(self, ends_s: float) -> None:
@@ -208,54 +215,54 @@ class UsbStereoHead:
         ready_s = self._flashed_s + self._settings.flash_pause_s
         time.sleep(max(0.0, min(ready_s, ends_s) - time.monotonic()))
 
-    def _flash_is_ready(self, head: OpenHead) -> bool:
+    def _flash_is_ready(self, rig: OpenRig) -> bool:
         if self._settings.charged_line:
-            return line_is_high(head.leader.features, self._settings.charged_line)
+            return is_line_high(rig.leader.features, self._settings.charged_line)
         return time.monotonic() - self._flashed_s >= self._settings.flash_pause_s
 
-    def _exposed(self, head: OpenHead, ends_s: float) -> EyePair:
-        fired_before_s = head.leader.fired_s
+    def _expose(self, rig: OpenRig, ends_s: float) -> FramePair:
+        fired_before_s = rig.leader.fired_s
         try:
-            return exposed(head, self._pool, ends_s)
+            return acquire_pair(rig, self._pool, ends_s)
         except DeviceError as error:
-            after_s = time.monotonic() - head.leader.fired_s - self._settings.exposure_us / 1e6
-            head.pairing.restart()
+            after_s = time.monotonic() - rig.leader.fired_s - self._settings.exposure_us / 1e6
+            rig.pairing.restart()
             self._log_condition(f"{type(error).__name__}: {error.message}")
-            lit = self._light is Lighting.FLASH and head.leader.fired_s > fired_before_s
-            if lit and isinstance(error, CameraUnplugged) and after_s < POWER_LOST_S:
-                raise _power_lost() from error
+            lit = self._light is Lighting.FLASH and rig.leader.fired_s > fired_before_s
+            if lit and isinstance(error, CameraUnpluggedError) and after_s < POWER_LOST_S:
+                raise _make_power_error() from error
             raise
         finally:
             if self._light is Lighting.FLASH:
-                self._flashed_s = head.leader.fired_s
+                self._flashed_s = rig.leader.fired_s
 
-    def _check_flash(self, pair: EyePair) -> None:
+    def _check_flash(self, pair: FramePair) -> None:
         """Check both images for the flash, because a hand may cover one lens."""
         per_us = self._aiming.per_us
         ambient = None if per_us is None else per_us * self._settings.exposure_us
-        means = [brightness(half.image) for half in (pair.left, pair.right)]
-        if not any(flash_fired(mean, ambient) for mean in means):
-            raise FlashMissing(
+        means = [measure_brightness(frame.image) for frame in (pair.left, pair.right)]
+        if not any(has_flash(mean, ambient) for mean in means):
+            raise FlashError(
                 "The flash did not fire.",
                 "Wait for it to charge, check its power and cable, and retake the photo.",
             )
 
-    def _follow_light(self, head: OpenHead, pair: EyePair) -> None:
-        mean, before_us = brightness(pair.left.image), self._aiming.exposure_us
+    def _adjust_preview_exposure(self, rig: OpenRig, pair: FramePair) -> None:
+        mean, before_us = measure_brightness(pair.left.image), self._aiming.exposure_us
         self._aiming.per_us = mean / before_us
         exposure_us = next_exposure_us(before_us, mean)
         if exposure_us != before_us:
             self._aiming.exposure_us = exposure_us
-            adjust(head.leader.features, [Adjustment("ExposureTime", exposure_us)])
+            adjust(rig.leader.features, [Adjustment("ExposureTime", exposure_us)])
 
     def _log_condition(self, occasion: str) -> None:
-        for eye in () if self._head is None else self._head.eyes:
+        for camera in () if self._rig is None else self._rig.cameras:
             with suppress(DeviceError):
-                log.info("%s, camera %s: %s", occasion, eye.serial, eye.condition())
+                log.info("%s, camera %s: %s", occasion, camera.serial, camera.condition())
 
 
-def _power_lost() -> CameraPowerLost:
-    return CameraPowerLost(
+def _make_power_error() -> CameraPowerError:
+    return CameraPowerError(
         "The camera disconnected when its flash fired. Its port probably cannot supply"
         " enough power.",
         "Use a separate power supply or another port. If you unplugged the cable, reconnect it.",

@@ -5,73 +5,80 @@ from collections.abc import Sequence
 from concurrent.futures import Executor, Future, wait
 from threading import Event
 
-from fieldcam.camera.head.eyes import EyeCamera
-from fieldcam.camera.head.opening import OpenHead
-from fieldcam.camera.head.pairing import Eye, EyePair, Half
+from fieldcam.camera.head.eyes import RigCamera
+from fieldcam.camera.head.opening import OpenRig
+from fieldcam.camera.head.pairing import FramePair, Side, SideFrame
 from fieldcam.camera.head.settings import SOFTWARE
-from fieldcam.errors import CameraUnplugged, CaptureTimeout, DeviceError, FrameIncomplete
+from fieldcam.errors import (
+    CameraUnpluggedError,
+    CaptureTimeoutError,
+    DeviceError,
+    IncompleteFrameError,
+)
 
-Received = list[Half]
+Received = list[SideFrame]
 
 
-def exposed(head: OpenHead, pool: Executor, ends_s: float) -> EyePair:
+def acquire_pair(rig: OpenRig, pool: Executor, ends_s: float) -> FramePair:
     """Trigger, or wait for the trigger line, and return the resulting pair.
 
     `ends_s` is on the monotonic clock. No thread is still reading a stream when this returns. It
     raises IncompleteFrameError, CaptureTimeoutError, CameraUnpluggedError or any other stream
     error.
     """
-    by_line = head.settings.trigger != SOFTWARE
+    by_line = rig.settings.trigger != SOFTWARE
     if not by_line:
         # With a line trigger, a frame that has already arrived is the wanted one.
-        list(pool.map(EyeCamera.clear, head.eyes))
-    given_up = Event()
+        list(pool.map(RigCamera.clear, rig.cameras))
+    canceled = Event()
     fired_ns = None if by_line else time.monotonic_ns()
 
-    def receive(eye: EyeCamera) -> Received:
+    def receive(camera: RigCamera) -> Received:
         try:
-            return eye.receive(head.pairing.blocks, fired_ns, ends_s, given_up)
-        except CaptureTimeout:
+            return camera.receive(rig.pairing.blocks, fired_ns, ends_s, canceled)
+        except CaptureTimeoutError:
             raise
         except DeviceError:
-            given_up.set()
+            canceled.set()
             raise
 
-    waiting = [pool.submit(receive, eye) for eye in head.eyes]
+    waiting = [pool.submit(receive, camera) for camera in rig.cameras]
     try:
         if not by_line:
-            head.leader.fire()
+            rig.leader.fire()
         wait(waiting)
     finally:
-        given_up.set()
+        canceled.set()
         wait(waiting)
-    pair = head.pairing.pair(_received(waiting))
+    pair = rig.pairing.pair(_collect_frames(waiting))
     if pair is None:
-        raise FrameIncomplete(
+        raise IncompleteFrameError(
             "The left and right images are from different flashes.", "Retake the photo."
         )
     return pair
 
 
-def _received(waiting: Sequence[Future[Received]]) -> list[Received]:
+def _collect_frames(waiting: Sequence[Future[Received]]) -> list[Received]:
     """Return each camera's frames, or raise the most informative error."""
     errors = [error for future in waiting if (error := future.exception()) is not None]
     if not errors:
         return [future.result() for future in waiting]
-    worst = min(errors, key=_rank)
-    if isinstance(worst, CaptureTimeout) and len(errors) < len(waiting):
+    worst = min(errors, key=_rank_error)
+    if isinstance(worst, CaptureTimeoutError) and len(errors) < len(waiting):
         silent = next(
-            eye for eye, future in zip(Eye, waiting, strict=True) if future.exception() is worst
+            camera
+            for camera, future in zip(Side, waiting, strict=True)
+            if future.exception() is worst
         )
-        raise CaptureTimeout(
+        raise CaptureTimeoutError(
             f"The {silent} camera sent no image in time.",
             "Check its cable and the sync wire between the cameras, and retake the photo.",
         ) from worst
     raise worst
 
 
-def _rank(error: BaseException) -> int:
+def _rank_error(error: BaseException) -> int:
     """Rank errors. A disconnection explains all others, and a timeout explains none."""
-    if isinstance(error, CameraUnplugged):
+    if isinstance(error, CameraUnpluggedError):
         return 0
-    return 2 if isinstance(error, CaptureTimeout) else 1
+    return 2 if isinstance(error, CaptureTimeoutError) else 1

@@ -11,21 +11,28 @@ from pathlib import Path
 from threading import Event
 
 from fieldcam.camera.genapi import NodeMap
-from fieldcam.camera.head.adjusting import Adjusted, Adjustment, Need, adjust, has, value_of
-from fieldcam.camera.head.pairing import Half
-from fieldcam.camera.usb3vision.bootstrap import ClockSample, latch_clock, latched, read_u32
+from fieldcam.camera.head.adjusting import (
+    Adjustment,
+    AdjustmentResult,
+    Need,
+    adjust,
+    has_feature,
+    read_feature,
+)
+from fieldcam.camera.head.pairing import SideFrame
+from fieldcam.camera.usb3vision.bootstrap import ClockSample, latch_clock, read_u32, sample_clock
 from fieldcam.camera.usb3vision.clocks import DeviceClock, fit_clock
 from fieldcam.camera.usb3vision.devices import OpenCamera
 from fieldcam.camera.usb3vision.frames import UsbFrame
-from fieldcam.camera.usb3vision.pixels import decode
+from fieldcam.camera.usb3vision.pixels import decode_frame
 from fieldcam.errors import (
-    CameraRefused,
-    CameraSilent,
-    CameraUnplugged,
-    CaptureTimeout,
+    CameraRefusedError,
+    CameraUnpluggedError,
+    CameraUnresponsiveError,
+    CaptureTimeoutError,
     DeviceError,
-    FeatureMissing,
-    FeatureRefused,
+    FeatureAccessError,
+    MissingFeatureError,
 )
 
 LATCH_EVERY_S = 10.0
@@ -40,11 +47,11 @@ LOAD_S = 2.0
 SLICE_S = 0.05
 """How quickly one camera gives up after the other has failed."""
 START, STOP, FIRE = "AcquisitionStart", "AcquisitionStop", "TriggerSoftware"
-STREAMING = Adjustment("TLParamsLocked", 1, need=Need.IF_THERE)
-STOPPED = Adjustment("TLParamsLocked", 0, need=Need.IF_THERE)
+STREAMING = Adjustment("TLParamsLocked", 1, need=Need.IF_PRESENT)
+STOPPED = Adjustment("TLParamsLocked", 0, need=Need.IF_PRESENT)
 
 
-class EyeCamera:
+class RigCamera:
     """The owner of an open camera. Only `receive` may run concurrently with other methods."""
 
     def __init__(self, camera: OpenCamera, cache: Path, feature_file: Path | None = None) -> None:
@@ -62,7 +69,7 @@ class EyeCamera:
         self._stream = camera.stream()
         self._samples: deque[ClockSample] = deque(maxlen=CLOCK_SAMPLES)
         self._latched_s = float("-inf")
-        self._in_step = False
+        self._in_sync = False
         """Whether all frames of the last trigger arrived, so that none is in flight."""
         self.fired_s = float("-inf")
         """The monotonic time of the last trigger."""
@@ -73,22 +80,28 @@ class EyeCamera:
         """The underlying USB camera, for events and other non-image data."""
         return self._camera
 
-    def set_up(self, wanted: Sequence[Adjustment]) -> Adjusted:
+    def set_up(self, wanted: Sequence[Adjustment]) -> AdjustmentResult:
         """Apply adjustments to the stopped camera (see `adjust`).
 
         The power-on defaults are loaded first, so that nothing remains from an earlier camera.toml
         or another program.
         """
-        with suppress(CameraRefused, FeatureMissing, FeatureRefused, CaptureTimeout):
-            self._load_start()
+        with suppress(
+            CameraRefusedError, MissingFeatureError, FeatureAccessError, CaptureTimeoutError
+        ):
+            self._load_defaults()
         return adjust(self.features, wanted)
 
-    def _load_start(self) -> None:
+    def _load_defaults(self) -> None:
         started = "UserSetDefault"
-        name = str(value_of(self.features, started)) if has(self.features, started) else "Default"
+        name = (
+            str(read_feature(self.features, started))
+            if has_feature(self.features, started)
+            else "Default"
+        )
         self.features.enumeration("UserSetSelector").value = name
         self.features.command("UserSetLoad").run(LOAD_S)
-        self.features.forget()
+        self.features.invalidate_all()
 
     def start(self) -> None:
         """Arm the host's stream and start acquisition."""
@@ -98,7 +111,7 @@ class EyeCamera:
 
     def stop(self) -> None:
         """Stop acquisition, ignoring cameras that refuse because they are already stopped."""
-        with suppress(FeatureMissing, FeatureRefused, CameraRefused):
+        with suppress(MissingFeatureError, FeatureAccessError, CameraRefusedError):
             self.features.command(STOP).execute()
         self._stream.disarm()
         adjust(self.features, [STOPPED])
@@ -109,7 +122,7 @@ class EyeCamera:
         Flushing takes 10 ms. It is skipped if the last trigger was fully answered and the clock can
         identify stale frames.
         """
-        if not self._in_step or not self._samples:
+        if not self._in_sync or not self._samples:
             self._stream.flush()
         if time.monotonic() - self._latched_s >= LATCH_EVERY_S:
             self._latched_s = time.monotonic()
@@ -122,7 +135,7 @@ class EyeCamera:
         """The clock model, or None if the camera's clock cannot be latched."""
         return fit_clock(self._samples) if self._samples else None
 
-    def answer(self) -> None:
+    def ping(self) -> None:
         """Raise CameraUnpluggedError if the camera is disconnected."""
         read_u32(self._camera.registers, 0)
 
@@ -132,48 +145,48 @@ class EyeCamera:
         A rig that loses power from its flash disconnects before it acknowledges, so the connection
         is checked just beforehand.
         """
-        self.answer()
+        self.ping()
         self.fired_s = time.monotonic()
-        with suppress(CameraSilent), self._camera.registers.acting():
+        with suppress(CameraUnresponsiveError), self._camera.registers.without_retries():
             self.features.command(FIRE).execute()
 
     def receive(
-        self, blocks: int, fired_ns: int | None, ends_s: float, given_up: Event
-    ) -> list[Half]:
+        self, blocks: int, fired_ns: int | None, ends_s: float, canceled: Event
+    ) -> list[SideFrame]:
         """Receive the frames of the exposure triggered at the host's monotonic `fired_ns`.
 
         This raises the same errors as `ImageStream.receive`, and CaptureTimeoutError at the
         monotonic `ends_s` or once `canceled` is set.
         """
-        halves: list[Half] = []
-        self._in_step = False
-        while len(halves) < blocks:
+        frames: list[SideFrame] = []
+        self._in_sync = False
+        while len(frames) < blocks:
             left_s = ends_s - time.monotonic()
-            if left_s <= 0 or given_up.is_set():
-                raise _too_late(len(halves), blocks)
-            with suppress(CaptureTimeout):
-                half = self._half(self._stream.receive(min(left_s, SLICE_S)))
-                if not self._is_stale(half, fired_ns):
-                    halves.append(half)
-        self._in_step = True
-        return halves
+            if left_s <= 0 or canceled.is_set():
+                raise _make_timeout_error(len(frames), blocks)
+            with suppress(CaptureTimeoutError):
+                image_frame = self._to_frame(self._stream.receive(min(left_s, SLICE_S)))
+                if not self._is_stale(image_frame, fired_ns):
+                    frames.append(image_frame)
+        self._in_sync = True
+        return frames
 
     def condition(self) -> str:
         """Describe the temperature, link errors and frame counts, where available."""
         found = []
-        with suppress(CameraSilent, CameraUnplugged):
+        with suppress(CameraUnresponsiveError, CameraUnpluggedError):
             for name in ("DeviceTemperature", "LinkErrorCount", "LinkRecoveryCount"):
-                found += self._told(name)
+                found += self._format_feature(name)
         counts = self._stream.counts
-        found.append(f"{counts.frames} frames, {counts.spoiled} corrupted, {counts.lost} lost")
+        found.append(f"{counts.frames} frames, {counts.incomplete} corrupted, {counts.lost} lost")
         return ", ".join(found)
 
-    def _told(self, name: str) -> list[str]:
+    def _format_feature(self, name: str) -> list[str]:
         """Format a feature if it exists, raising only if the camera is unreachable."""
         try:
-            if has(self.features, name):
-                return [f"{name} {value_of(self.features, name)}"]
-        except (CameraSilent, CameraUnplugged):
+            if has_feature(self.features, name):
+                return [f"{name} {read_feature(self.features, name)}"]
+        except (CameraUnresponsiveError, CameraUnpluggedError):
             raise
         except DeviceError as error:
             return [f"{name} unknown ({error.message})"]
@@ -185,33 +198,33 @@ class EyeCamera:
             self.stop()
         self._camera.close()
 
-    def _half(self, frame: UsbFrame) -> Half:
+    def _to_frame(self, frame: UsbFrame) -> SideFrame:
         clock, leader = self.clock, frame.leader
         host_time_ns = None if clock is None else clock.to_host_ns(leader.timestamp_ns)
-        return Half(*decode(frame), leader.block_id, leader.timestamp_ns, host_time_ns)
+        return SideFrame(*decode_frame(frame), leader.block_id, leader.timestamp_ns, host_time_ns)
 
-    def _is_stale(self, half: Half, fired_ns: int | None) -> bool:
-        if half.host_time_ns is None or fired_ns is None:
+    def _is_stale(self, image_frame: SideFrame, fired_ns: int | None) -> bool:
+        if image_frame.host_time_ns is None or fired_ns is None:
             return False
-        unsure_ns = min(sample.uncertainty_ns for sample in self._samples)
-        return half.host_time_ns < fired_ns - STALE_NS - 2 * unsure_ns
+        uncertainty_ns = min(sample.uncertainty_ns for sample in self._samples)
+        return image_frame.host_time_ns < fired_ns - STALE_NS - 2 * uncertainty_ns
 
     def _latch(self) -> ClockSample | None:
         """Latch the clock with the standard register, or else with the feature."""
-        with suppress(CameraRefused):
+        with suppress(CameraRefusedError):
             return latch_clock(self._camera.registers)
-        if not has(self.features, "TimestampLatch"):
+        if not has_feature(self.features, "TimestampLatch"):
             return None
-        return latched(
+        return sample_clock(
             self.features.command("TimestampLatch").execute,
             lambda: self.features.integer("TimestampLatchValue").value,
         )
 
 
-def _too_late(came: int, wanted: int) -> CaptureTimeout:
-    if came == 0:
-        return CaptureTimeout("The camera sent no image in time.", "Retake the photo.")
-    return CaptureTimeout(
-        f"The camera sent only {came} of {wanted} images in time.",
+def _make_timeout_error(received: int, wanted: int) -> CaptureTimeoutError:
+    if received == 0:
+        return CaptureTimeoutError("The camera sent no image in time.", "Retake the photo.")
+    return CaptureTimeoutError(
+        f"The camera sent only {received} of {wanted} images in time.",
         "Retake the photo. If this happens every time, check `layout` in camera.toml.",
     )

@@ -6,8 +6,8 @@ from contextlib import contextmanager
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
 
-LOGGER = "fieldcam.camera.head"
-MAX_BYTES = 1 << 20
+LOGGER_NAME = "fieldcam.camera.head"
+MAX_LOG_BYTES = 1 << 20
 
 
 class _QuietHandler(RotatingFileHandler):
@@ -21,9 +21,11 @@ class _QuietHandler(RotatingFileHandler):
 def camera_log(folder: Path) -> Iterator[None]:
     """Log temperatures, link errors and failures to a rotating `camera.log` in a folder."""
     folder.mkdir(parents=True, exist_ok=True)
-    handler = _QuietHandler(folder / "camera.log", maxBytes=MAX_BYTES, backupCount=1, delay=True)
+    handler = _QuietHandler(
+        folder / "camera.log", maxBytes=MAX_LOG_BYTES, backupCount=1, delay=True
+    )
     handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
-    logger = logging.getLogger(LOGGER)
+    logger = logging.getLogger(LOGGER_NAME)
     level, logger.propagate = logger.level, False
     logger.setLevel(logging.INFO)
     logger.addHandler(handler)

@@ -14,22 +14,22 @@ from itertools import pairwise
 
 import numpy as np
 
-from fieldcam.camera.head.settings import Carrying
-from fieldcam.errors import CameraUnsupported, PairMismatch
+from fieldcam.camera.head.settings import StereoLayout
+from fieldcam.errors import PairMismatchError, UnsupportedCameraError
 from fieldcam.values import ImageU8, PixelFormat, RawPair
 
 TOLERANCE_NS = 10_000_000
 """Well above the clock latching error on a busy bus, and well below the time between exposures."""
-WORDS = {
-    Carrying.TWO_DEVICES: "a single view",
-    Carrying.SIDE_BY_SIDE: "a side-by-side pair",
-    Carrying.STACKED: "a stacked pair",
-    Carrying.ALTERNATING: "alternating left and right views",
+LAYOUT_DESCRIPTIONS = {
+    StereoLayout.TWO_DEVICES: "a single view",
+    StereoLayout.SIDE_BY_SIDE: "a side-by-side pair",
+    StereoLayout.STACKED: "a stacked pair",
+    StereoLayout.ALTERNATING: "alternating left and right views",
 }
 """A description of each layout's images."""
 
 
-class Eye(StrEnum):
+class Side(StrEnum):
     """A side of a stereo rig."""
 
     LEFT = "left"
@@ -37,7 +37,7 @@ class Eye(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Half:
+class SideFrame:
     """One side's image of one exposure."""
 
     image: ImageU8
@@ -49,11 +49,11 @@ class Half:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class EyePair:
+class FramePair:
     """The left and right images of the same exposure."""
 
-    left: Half
-    right: Half
+    left: SideFrame
+    right: SideFrame
 
 
 class Pairing(ABC):
@@ -63,14 +63,14 @@ class Pairing(ABC):
     """The number of blocks that each camera sends per exposure."""
 
     @abstractmethod
-    def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
+    def pair(self, received: Sequence[Sequence[SideFrame]]) -> FramePair | None:
         """Pair each camera's frames, left first, or return None if their exposures differ."""
 
     def restart(self) -> None:  # noqa: B027 (most keep nothing that could be wrong)
         """Reset after a lost frame or after the streams were rearmed."""
 
 
-class Twins(Pairing):
+class TwoCameraPairing(Pairing):
     """Pairing for two cameras on one trigger.
 
     Clocks are preferred, because a camera that misses a trigger lags by one block ID from then on.
@@ -79,44 +79,44 @@ class Twins(Pairing):
     _ahead: int | None = None
     """The left camera's block ID lead since the last restart."""
 
-    def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
+    def pair(self, received: Sequence[Sequence[SideFrame]]) -> FramePair | None:
         """Pair two frames by their clocks, or else by their block IDs."""
         (left,), (right,) = received
         if left.host_time_ns is not None and right.host_time_ns is not None:
-            is_one = abs(left.host_time_ns - right.host_time_ns) <= TOLERANCE_NS
+            is_same_exposure = abs(left.host_time_ns - right.host_time_ns) <= TOLERANCE_NS
         else:
             ahead = left.block_id - right.block_id
             self._ahead = ahead if self._ahead is None else self._ahead
-            is_one = ahead == self._ahead
-        return EyePair(left, right) if is_one else None
+            is_same_exposure = ahead == self._ahead
+        return FramePair(left, right) if is_same_exposure else None
 
     def restart(self) -> None:
         """Forget the block ID offset."""
         self._ahead = None
 
 
-class Joined(Pairing):
+class SplitPairing(Pairing):
     """Pairing for one camera whose image contains both sides."""
 
     def __init__(self, axis: int) -> None:
         """Split along `axis`: 0 if the left image is on top, or 1 if it is on the left."""
         self._axis = axis
 
-    def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
+    def pair(self, received: Sequence[Sequence[SideFrame]]) -> FramePair | None:
         """Split the image into two views, raising UnsupportedCameraError if it cannot be halved."""
         ((both,),) = received
         length = both.image.shape[self._axis]
         # Each half of a Bayer mosaic must start with the same color.
         step = 2 if both.pixel_format in (PixelFormat.RGB8, PixelFormat.MONO8) else 4
         if length % step:
-            raise CameraUnsupported(
+            raise UnsupportedCameraError(
                 f"An image of {length} pixels cannot be split into a stereo pair."
             )
         left, right = np.split(both.image, 2, self._axis)
-        return EyePair(replace(both, image=left), replace(both, image=right))
+        return FramePair(replace(both, image=left), replace(both, image=right))
 
 
-class Alternating(Pairing):
+class AlternatingPairing(Pairing):
     """Pairing for one camera that sends a left block and then a right one."""
 
     blocks = 2
@@ -124,64 +124,65 @@ class Alternating(Pairing):
     def __init__(self) -> None:
         self._left_parity: int | None = None
         """Some cameras number their blocks from 0 and some from 1."""
-        self._last: Sequence[Half] = ()
+        self._last: Sequence[SideFrame] = ()
         """The last frame, whose partner may still arrive."""
 
-    def pair(self, received: Sequence[Sequence[Half]]) -> EyePair | None:
+    def pair(self, received: Sequence[Sequence[SideFrame]]) -> FramePair | None:
         """Pair consecutive blocks."""
-        halves = [*self._last, *received[0]]
-        self._last = halves[-1:]
+        frames = [*self._last, *received[0]]
+        self._last = frames[-1:]
         if self._left_parity is None:
-            self._left_parity = halves[0].block_id % 2
-        for left, right in pairwise(halves):
+            self._left_parity = frames[0].block_id % 2
+        for left, right in pairwise(frames):
             if left.block_id % 2 == self._left_parity and right.block_id == left.block_id + 1:
-                return EyePair(left, right)
+                return FramePair(left, right)
         return None
 
 
-PAIRINGS: Mapping[Carrying, Callable[[], Pairing]] = {
-    Carrying.TWO_DEVICES: Twins,
-    Carrying.SIDE_BY_SIDE: partial(Joined, 1),
-    Carrying.STACKED: partial(Joined, 0),
-    Carrying.ALTERNATING: Alternating,
+PAIRINGS: Mapping[StereoLayout, Callable[[], Pairing]] = {
+    StereoLayout.TWO_DEVICES: TwoCameraPairing,
+    StereoLayout.SIDE_BY_SIDE: partial(SplitPairing, 1),
+    StereoLayout.STACKED: partial(SplitPairing, 0),
+    StereoLayout.ALTERNATING: AlternatingPairing,
 }
 
 
-def told_by_image(size_px: tuple[int, int], sources: int) -> Carrying:
+def guess_layout(size_px: tuple[int, int], sources: int) -> StereoLayout:
     """Guess the layout from an image's (width, height) and the number of image sources.
 
     TWO_DEVICES means that the image shows a single side.
     """
     width_px, height_px = size_px
     if sources > 1:
-        return Carrying.ALTERNATING
+        return StereoLayout.ALTERNATING
     if width_px >= 2 * height_px:
-        return Carrying.SIDE_BY_SIDE
-    return Carrying.STACKED if height_px > width_px else Carrying.TWO_DEVICES
+        return StereoLayout.SIDE_BY_SIDE
+    return StereoLayout.STACKED if height_px > width_px else StereoLayout.TWO_DEVICES
 
 
-def layout_doubt(carrying: Carrying, size_px: tuple[int, int], sources: int) -> str | None:
+def check_layout(layout: StereoLayout, size_px: tuple[int, int], sources: int) -> str | None:
     """Return a warning if an image does not look like the configured layout.
 
     This is not an error, because cameras can be rotated and images cropped to any size.
     """
-    looks_like = told_by_image(size_px, sources)
-    if looks_like is carrying:
+    looks_like = guess_layout(size_px, sources)
+    if looks_like is layout:
         return None
     width_px, height_px = size_px
     return (
-        f"Images of {width_px} x {height_px} pixels are treated as {WORDS[carrying]} but"
-        f" look like {WORDS[looks_like]}. Check `layout` in camera.toml."
+        f"Images of {width_px} x {height_px} pixels are treated as"
+        f" {LAYOUT_DESCRIPTIONS[layout]} but look like {LAYOUT_DESCRIPTIONS[looks_like]}. Check"
+        " `layout` in camera.toml."
     )
 
 
-def raw_pair(
-    pair: EyePair, taken_at: datetime, serials: tuple[str, str], trigger_ordinal: int
+def to_raw_pair(
+    pair: FramePair, taken_at: datetime, serials: tuple[str, str], trigger_ordinal: int
 ) -> RawPair:
     """Convert paired frames to a `RawPair` without copying pixels."""
     left, right = pair.left, pair.right
     if (left.image.shape, left.pixel_format) != (right.image.shape, right.pixel_format):
-        raise PairMismatch(
+        raise PairMismatchError(
             "The left and right cameras send images of different sizes or pixel formats.",
             "Give both cameras the same settings.",
         )

@@ -8,16 +8,16 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
-from fieldcam.errors import CameraSettingsInvalid
+from fieldcam.errors import CameraSettingsError
 from fieldcam.foreign.bounds import CAMERA_SETTINGS
-from fieldcam.foreign.files import read_foreign
-from fieldcam.user_folders import UserFolder, user_folder
+from fieldcam.foreign.files import read_untrusted
+from fieldcam.user_folders import UserFolder, get_user_folder
 
 FILE_NAME = "camera.toml"
 SOFTWARE = "Software"
 
 
-class Carrying(StrEnum):
+class StereoLayout(StrEnum):
     """How the left and right images are delivered."""
 
     TWO_DEVICES = "two-devices"
@@ -28,13 +28,13 @@ class Carrying(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class HeadSettings:
+class RigSettings:
     """The rig's settings, with defaults that suit an unconfigured rig."""
 
     left: str | None = None
     """The serial number of the left or only camera. None selects one automatically."""
     right: str | None = None
-    layout: Carrying | None = None
+    layout: StereoLayout | None = None
     """None infers the layout from the number of cameras and their image size."""
     leader: str | None = None
     """The serial number of the camera that fires the flash and triggers the other.
@@ -75,10 +75,10 @@ class HeadSettings:
     @property
     def has_one_camera(self) -> bool:
         """Whether the layout has a single camera that delivers both images."""
-        return self.layout not in (None, Carrying.TWO_DEVICES)
+        return self.layout not in (None, StereoLayout.TWO_DEVICES)
 
 
-def load_settings(data: Path | None) -> HeadSettings:
+def load_settings(data: Path | None) -> RigSettings:
     """Load the data folder's settings, or else the user's, or else the defaults.
 
     Raises:
@@ -86,35 +86,39 @@ def load_settings(data: Path | None) -> HeadSettings:
     """
     for path in settings_paths(data):
         if os.path.lexists(path):
-            return parse_settings(read_foreign(path, CAMERA_SETTINGS), str(path))
-    return HeadSettings()
+            return parse_settings(read_untrusted(path, CAMERA_SETTINGS), str(path))
+    return RigSettings()
 
 
 def settings_paths(data: Path | None) -> tuple[Path, ...]:
     """Return the candidate settings files in order of precedence."""
-    user = user_folder(UserFolder.CONFIG)
+    user = get_user_folder(UserFolder.CONFIG)
     folders = (data, None if user is None else user / "fieldcam")
     return tuple(folder / FILE_NAME for folder in folders if folder is not None)
 
 
-def parse_settings(content: bytes, name: str) -> HeadSettings:
+def parse_settings(content: bytes, name: str) -> RigSettings:
     """Parse a settings file, using `name` in any CameraSettingsError."""
     try:
         given = tomllib.loads(content.decode())
     except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise _refused(name, f"is not valid TOML ({error})") from error
+        raise _make_settings_error(name, f"is not valid TOML ({error})") from error
     values: dict[str, Any] = {}
     for key, value in given.items():
         if key not in _KEYS:
-            raise _refused(name, f"has the unknown key {key}. Valid keys are {', '.join(_KEYS)}")
+            raise _make_settings_error(
+                name, f"has the unknown key {key}. Valid keys are {', '.join(_KEYS)}"
+            )
         reader = _KEYS[key]
         found = reader.read(value)
         if found is None:
-            raise _refused(name, f"sets {key} to {value!r}, but it must be {reader.wanted}")
+            raise _make_settings_error(
+                name, f"sets {key} to {value!r}, but it must be {reader.wanted}"
+            )
         values[key] = found
     if "feature_file" in values:  # A relative path is relative to camera.toml.
         values["feature_file"] = Path(name).parent / values["feature_file"]
-    return _consistent(HeadSettings(**values), name)
+    return _validate(RigSettings(**values), name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,20 +129,20 @@ class _Key:
     read: Callable[[object], Any]
 
 
-def _number(least: float, most: float, unit: str = "") -> _Key:
+def _number(minimum: float, maximum: float, unit: str = "") -> _Key:
     def read(value: object) -> float | None:
         if isinstance(value, bool) or not isinstance(value, int | float):
             return None
-        return float(value) if least <= value <= most else None
+        return float(value) if minimum <= value <= maximum else None
 
-    return _Key(f"a number from {least:g} to {most:g}{unit}", read)
+    return _Key(f"a number from {minimum:g} to {maximum:g}{unit}", read)
 
 
-def _whole(least: int, most: int) -> _Key:
+def _integer(minimum: int, maximum: int) -> _Key:
     def read(value: object) -> int | None:
-        return value if type(value) is int and least <= value <= most else None
+        return value if type(value) is int and minimum <= value <= maximum else None
 
-    return _Key(f"a whole number from {least} to {most}", read)
+    return _Key(f"a whole number from {minimum} to {maximum}", read)
 
 
 def _text(wanted: str, empty: bool = False) -> _Key:
@@ -159,7 +163,7 @@ _LINE = 'the name of a line such as "Line1"'
 _KEYS: Mapping[str, _Key] = {
     "left": _text("a serial number in quotes"),
     "right": _text("a serial number in quotes"),
-    "layout": _one_of(Carrying),
+    "layout": _one_of(StereoLayout),
     "leader": _text("a serial number in quotes"),
     "exposure_us": _number(1, 1e6, " µs"),
     "gain_db": _number(-50, 100, " dB"),
@@ -176,30 +180,36 @@ _KEYS: Mapping[str, _Key] = {
     "charged_line": _text(_LINE, empty=True),
     "flash_pause_s": _number(0, 60, " s"),
     "preview_us": _number(1, 1e6, " µs"),
-    "throughput_bytes_per_s": _whole(5_000_000, 10_000_000_000),
+    "throughput_bytes_per_s": _integer(5_000_000, 10_000_000_000),
     "rest_after_s": _number(1, 1e6, " s"),
     "feature_file": _text("the path of a GenICam XML file"),
 }
 
 
-def _consistent(settings: HeadSettings, name: str) -> HeadSettings:
+def _validate(settings: RigSettings, name: str) -> RigSettings:
     if settings.right is not None and settings.left is None:
-        raise _refused(name, "names the right camera but not the left")
+        raise _make_settings_error(name, "names the right camera but not the left")
     if settings.left is not None and settings.left == settings.right:
-        raise _refused(name, f"names {settings.left} as both the left and the right camera")
-    if (wrong := _both_ways(settings)) is not None:
-        raise _refused(name, f"uses {settings.strobe_line} as both strobe_line and {wrong}")
+        raise _make_settings_error(
+            name, f"names {settings.left} as both the left and the right camera"
+        )
+    if (wrong := _find_line_conflict(settings)) is not None:
+        raise _make_settings_error(
+            name, f"uses {settings.strobe_line} as both strobe_line and {wrong}"
+        )
     if settings.has_one_camera and settings.right is not None:
-        raise _refused(name, f"names a right camera, but the {settings.layout} layout has only one")
+        raise _make_settings_error(
+            name, f"names a right camera, but the {settings.layout} layout has only one"
+        )
     return settings
 
 
-def _both_ways(settings: HeadSettings) -> str | None:
+def _find_line_conflict(settings: RigSettings) -> str | None:
     """Return the key of an input that uses the same line as the strobe output, if any."""
     inputs = ("trigger", "shutter_line", "charged_line")
     same = (key for key in inputs if getattr(settings, key) == settings.strobe_line)
     return next(same, None) if settings.strobe_line else None
 
 
-def _refused(name: str, what: str) -> CameraSettingsInvalid:
-    return CameraSettingsInvalid(f"{name} {what}.", "See docs/camera.md for a complete example.")
+def _make_settings_error(name: str, problem: str) -> CameraSettingsError:
+    return CameraSettingsError(f"{name} {problem}.", "See docs/camera.md for a complete example.")

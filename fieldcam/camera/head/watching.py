@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable
 
 from fieldcam.camera.genapi import NodeMap
-from fieldcam.camera.head.adjusting import Adjustment, adjust, has
-from fieldcam.camera.head.eyes import EyeCamera
-from fieldcam.errors import CameraRefused, DeviceError
+from fieldcam.camera.head.adjusting import Adjustment, adjust, has_feature
+from fieldcam.camera.head.eyes import RigCamera
+from fieldcam.errors import CameraRefusedError, DeviceError
 
 EVENT_WAIT_S = 0.1
 POLL_EVERY_S = 0.03
@@ -29,7 +29,7 @@ class ShutterWatch:
 
     def __init__(
         self,
-        camera: EyeCamera,
+        camera: RigCamera,
         line: str,
         registers: threading.RLock,
         pressed: Callable[[], None],
@@ -42,7 +42,7 @@ class ShutterWatch:
         self._pressed, self._failed = pressed, failed
         self._closing = threading.Event()
         with registers:
-            self._went_down = by_event(camera, line) or by_level(
+            self._went_down = detect_by_event(camera, line) or detect_by_polling(
                 camera.features, line, registers, self._closing
             )
         self._thread = threading.Thread(target=self._run, name="shutter", daemon=True)
@@ -72,7 +72,7 @@ class ShutterWatch:
                 return
 
 
-def by_event(camera: EyeCamera, line: str) -> Pressed | None:
+def detect_by_event(camera: RigCamera, line: str) -> Pressed | None:
     """Detect presses by camera events, or return None if the line has no event."""
     features, name = camera.features, f"{line}RisingEdge"
     if not _has_event(features, name):
@@ -83,15 +83,15 @@ def by_event(camera: EyeCamera, line: str) -> Pressed | None:
     wanted.append(Adjustment(NOTIFICATION, True, ("EventSelector", name)))
     try:
         channel = camera.usb.events()
-        if channel is None or adjust(features, wanted).lacks:
+        if channel is None or adjust(features, wanted).warnings:
             return None
         channel.enable()
-    except CameraRefused:
+    except CameraRefusedError:
         return None
-    return lambda: channel.came(EVENT_WAIT_S)
+    return lambda: channel.wait_for_event(EVENT_WAIT_S)
 
 
-def by_level(
+def detect_by_polling(
     features: NodeMap, line: str, registers: threading.RLock, closing: threading.Event
 ) -> Pressed:
     """Detect presses by polling the line's level."""
@@ -101,14 +101,14 @@ def by_level(
         nonlocal was_high
         closing.wait(POLL_EVERY_S)
         with registers:
-            high = line_is_high(features, line)
+            high = is_line_high(features, line)
         rose, was_high = high and not was_high, high
         return rose
 
     return went_down
 
 
-def line_is_high(features: NodeMap, line: str) -> bool:
+def is_line_high(features: NodeMap, line: str) -> bool:
     """Read a line's level, raising MissingFeatureError if the camera does not report it."""
     features.enumeration("LineSelector").value = line
     status = features.boolean("LineStatus")
@@ -117,42 +117,42 @@ def line_is_high(features: NodeMap, line: str) -> bool:
 
 
 def _has_event(features: NodeMap, name: str) -> bool:
-    if not has(features, "EventSelector") or NOTIFICATION not in features:
+    if not has_feature(features, "EventSelector") or NOTIFICATION not in features:
         return False
     return name in features.enumeration("EventSelector").symbols
 
 
-class Rest:
+class IdleTimer:
     """A timer that calls `on_idle` once after `reset` has not been called for a while."""
 
     def __init__(
-        self, after_s: float, rest: Callable[[], None], failed: Callable[[Exception], None]
+        self, after_s: float, on_idle: Callable[[], None], failed: Callable[[Exception], None]
     ) -> None:
         """Start the timer; `failed` receives any exception that `on_idle` raises."""
-        self._after_s, self._rest, self._failed = after_s, rest, failed
-        self._stirred, self._closing = threading.Event(), threading.Event()
+        self._after_s, self._on_idle, self._failed = after_s, on_idle, failed
+        self._activity, self._closing = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="rest", daemon=True)
         self._thread.start()
 
-    def stir(self) -> None:
+    def reset(self) -> None:
         """Restart the countdown."""
-        self._stirred.set()
+        self._activity.set()
 
     def close(self) -> None:
         """Stop the thread and wait for it."""
         self._closing.set()
-        self._stirred.set()
+        self._activity.set()
         self._thread.join()
 
     def _run(self) -> None:
         after_s: float | None = self._after_s
         while not self._closing.is_set():
-            if self._stirred.wait(after_s):
-                self._stirred.clear()
+            if self._activity.wait(after_s):
+                self._activity.clear()
                 after_s = self._after_s
             else:
                 try:
-                    self._rest()
+                    self._on_idle()
                 except Exception as error:
                     self._failed(error)
                 after_s = None

@@ -16,13 +16,13 @@ from dataclasses import dataclass
 import numpy as np
 
 from fieldcam.camera.usb3vision.frames import FramePool, UsbFrame
-from fieldcam.camera.usb3vision.gencp import GencpStatus, describe
+from fieldcam.camera.usb3vision.gencp import GencpStatus, describe_status
 from fieldcam.camera.usb3vision.leaders import (
     Leader,
     Trailer,
+    find_trailer_at_end,
     parse_leader,
     parse_trailer,
-    trailer_at_end,
 )
 from fieldcam.camera.usb3vision.transfer_plan import TransferPlan
 from fieldcam.camera.usb3vision.transport import MAX_PACKET_BYTES, Bytes, round_up
@@ -31,7 +31,7 @@ _TAIL_BYTES = 64
 
 
 @dataclass(frozen=True, slots=True)
-class SpoiledFrame:
+class IncompleteFrame:
     """A block that arrived incomplete."""
 
     leader: Leader
@@ -44,7 +44,7 @@ class StreamCounts:
     """Frame statistics since the stream was armed."""
 
     frames: int = 0
-    spoiled: int = 0
+    incomplete: int = 0
     lost: int = 0
     """The blocks that never arrived, inferred from gaps in the block IDs."""
 
@@ -72,7 +72,7 @@ class FrameAssembler:
         self._header_bytes = round_up(max(plan.leader, plan.trailer), MAX_PACKET_BYTES)
         self._scratch: Bytes = np.empty(max(self._header_bytes, *plan.windows), np.uint8)
         self._block: _Block | None = None
-        self._lost = False
+        self._resyncing = False
         """Whether data is being discarded until a short transfer ends the block or a part of it."""
         self._last_id: int | None = None
         self.counts = StreamCounts()
@@ -84,34 +84,34 @@ class FrameAssembler:
 
     def window(self) -> Bytes:
         """Return the nonempty buffer for the next transfer."""
-        if self._lost:
+        if self._resyncing:
             return self._scratch
         if self._block is None or self._block.ended:
             return self._scratch[: self._header_bytes]
         start = self._block.received
         return self._block.memory[start : start + self._windows[self._block.transfers]]
 
-    def received(self, count: int) -> UsbFrame | SpoiledFrame | None:
+    def received(self, count: int) -> UsbFrame | IncompleteFrame | None:
         """Process `count` bytes in the window, and return the frame if they end one."""
         if self._block is None:
-            self._lead(count)
+            self._on_leader(count)
             return None
         if self._block.ended:
-            return self._trail(self._block, self._scratch[:count].tobytes())
-        return self._fill(self._block, count)
+            return self._on_trailer(self._block, self._scratch[:count].tobytes())
+        return self._on_data(self._block, count)
 
-    def abandon(self, reason: str) -> SpoiledFrame | None:
+    def abandon(self, reason: str) -> IncompleteFrame | None:
         """Handle a failed transfer, and return the frame that it ruined, if any."""
-        block, self._block, self._lost = self._block, None, False
+        block, self._block, self._resyncing = self._block, None, False
         if block is None:
             return None
-        self.counts.spoiled += 1
-        return SpoiledFrame(block.leader, reason)
+        self.counts.incomplete += 1
+        return IncompleteFrame(block.leader, reason)
 
-    def _lead(self, count: int) -> None:
+    def _on_leader(self, count: int) -> None:
         ended = count < len(self.window())
         leader = parse_leader(self._scratch[:count].tobytes()) if self._is_header(count) else None
-        self._lost = leader is None and not ended
+        self._resyncing = leader is None and not ended
         if leader is not None:
             self._begin(leader)
 
@@ -126,7 +126,7 @@ class FrameAssembler:
         self._last_id = leader.block_id
         self._block = _Block(leader, self._pool.take())
 
-    def _fill(self, block: _Block, count: int) -> UsbFrame | SpoiledFrame | None:
+    def _on_data(self, block: _Block, count: int) -> UsbFrame | IncompleteFrame | None:
         start = block.received
         full = count == self._windows[block.transfers]
         block.received += count
@@ -134,9 +134,9 @@ class FrameAssembler:
         if full and block.transfers < len(self._windows):
             return None
         block.ended = True
-        return None if full else self._look_into(block, start)
+        return None if full else self._on_short_transfer(block, start)
 
-    def _look_into(self, block: _Block, start: int) -> UsbFrame | SpoiledFrame | None:
+    def _on_short_transfer(self, block: _Block, start: int) -> UsbFrame | IncompleteFrame | None:
         """Inspect a short transfer, which may hold the last data, a trailer or a new leader."""
         transfer = block.memory[start : block.received]
         if self._is_header(len(transfer)):
@@ -144,14 +144,14 @@ class FrameAssembler:
             if leader is not None:
                 return self._cut_off(leader)
         tail = transfer[-_TAIL_BYTES:]
-        found = trailer_at_end(tail.tobytes())
+        found = find_trailer_at_end(tail.tobytes())
         if found is None or found[0].block_id != block.leader.block_id:
             return None
         trailer, before = found
         block.received -= len(tail) - before
         return self._finish(block, trailer)
 
-    def _trail(self, block: _Block, transfer: bytes) -> UsbFrame | SpoiledFrame | None:
+    def _on_trailer(self, block: _Block, transfer: bytes) -> UsbFrame | IncompleteFrame | None:
         trailer = parse_trailer(transfer)
         if trailer is not None and trailer.block_id == block.leader.block_id:
             return self._finish(block, trailer)
@@ -163,24 +163,24 @@ class FrameAssembler:
             return None
         return self.abandon("has no trailer")
 
-    def _cut_off(self, leader: Leader) -> SpoiledFrame | None:
-        spoiled = self.abandon("was cut off by the next one")
+    def _cut_off(self, leader: Leader) -> IncompleteFrame | None:
+        incomplete = self.abandon("was cut off by the next one")
         self._begin(leader)
-        return spoiled
+        return incomplete
 
-    def _finish(self, block: _Block, trailer: Trailer) -> UsbFrame | SpoiledFrame | None:
-        if (fault := _fault(block, trailer)) is not None:
+    def _finish(self, block: _Block, trailer: Trailer) -> UsbFrame | IncompleteFrame | None:
+        if (fault := _check_complete(block, trailer)) is not None:
             return self.abandon(fault)
         self._block = None
         self.counts.frames += 1
         return UsbFrame(block.leader, block.memory[: trailer.valid_bytes])
 
 
-def _fault(block: _Block, trailer: Trailer) -> str | None:
+def _check_complete(block: _Block, trailer: Trailer) -> str | None:
     """Return the reason why a block is incomplete, or None if it is complete."""
     image = block.leader.image
     if trailer.status != GencpStatus.OK:
-        return f"was aborted by the camera: {describe(trailer.status)}"
+        return f"was aborted by the camera: {describe_status(trailer.status)}"
     if trailer.valid_bytes > block.received:
         return f"arrived with {block.received} of {trailer.valid_bytes} bytes"
     if image is not None and image.size_bytes > trailer.valid_bytes:

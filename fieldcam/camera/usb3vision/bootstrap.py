@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from fieldcam.camera.genapi.registers import Registers
 from fieldcam.camera.usb3vision.channel import ChannelLimits
 from fieldcam.camera.usb3vision.gencp import HEADER_BYTES, WRITE_OVERHEAD_BYTES
-from fieldcam.errors import CameraRefused, CameraUnsupported
+from fieldcam.errors import CameraRefusedError, UnsupportedCameraError
 
 _TEXT_BYTES = 64
 _TIMESTAMP = 0x1F0
@@ -69,7 +69,7 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
     command_bytes, ack_bytes = read_u32(registers, sbrm + 0x14), read_u32(registers, sbrm + 0x18)
     for length, overhead in ((command_bytes, WRITE_OVERHEAD_BYTES), (ack_bytes, HEADER_BYTES)):
         if length < overhead + 4:
-            raise CameraUnsupported(
+            raise UnsupportedCameraError(
                 f"The camera reports an implausible packet size of {length} bytes."
             )
     limits = ChannelLimits(
@@ -78,7 +78,7 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
         max(read_u32(registers, 0x1CC) / 1000, _MIN_RESPONSE_S),
     )
     return Bootstrap(
-        _text(registers, 0x144),
+        _read_string(registers, 0x144),
         limits,
         manifest_address=read_u64(registers, 0x1D0),
         sirm_address=read_u64(registers, sbrm + 0x20) if capability & _HAS_SIRM else 0,
@@ -90,7 +90,7 @@ def read_sirm(registers: Registers, address: int) -> Sirm:
     """Read the SIRM, which must be repeated after any change to the image size."""
     alignment_log2 = read_u32(registers, address) >> 24
     if alignment_log2 > _MAX_ALIGNMENT_LOG2:
-        raise CameraUnsupported(
+        raise UnsupportedCameraError(
             f"The camera reports an implausible transfer alignment of 2^{alignment_log2} bytes."
         )
     return Sirm(
@@ -103,13 +103,13 @@ def read_sirm(registers: Registers, address: int) -> Sirm:
 
 def latch_clock(registers: Registers) -> ClockSample:
     """Sample both clocks, raising CameraRefusedError if the camera cannot latch its own."""
-    return latched(
+    return sample_clock(
         lambda: write_u32(registers, _TIMESTAMP_LATCH, 1),
         lambda: read_u64(registers, _TIMESTAMP),
     )
 
 
-def latched(latch: Callable[[], None], read_ns: Callable[[], int]) -> ClockSample:
+def sample_clock(latch: Callable[[], None], read_ns: Callable[[], int]) -> ClockSample:
     """Sample both clocks using the given functions to latch and read the camera's."""
     before_ns = time.monotonic_ns()
     latch()
@@ -132,10 +132,10 @@ def write_u32(registers: Registers, address: int, value: int) -> None:
     registers.write(address, struct.pack("<I", value))
 
 
-def _text(registers: Registers, address: int) -> str:
+def _read_string(registers: Registers, address: int) -> str:
     """Read a string register, or return "" if the camera omits it."""
     try:
         content = registers.read(address, _TEXT_BYTES)
-    except CameraRefused:
+    except CameraRefusedError:
         return ""
     return content.split(b"\0", 1)[0].decode("utf-8", "replace").strip()

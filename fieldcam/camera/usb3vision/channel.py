@@ -22,7 +22,7 @@ from fieldcam.camera.usb3vision.gencp import (
     WRITE_OVERHEAD_BYTES,
     Ack,
     GencpStatus,
-    describe,
+    describe_status,
     pack_read,
     pack_write,
     parse_ack,
@@ -31,13 +31,13 @@ from fieldcam.camera.usb3vision.transport import (
     MAX_PACKET_BYTES,
     BulkIn,
     BulkOut,
-    EndpointStalled,
-    TransferFault,
-    TransferTimeout,
+    EndpointStalledError,
+    TransferError,
+    TransferTimeoutError,
     round_up,
 )
-from fieldcam.errors import CameraRefused, CameraSilent
-from fieldcam.words import number_of
+from fieldcam.errors import CameraRefusedError, CameraUnresponsiveError
+from fieldcam.words import format_count
 
 ATTEMPTS = 5
 """The same number as in aravis. A camera that missed them all gets one attempt until it responds.
@@ -65,7 +65,7 @@ class ChannelLimits:
     """The response timeout."""
 
 
-class _BadAlignment(CameraRefused):
+class _AlignmentError(CameraRefusedError):
     """The camera supports only aligned 32-bit reads."""
 
 
@@ -80,7 +80,7 @@ class ControlChannel:
         self._request_id = random.randint(1, _HIGHEST_REQUEST_ID)
         self.limits = ChannelLimits()
         self._write_attempts = ATTEMPTS
-        self._fell_silent = False
+        self._unresponsive = False
 
     @property
     def limits(self) -> ChannelLimits:
@@ -105,7 +105,7 @@ class ControlChannel:
         _check_range(address, length)
         try:
             return self._read_in_chunks(address, length)
-        except _BadAlignment:
+        except _AlignmentError:
             start = address - address % _WORD_BYTES
             end = round_up(address + length, _WORD_BYTES)
             if (start, end) == (address, address + length):
@@ -115,16 +115,18 @@ class ControlChannel:
     def write(self, address: int, data: bytes) -> None:
         """Write to the camera's memory, raising the same errors as `read`."""
         _check_range(address, len(data))
-        step = _whole_words(self._limits.command_bytes - WRITE_OVERHEAD_BYTES)
+        step = _align_down(self._limits.command_bytes - WRITE_OVERHEAD_BYTES)
         for offset in range(0, len(data), step):
-            place, chunk = address + offset, data[offset : offset + step]
-            command = partial(pack_write, address=place, data=chunk)
+            chunk_address, chunk = address + offset, data[offset : offset + step]
+            command = partial(pack_write, address=chunk_address, data=chunk)
             ack = self._transact(command, PENDING_ACK_BYTES, self._write_attempts)
             if ack.status != GencpStatus.OK:
-                raise _refusal(ack, f"to write {len(chunk)} bytes at 0x{place:X}")
+                raise _make_refusal_error(
+                    ack, f"to write {len(chunk)} bytes at 0x{chunk_address:X}"
+                )
 
     @contextmanager
-    def acting(self) -> Iterator[None]:
+    def without_retries(self) -> Iterator[None]:
         """Send each write in the block only once, so that a lost reply cannot repeat an action.
 
         After CameraUnresponsiveError, it is unknown whether the camera acted.
@@ -136,7 +138,7 @@ class ControlChannel:
             self._write_attempts = ATTEMPTS
 
     def _read_in_chunks(self, address: int, length: int) -> bytes:
-        step = _whole_words(self._limits.ack_bytes - HEADER_BYTES)
+        step = _align_down(self._limits.ack_bytes - HEADER_BYTES)
         return b"".join(
             self._read_chunk(address + offset, min(step, length - offset))
             for offset in range(0, length, step)
@@ -146,7 +148,7 @@ class ControlChannel:
         command = partial(pack_read, address=address, length=length)
         ack = self._transact(command, HEADER_BYTES + length, ATTEMPTS)
         if ack.status != GencpStatus.OK or len(ack.payload) != length:
-            raise _refusal(ack, f"to read {length} bytes at 0x{address:X}")
+            raise _make_refusal_error(ack, f"to read {length} bytes at 0x{address:X}")
         return ack.payload
 
     def _transact(self, command: Callable[[int], bytes], ack_bytes: int, attempts: int) -> Ack:
@@ -155,27 +157,27 @@ class ControlChannel:
         `attempts` limits only unanswered attempts. A busy camera did not execute the command, so
         that case is always retried.
         """
-        faults: list[TransferFault] = []
+        faults: list[TransferError] = []
         with self._lock:
-            attempts = 1 if self._fell_silent else attempts
+            attempts = 1 if self._unresponsive else attempts
             for _ in range(ATTEMPTS):
                 try:
                     ack = self._attempt(command(self._next_id()), ack_bytes)
-                except TransferFault as error:
+                except TransferError as error:
                     faults.append(error)
                     self._recover(error)
                     if len(faults) == attempts:
                         break
                     continue
-                self._fell_silent = False
+                self._unresponsive = False
                 if ack.status not in _TRY_AGAIN:
                     return ack
                 time.sleep(BUSY_PAUSE_S)
         if not faults:
             return ack
-        self._fell_silent = self._fell_silent or attempts == ATTEMPTS
-        raise CameraSilent(
-            f"The camera did not respond after {number_of(attempts, 'attempt')}.",
+        self._unresponsive = self._unresponsive or attempts == ATTEMPTS
+        raise CameraUnresponsiveError(
+            f"The camera did not respond after {format_count(attempts, 'attempt')}.",
             "Unplug and reconnect it.",
         ) from faults[-1]
 
@@ -191,7 +193,7 @@ class ControlChannel:
             if ack.pending_s is None:
                 return ack
             deadline_s = min(time.monotonic() + ack.pending_s, start_s + MAX_PENDING_S)
-        raise TransferTimeout("The camera did not answer a command in time.")
+        raise TransferTimeoutError("The camera did not answer a command in time.")
 
     def _receive(self, ack_bytes: int, timeout_s: float) -> Ack | None:
         """Receive the next acknowledgment, or return None for other data."""
@@ -202,8 +204,8 @@ class ControlChannel:
         count = self._in.read(window, timeout_s)
         return parse_ack(window[:count].tobytes())
 
-    def _recover(self, fault: TransferFault) -> None:
-        if isinstance(fault, EndpointStalled):
+    def _recover(self, fault: TransferError) -> None:
+        if isinstance(fault, EndpointStalledError):
             self._out.clear_halt()
             self._in.clear_halt()
 
@@ -216,17 +218,17 @@ class ControlChannel:
 def _check_range(address: int, length: int) -> None:
     """Validate an address range, which a camera's feature file can compute freely."""
     if address < 0 or length < 0 or address + length > _MEMORY_END:
-        raise CameraRefused(f"Invalid register range: {length} bytes at {address:#x}.")
+        raise CameraRefusedError(f"Invalid register range: {length} bytes at {address:#x}.")
 
 
-def _whole_words(length: int) -> int:
+def _align_down(length: int) -> int:
     """Round down to a multiple of 4, so that every chunk keeps the first one's alignment."""
     return max(_WORD_BYTES, length - length % _WORD_BYTES)
 
 
-def _refusal(ack: Ack, what: str) -> CameraRefused:
+def _make_refusal_error(ack: Ack, action: str) -> CameraRefusedError:
     if ack.status == GencpStatus.OK:
-        return CameraRefused(f"The camera was asked {what} but returned {len(ack.payload)}.")
-    leaf = _BadAlignment if ack.status == GencpStatus.BAD_ALIGNMENT else CameraRefused
-    why = describe(ack.status)
-    return leaf(f"The camera refused {what}: {why}.", why=why)
+        return CameraRefusedError(f"The camera was asked {action} but returned {len(ack.payload)}.")
+    error_type = _AlignmentError if ack.status == GencpStatus.BAD_ALIGNMENT else CameraRefusedError
+    reason = describe_status(ack.status)
+    return error_type(f"The camera refused {action}: {reason}.", reason=reason)

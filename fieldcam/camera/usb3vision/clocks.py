@@ -46,5 +46,7 @@ def fit_clock(samples: Sequence[ClockSample]) -> DeviceClock:
     if np.ptp(device) * STEADY_DRIFT > 2 * uncertainty_ns:
         slope = float(weight @ (spread * (host - device - offset)) / (weight @ spread**2))
         drift = min(max(slope, -2 * STEADY_DRIFT), 2 * STEADY_DRIFT)
-    place_ns = round(center)
-    return DeviceClock(first.device_ns + place_ns, first.host_ns + place_ns + round(offset), drift)
+    center_ns = round(center)
+    return DeviceClock(
+        first.device_ns + center_ns, first.host_ns + center_ns + round(offset), drift
+    )

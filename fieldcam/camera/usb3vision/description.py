@@ -15,16 +15,16 @@ from fieldcam.camera.genapi.registers import Registers
 from fieldcam.camera.usb3vision.manifest import ManifestEntry
 from fieldcam.disk.durable import write_durably
 from fieldcam.errors import (
-    BadInput,
-    CameraRefused,
-    CameraUnsupported,
-    FeatureFileInvalid,
+    CameraRefusedError,
+    FeatureFileError,
     FieldcamError,
+    InputError,
     StorageError,
+    UnsupportedCameraError,
 )
 from fieldcam.foreign.bounds import FEATURES
-from fieldcam.foreign.files import read_foreign
-from fieldcam.user_folders import UserFolder, temporary_folder, user_folder
+from fieldcam.foreign.files import read_untrusted
+from fieldcam.user_folders import UserFolder, get_temp_folder, get_user_folder
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -36,79 +36,82 @@ class Description:
     """A warning if it is not the camera's own newest file."""
 
 
-def cache_folder() -> Path:
+def get_cache_folder() -> Path:
     """Return the folder in which feature files are cached."""
-    base = user_folder(UserFolder.CACHE) or temporary_folder()
+    base = get_user_folder(UserFolder.CACHE) or get_temp_folder()
     return base / "fieldcam" / "descriptions"
 
 
-def describe(
-    registers: Registers, entries: Iterable[ManifestEntry], cache: Path, given: Path | None = None
+def load_description(
+    registers: Registers,
+    entries: Iterable[ManifestEntry],
+    cache: Path,
+    fallback: Path | None = None,
 ) -> Description:
     """Load the first readable of one or more entries, or else the fallback file.
 
     Raises:
         UnsupportedCameraError: If none is readable, with the first entry's error.
     """
-    troubles: list[FieldcamError] = []
+    errors: list[FieldcamError] = []
     for entry in entries:
         try:
             document = load_feature_file(fetch_description(registers, entry, cache))
-            older = f"Using an older description: {troubles[0].message}" if troubles else ""
+            older = f"Using an older description: {errors[0].message}" if errors else ""
             return Description(document, older)
-        except (CameraUnsupported, CameraRefused, FeatureFileInvalid) as error:
-            troubles.append(error)
-    trouble = troubles[0]
-    if given is None:
-        raise CameraUnsupported(trouble.message, trouble.hint) from trouble
-    return _given(given, trouble)
+        except (UnsupportedCameraError, CameraRefusedError, FeatureFileError) as error:
+            errors.append(error)
+    first_error = errors[0]
+    if fallback is None:
+        raise UnsupportedCameraError(first_error.message, first_error.hint) from first_error
+    return _load_fallback(fallback, first_error)
 
 
-def _given(path: Path, trouble: FieldcamError) -> Description:
+def _load_fallback(path: Path, first_error: FieldcamError) -> Description:
     try:
-        document = load_feature_file(read_foreign(path, FEATURES))
-    except BadInput as error:
-        raise CameraUnsupported(
-            f"{trouble.message} The feature file named in camera.toml is also unreadable:"
+        document = load_feature_file(read_untrusted(path, FEATURES))
+    except InputError as error:
+        raise UnsupportedCameraError(
+            f"{first_error.message} The feature file named in camera.toml is also unreadable:"
             f" {error.message}",
             error.hint,
         ) from error
-    return Description(document, f"Using {path.name}: {trouble.message}")
+    return Description(document, f"Using {path.name}: {first_error.message}")
 
 
 def fetch_description(registers: Registers, entry: ManifestEntry, cache: Path) -> bytes:
     """Return an entry's raw file, raising UnsupportedCameraError if its size is implausible."""
-    if not 1 <= entry.length <= FEATURES.most_bytes:
-        raise CameraUnsupported(
+    if not 1 <= entry.length <= FEATURES.max_bytes:
+        raise UnsupportedCameraError(
             f"The camera reports an implausible description size of {entry.length} bytes."
         )
-    content = _kept(entry, cache)
+    content = _read_cached(entry, cache)
     if content is None:
         content = registers.read(entry.address, entry.length)
-        _keep(entry, content, cache)
+        _write_cached(entry, content, cache)
     return content
 
 
-def _kept(entry: ManifestEntry, cache: Path) -> bytes | None:
+def _read_cached(entry: ManifestEntry, cache: Path) -> bytes | None:
     if entry.sha1 is None:
         return None
     with suppress(OSError):
-        content = _kept_path(entry.sha1, cache).read_bytes()
-        if _is_whole(content, entry):
+        content = _cache_path(entry.sha1, cache).read_bytes()
+        if _has_valid_hash(content, entry):
             return content
     return None
 
 
-def _keep(entry: ManifestEntry, content: bytes, cache: Path) -> None:
+def _write_cached(entry: ManifestEntry, content: bytes, cache: Path) -> None:
     """Cache a file if its hash matches, ignoring storage errors."""
-    if entry.sha1 is not None and _is_whole(content, entry):
+    if entry.sha1 is not None and _has_valid_hash(content, entry):
         with suppress(StorageError):
-            write_durably(_kept_path(entry.sha1, cache), content)
+            write_durably(_cache_path(entry.sha1, cache), content)
 
 
-def _is_whole(content: bytes, entry: ManifestEntry) -> bool:
+def _has_valid_hash(content: bytes, entry: ManifestEntry) -> bool:
     return hashlib.sha1(content, usedforsecurity=False).digest() == entry.sha1
 
 
-def _kept_path(sha1: bytes, cache: Path) -> Path:
+def _cache_path(sha1: bytes, cache: Path) -> Path:
     return cache / sha1.hex()

@@ -7,7 +7,7 @@ are not known the bytes are given.
 from collections.abc import Callable, Iterator, Mapping
 
 from fieldcam.camera.usb3vision.descriptors import split_descriptors
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 DEVICE, CONFIGURATION, INTERFACE, ENDPOINT, BOS = 1, 2, 4, 5, 15
 _CAPABILITY, _ASSOCIATION, _COMPANION = 16, 11, 48
@@ -27,11 +27,11 @@ def interface_classes(raw: bytes) -> frozenset[int]:
 def describe_descriptors(raw: bytes) -> Iterator[str]:
     """Yield one line per descriptor, indented by nesting."""
     for each in split_descriptors(raw):
-        least_bytes, describe = _TEXTS.get(each[1] if len(each) > 1 else -1, (0, _as_bytes))
-        yield describe(each) if len(each) >= least_bytes else _as_bytes(each)
+        min_bytes, describe = _FORMATTERS.get(each[1] if len(each) > 1 else -1, (0, _format_bytes))
+        yield describe(each) if len(each) >= min_bytes else _format_bytes(each)
 
 
-def _as_bytes(raw: bytes) -> str:
+def _format_bytes(raw: bytes) -> str:
     kind = f"descriptor {raw[1]:02x}" if len(raw) > 1 else "rest"
     return f"    {kind}: {raw.hex(' ')}"
 
@@ -50,7 +50,7 @@ def _version(raw: bytes, offset: int) -> str:
     return f"{raw[offset + 1]:x}.{raw[offset]:02x}"
 
 
-_TEXTS: Mapping[int, tuple[int, Callable[[bytes], str]]] = {
+_FORMATTERS: Mapping[int, tuple[int, Callable[[bytes], str]]] = {
     DEVICE: (
         18,
         lambda raw: (
@@ -61,21 +61,22 @@ _TEXTS: Mapping[int, tuple[int, Callable[[bytes], str]]] = {
     CONFIGURATION: (
         9,
         lambda raw: (
-            f"configuration {raw[5]}: {number_of(raw[4], 'interface')}, "
+            f"configuration {raw[5]}: {format_count(raw[4], 'interface')}, "
             f"{_u16(raw, 2)} bytes, bmAttributes {raw[7]:02x}, bMaxPower {raw[8]}"
         ),
     ),
     _ASSOCIATION: (
         8,
         lambda raw: (
-            f"  association of {number_of(raw[3], 'interface')} starting at {raw[2]}, class"
+            f"  association of {format_count(raw[3], 'interface')} starting at {raw[2]}, class"
             f" {_kind(raw, 4)}"
         ),
     ),
     INTERFACE: (
         9,
         lambda raw: (
-            f"  interface {raw[2]}.{raw[3]}: class {_kind(raw, 5)}, {number_of(raw[4], 'endpoint')}"
+            f"  interface {raw[2]}.{raw[3]}: class {_kind(raw, 5)},"
+            f" {format_count(raw[4], 'endpoint')}"
         ),
     ),
     ENDPOINT: (

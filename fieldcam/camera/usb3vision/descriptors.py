@@ -12,7 +12,7 @@ INTERFACE_SUBCLASS = 0x05
 
 _DEVICE_INFO = bytes((0x24, 0x01))
 """The class descriptor's type and subtype."""
-_NAMES = (12, 13, 17, 11, 18)
+_NAME_OFFSETS = (12, 13, 17, 11, 18)
 """The offsets of the string indices in it."""
 
 
@@ -39,5 +39,5 @@ def name_indices(extra: bytes) -> tuple[int, ...]:
     cameras truncate, zero or omit their class descriptor.
     """
     own = (each for each in split_descriptors(extra) if each[1:3] == _DEVICE_INFO)
-    padded = next(own, b"").ljust(max(_NAMES) + 1, b"\0")
-    return tuple(padded[place] for place in _NAMES)
+    padded = next(own, b"").ljust(max(_NAME_OFFSETS) + 1, b"\0")
+    return tuple(padded[offset] for offset in _NAME_OFFSETS)

@@ -14,19 +14,19 @@ from usb.backend import IBackend
 
 from fieldcam.camera.usb3vision.bootstrap import read_bootstrap
 from fieldcam.camera.usb3vision.channel import ControlChannel
-from fieldcam.camera.usb3vision.description import Description, describe
+from fieldcam.camera.usb3vision.description import Description, load_description
 from fieldcam.camera.usb3vision.events import EventChannel
-from fieldcam.camera.usb3vision.manifest import newest_first, read_manifest
+from fieldcam.camera.usb3vision.manifest import read_manifest, sort_newest_first
 from fieldcam.camera.usb3vision.pyusb_transport import (
     CameraInterfaces,
     UsbLink,
-    attached,
+    find_camera_devices,
     link_speed,
     read_strings,
 )
 from fieldcam.camera.usb3vision.stream import ImageStream
 from fieldcam.camera.usb3vision.transport import LinkSpeed
-from fieldcam.errors import CameraUnplugged, DeviceError
+from fieldcam.errors import CameraUnpluggedError, DeviceError
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class AttachedCamera:
     speed: LinkSpeed
     max_power: int
     """bMaxPower, in units of 8 mA on USB 3 and 2 mA on USB 2."""
-    trouble: DeviceError | None
+    error: DeviceError | None
     """The error that prevented reading its names."""
 
     @property
@@ -75,21 +75,21 @@ def port_name(bus: int, ports: tuple[int, ...]) -> str:
     return f"{bus}-{'.'.join(map(str, ports)) or '?'}"
 
 
-def attached_cameras(backend: IBackend | None = None) -> tuple[AttachedCamera, ...]:
+def list_cameras(backend: IBackend | None = None) -> tuple[AttachedCamera, ...]:
     """List all USB3 Vision cameras by bus and port, without claiming them.
 
     Raises:
         UsbLibraryError: If libusb cannot be started.
     """
     cameras = []
-    for device, interfaces in attached(backend):
-        with suppress(CameraUnplugged):  # It was disconnected in the meantime.
-            cameras.append(_look_at(device, interfaces))
+    for device, interfaces in find_camera_devices(backend):
+        with suppress(CameraUnpluggedError):  # It was disconnected in the meantime.
+            cameras.append(_inspect_camera(device, interfaces))
     return tuple(sorted(cameras, key=lambda camera: (camera.bus, camera.ports)))
 
 
-def _look_at(device: usb.core.Device, interfaces: CameraInterfaces) -> AttachedCamera:
-    names, trouble = read_strings(device, _name_indices(device, interfaces))
+def _inspect_camera(device: usb.core.Device, interfaces: CameraInterfaces) -> AttachedCamera:
+    names, error = read_strings(device, _name_indices(device, interfaces))
     return AttachedCamera(
         CameraNames(*names),
         usb_id=(device.idVendor, device.idProduct),
@@ -98,7 +98,7 @@ def _look_at(device: usb.core.Device, interfaces: CameraInterfaces) -> AttachedC
         ports=device.port_numbers or (),
         speed=link_speed(device),
         max_power=interfaces.max_power,
-        trouble=trouble,
+        error=error,
     )
 
 
@@ -120,10 +120,10 @@ class OpenCamera:
         self.serial = self._bootstrap.serial
         self.registers.limits = self._bootstrap.limits
 
-    def description(self, cache: Path, given: Path | None = None) -> Description:
+    def description(self, cache: Path, fallback: Path | None = None) -> Description:
         """Load the camera's features, using `fallback` if its own file is unreadable."""
-        entries = newest_first(read_manifest(self.registers, self._bootstrap.manifest_address))
-        return describe(self.registers, entries, cache, given)
+        entries = sort_newest_first(read_manifest(self.registers, self._bootstrap.manifest_address))
+        return load_description(self.registers, entries, cache, fallback)
 
     def stream(self) -> ImageStream:
         """Return the camera's unarmed image stream. Use only one at a time."""
@@ -165,7 +165,7 @@ def open_attached(camera: AttachedCamera, backend: IBackend | None = None) -> Op
 
 def claim_attached(camera: AttachedCamera, backend: IBackend | None = None) -> UsbLink:
     """Claim a camera's endpoints without sending commands, raising as `open_attached` does."""
-    for device, interfaces in attached(backend):
+    for device, interfaces in find_camera_devices(backend):
         if (device.bus, device.address) == (camera.bus, camera.address):
             return UsbLink(device, interfaces)
-    raise CameraUnplugged("The camera was disconnected.", "Check its cable at both ends.")
+    raise CameraUnpluggedError("The camera was disconnected.", "Check its cable at both ends.")

@@ -10,7 +10,7 @@ from fieldcam.camera.usb3vision.gencp import HEADER
 from fieldcam.camera.usb3vision.transport import (
     MAX_PACKET_BYTES,
     BulkIn,
-    TransferTimeout,
+    TransferTimeoutError,
     round_up,
 )
 
@@ -47,10 +47,10 @@ class EventChannel:
         """Enable the channel. The camera's features select which events are sent."""
         write_u32(self._registers, self._address, 1)
 
-    def came(self, timeout_s: float) -> bool:
+    def wait_for_event(self, timeout_s: float) -> bool:
         """Wait for a transfer, and return whether a valid event arrived in time."""
         try:
             count = self._pipe.read(self._buffer, timeout_s)
-        except TransferTimeout:
+        except TransferTimeoutError:
             return False
         return is_event(self._buffer[:count].tobytes())

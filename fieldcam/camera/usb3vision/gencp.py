@@ -69,12 +69,12 @@ class Ack:
 
 def pack_read(request_id: int, address: int, length: int) -> bytes:
     """Pack a command that reads up to 65,535 bytes of the camera's memory."""
-    return _command(GencpCommand.READ, request_id, _READ.pack(address, 0, length))
+    return _pack_command(GencpCommand.READ, request_id, _READ.pack(address, 0, length))
 
 
 def pack_write(request_id: int, address: int, data: bytes) -> bytes:
     """Pack a command that writes `data` to the camera's memory."""
-    return _command(GencpCommand.WRITE, request_id, _ADDRESS.pack(address) + data)
+    return _pack_command(GencpCommand.WRITE, request_id, _ADDRESS.pack(address) + data)
 
 
 def parse_ack(packet: bytes) -> Ack | None:
@@ -93,15 +93,15 @@ def parse_ack(packet: bytes) -> Ack | None:
     return Ack(status, request_id, payload, timeout_ms / 1000)
 
 
-def describe(status: int) -> str:
+def describe_status(status: int) -> str:
     """Format a status code, as in `access denied (0x8006)`."""
     try:
-        words = GencpStatus(status).name.lower().replace("_", " ")
+        name = GencpStatus(status).name.lower().replace("_", " ")
     except ValueError:
-        words = "unknown status"
-    return f"{words} (0x{status:04X})"
+        name = "unknown status"
+    return f"{name} (0x{status:04X})"
 
 
-def _command(command: GencpCommand, request_id: int, payload: bytes) -> bytes:
+def _pack_command(command: GencpCommand, request_id: int, payload: bytes) -> bytes:
     header = HEADER.pack(COMMAND_PREFIX, _WITH_ACK, command, len(payload), request_id)
     return header + payload

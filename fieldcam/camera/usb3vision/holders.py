@@ -5,16 +5,18 @@ from pathlib import Path
 _ROOT = Path("/")
 
 
-def holder_of(bus: int, address: int, root: Path = _ROOT) -> str | None:
+def find_holder(bus: int, address: int, root: Path = _ROOT) -> str | None:
     """Name the program or kernel driver that has a device open, or return None.
 
     Only root can see other users' programs.
     """
     node = f"/dev/bus/usb/{bus:03d}/{address:03d}"
-    return _program(node, root / "proc") or _driver(bus, address, root / "sys/bus/usb/devices")
+    return _find_program(node, root / "proc") or _find_driver(
+        bus, address, root / "sys/bus/usb/devices"
+    )
 
 
-def _program(node: str, proc: Path) -> str | None:
+def _find_program(node: str, proc: Path) -> str | None:
     for process in proc.glob("[0-9]*"):
         try:
             links = [str(link.readlink()) for link in (process / "fd").iterdir()]
@@ -25,7 +27,7 @@ def _program(node: str, proc: Path) -> str | None:
     return None
 
 
-def _driver(bus: int, address: int, devices: Path) -> str | None:
+def _find_driver(bus: int, address: int, devices: Path) -> str | None:
     for device in devices.glob(f"{bus}-*"):
         try:
             if int((device / "devnum").read_text()) != address:

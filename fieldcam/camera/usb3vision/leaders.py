@@ -102,7 +102,7 @@ def parse_trailer(transfer: bytes) -> Trailer | None:
     return Trailer(block_id, status, valid_bytes, height_px)
 
 
-def trailer_at_end(tail: bytes) -> tuple[Trailer, int] | None:
+def find_trailer_at_end(tail: bytes) -> tuple[Trailer, int] | None:
     """Find a trailer at the end of some bytes, and return it with its offset.
 
     If the data fills its last packet, nothing separates it from the trailer, and one read returns

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from fieldcam.camera.genapi.registers import Registers
 from fieldcam.camera.usb3vision.bootstrap import read_u64
-from fieldcam.errors import CameraUnsupported
+from fieldcam.errors import UnsupportedCameraError
 
 MAX_ENTRIES = 64
 """Real cameras have one to three."""
@@ -35,7 +35,7 @@ class ManifestEntry:
     """The 20-byte hash, or None if the camera provides none."""
 
 
-def parse_entry(content: bytes) -> ManifestEntry:
+def parse_manifest_entry(content: bytes) -> ManifestEntry:
     """Parse a 64-byte manifest entry."""
     subminor, minor, major, schema, address, length, sha1 = _ENTRY.unpack(content)
     return ManifestEntry(
@@ -53,16 +53,16 @@ def read_manifest(registers: Registers, address: int) -> tuple[ManifestEntry, ..
     """Read the camera's one or more manifest entries."""
     count = read_u64(registers, address)
     if not 1 <= count <= MAX_ENTRIES:
-        raise CameraUnsupported(
+        raise UnsupportedCameraError(
             f"The camera reports an implausible number of description files: {count}."
         )
     return tuple(
-        parse_entry(registers.read(address + 8 + index * _ENTRY.size, _ENTRY.size))
+        parse_manifest_entry(registers.read(address + 8 + index * _ENTRY.size, _ENTRY.size))
         for index in range(count)
     )
 
 
-def newest_first(entries: tuple[ManifestEntry, ...]) -> list[ManifestEntry]:
+def sort_newest_first(entries: tuple[ManifestEntry, ...]) -> list[ManifestEntry]:
     """Sort the device descriptions by schema and file version, newest first.
 
     Unknown formats come last. If no entry claims to describe the device, all entries are used.

@@ -14,7 +14,7 @@ import numpy.typing as npt
 from fieldcam.camera.usb3vision.frames import UsbFrame
 from fieldcam.camera.usb3vision.leaders import ImageInfo
 from fieldcam.camera.usb3vision.transport import Bytes
-from fieldcam.errors import CameraUnsupported
+from fieldcam.errors import UnsupportedCameraError
 from fieldcam.values import ImageU8, PixelFormat
 
 Rows = Bytes
@@ -30,7 +30,7 @@ class Coding:
     """A function from (H, n) uint8 bytes to (H, W) or (H, W * 3) uint8 pixels."""
 
 
-def decode(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
+def decode_frame(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
     """Decode a frame to (H, W, 3) for RGB8, or else (H, W).
 
     For 8-bit formats, the image is a view of the frame's memory.
@@ -40,12 +40,12 @@ def decode(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
     """
     info = frame.leader.image
     if info is None:
-        raise CameraUnsupported(
+        raise UnsupportedCameraError(
             f"The camera sends blocks of type 0x{frame.leader.payload_type:04X}, not plain images."
         )
     coding = CODINGS.get(info.pixel_format)
     if coding is None:
-        raise CameraUnsupported(
+        raise UnsupportedCameraError(
             f"The camera's pixel format 0x{info.pixel_format:08X} is not supported.",
             "Set PixelFormat to one of the 8-bit Bayer formats.",
         )
@@ -57,7 +57,7 @@ def decode(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
 
 def _rows(payload: Bytes, info: ImageInfo) -> Rows:
     if not info.size_bytes or info.row_bits % 8:
-        raise CameraUnsupported(
+        raise UnsupportedCameraError(
             f"The camera sends images of {info.width_px} x {info.height_px} pixels, whose"
             " rows do not end on a byte boundary.",
             "Set Width to a multiple of 8.",
@@ -67,7 +67,7 @@ def _rows(payload: Bytes, info: ImageInfo) -> Rows:
     return rows[:, :row_bytes]
 
 
-def _as_they_are(rows: Rows) -> Bytes:
+def _identity(rows: Rows) -> Bytes:
     return rows
 
 
@@ -80,8 +80,8 @@ def _unpacked(bits: int) -> Callable[[Rows], Bytes]:
     """Return a decoder for little-endian pixels of two bytes each."""
 
     def high_bits(rows: Rows) -> Bytes:
-        words = np.ascontiguousarray(rows).view("<u2")
-        return (words >> (bits - 8)).astype(np.uint8)
+        values = np.ascontiguousarray(rows).view("<u2")
+        return (values >> (bits - 8)).astype(np.uint8)
 
     return high_bits
 
@@ -89,7 +89,7 @@ def _unpacked(bits: int) -> Callable[[Rows], Bytes]:
 def _packed_10(rows: Rows) -> Bytes:
     """Decode four pixels from five bytes, least significant bits first."""
     b0, b1, b2, b3, b4 = _groups(rows, 5)
-    return _interleaved(
+    return _interleave(
         b0 >> 2 | b1 << 6,
         b1 >> 4 | b2 << 4,
         b2 >> 6 | b3 << 2,
@@ -100,21 +100,21 @@ def _packed_10(rows: Rows) -> Bytes:
 def _packed_12(rows: Rows) -> Bytes:
     """Decode two pixels from three bytes, least significant bits first."""
     b0, b1, b2 = _groups(rows, 3)
-    return _interleaved(b0 >> 4 | b1 << 4, b2)
+    return _interleave(b0 >> 4 | b1 << 4, b2)
 
 
 def _high_bytes_outside(rows: Rows) -> Bytes:
     """Decode two pixels from three bytes whose middle byte holds both pixels' low bits."""
     b0, _, b2 = _groups(rows, 3)
-    return _interleaved(b0, b2)
+    return _interleave(b0, b2)
 
 
 def _groups(rows: Rows, length: int) -> list[Bytes]:
     """Split rows into one (H, groups) uint8 array per byte position in a group."""
-    return [rows[:, place::length] for place in range(length)]
+    return [rows[:, offset::length] for offset in range(length)]
 
 
-def _interleaved(*pixels: npt.NDArray[np.integer[Any]]) -> Bytes:
+def _interleave(*pixels: npt.NDArray[np.integer[Any]]) -> Bytes:
     """Interleave (H, groups) arrays, one per pixel position in a group, into (H, W)."""
     joined = np.stack(pixels, axis=-1).reshape(len(pixels[0]), -1)
     return joined.astype(np.uint8, copy=False)
@@ -140,7 +140,7 @@ def _family(
 
 
 CODINGS: dict[int, Coding] = {
-    **_family(0x01080001, (0x01080008, 0x01080009, 0x0108000A, 0x0108000B), _as_they_are),
+    **_family(0x01080001, (0x01080008, 0x01080009, 0x0108000A, 0x0108000B), _identity),
     **_family(0x01100003, (0x0110000C, 0x0110000D, 0x0110000E, 0x0110000F), _unpacked(10)),
     **_family(0x01100005, (0x01100010, 0x01100011, 0x01100012, 0x01100013), _unpacked(12)),
     **_family(0x01100007, (0x0110002E, 0x0110002F, 0x01100030, 0x01100031), _unpacked(16)),
@@ -148,7 +148,7 @@ CODINGS: dict[int, Coding] = {
     **_family(0x010C0047, (0x010C0057, 0x010C0059, 0x010C0055, 0x010C0053), _packed_12),
     **_family(0x010C0004, (0x010C0026, 0x010C0027, 0x010C0028, 0x010C0029), _high_bytes_outside),
     **_family(0x010C0006, (0x010C002A, 0x010C002B, 0x010C002C, 0x010C002D), _high_bytes_outside),
-    0x02180014: Coding(PixelFormat.RGB8, _as_they_are),
+    0x02180014: Coding(PixelFormat.RGB8, _identity),
     0x02180015: Coding(PixelFormat.RGB8, _reversed_channels),
 }
 """The supported codings by PFNC value."""

@@ -7,18 +7,18 @@ from pathlib import Path
 
 from usb.backend import IBackend
 
-from fieldcam.camera.genapi import Entry, NodeMap, plain_xml, present_entries
+from fieldcam.camera.genapi import Entry, NodeMap, extract_xml, present_entries
 from fieldcam.camera.usb3vision.bootstrap import read_bootstrap
 from fieldcam.camera.usb3vision.channel import ControlChannel
-from fieldcam.camera.usb3vision.description import describe, fetch_description
+from fieldcam.camera.usb3vision.description import fetch_description, load_description
 from fieldcam.camera.usb3vision.devices import AttachedCamera, claim_attached
-from fieldcam.camera.usb3vision.manifest import ManifestEntry, newest_first, read_manifest
+from fieldcam.camera.usb3vision.manifest import ManifestEntry, read_manifest, sort_newest_first
 from fieldcam.camera.usb3vision.register_blocks import RegisterContent, read_blocks
 from fieldcam.errors import (
-    CameraRefused,
-    CameraUnsupported,
+    CameraRefusedError,
     DeviceError,
-    FeatureFileInvalid,
+    FeatureFileError,
+    UnsupportedCameraError,
 )
 
 
@@ -43,25 +43,25 @@ def probe_camera(
     report = CameraReport(camera)
     try:
         with closing(claim_attached(camera, backend)) as link:
-            _ask(ControlChannel(link.control_out, link.control_in), cache, report)
+            _fill_report(ControlChannel(link.control_out, link.control_in), cache, report)
     except DeviceError as error:
         report.problems.append(str(error))
     return report
 
 
-def _ask(channel: ControlChannel, cache: Path, report: CameraReport) -> None:
+def _fill_report(channel: ControlChannel, cache: Path, report: CameraReport) -> None:
     for register in read_blocks(channel):
         report.registers.append(register)
-    with _noted(report):
+    with _record_problems(report):
         bootstrap = read_bootstrap(channel)
         channel.limits = bootstrap.limits
         report.manifest = read_manifest(channel, bootstrap.manifest_address)
-        entries = newest_first(report.manifest)
-        with suppress(CameraUnsupported, CameraRefused, FeatureFileInvalid):
+        entries = sort_newest_first(report.manifest)
+        with suppress(UnsupportedCameraError, CameraRefusedError, FeatureFileError):
             # Keep the raw file if it cannot be unzipped, so that someone can inspect it.
             report.description = fetch_description(channel, entries[0], cache)
-            report.description = plain_xml(report.description)
-        found = describe(channel, entries, cache)
+            report.description = extract_xml(report.description)
+        found = load_description(channel, entries, cache)
         report.problems += [found.note] if found.note else []
         features = NodeMap(found.document, channel)
         for entry in present_entries(features):
@@ -69,8 +69,8 @@ def _ask(channel: ControlChannel, cache: Path, report: CameraReport) -> None:
 
 
 @contextmanager
-def _noted(report: CameraReport) -> Iterator[None]:
+def _record_problems(report: CameraReport) -> Iterator[None]:
     try:
         yield
-    except (CameraRefused, CameraUnsupported, FeatureFileInvalid) as error:
+    except (CameraRefusedError, UnsupportedCameraError, FeatureFileError) as error:
         report.problems.append(str(error))

@@ -23,10 +23,10 @@ from fieldcam.camera.usb3vision.descriptors import (
     InterfaceRole,
     name_indices,
 )
-from fieldcam.camera.usb3vision.holders import holder_of
-from fieldcam.camera.usb3vision.transport import Bytes, LinkSpeed, TransferTimeout
-from fieldcam.camera.usb3vision.usb_faults import usb_faults
-from fieldcam.errors import CameraBusy, CameraUnplugged, DeviceError
+from fieldcam.camera.usb3vision.holders import find_holder
+from fieldcam.camera.usb3vision.transport import Bytes, LinkSpeed, TransferTimeoutError
+from fieldcam.camera.usb3vision.usb_faults import translate_usb_errors
+from fieldcam.errors import CameraBusyError, CameraUnpluggedError, DeviceError
 
 _DIRECTION_IN = 0x80
 _TO_ENDPOINT = 0x02
@@ -57,14 +57,16 @@ class CameraInterfaces:
         return tuple(number for number in numbers if number is not None)
 
 
-def attached(backend: IBackend | None = None) -> Iterator[tuple[usb.core.Device, CameraInterfaces]]:
+def find_camera_devices(
+    backend: IBackend | None = None,
+) -> Iterator[tuple[usb.core.Device, CameraInterfaces]]:
     """Yield each attached device that has a camera's interfaces, without opening it.
 
     Each call uses a new libusb context. A long-lived one relies on hotplug events and never sees a
     device whose event was lost.
     """
-    with usb_faults():
-        for device in _devices(backend or _own_libusb()):
+    with translate_usb_errors():
+        for device in _devices(backend or _new_libusb_context()):
             # An unrelated device may disconnect or withhold its descriptors.
             with suppress(usb.core.USBError, NotImplementedError):
                 if (found := _camera_interfaces(device)) is not None:
@@ -87,7 +89,7 @@ def load_libusb() -> "libusb1._LibUSB | None":
     return libusb1.get_backend() or libusb1.get_backend(find_library=libusb_package.find_library)
 
 
-def _own_libusb() -> IBackend | None:
+def _new_libusb_context() -> IBackend | None:
     """Return a backend with a new libusb context, or None if libusb cannot be started."""
     shared = load_libusb()
     return None if shared is None else type(shared)(shared.lib)
@@ -169,24 +171,26 @@ class UsbEndpoint:
 
     def write(self, data: bytes, timeout_s: float) -> None:
         """Send one complete transfer."""
-        with usb_faults():
+        with translate_usb_errors():
             count = self.device.write(self.address, data, _milliseconds(timeout_s))
         if count < len(data):
-            raise TransferTimeout(f"The camera accepted only {count} of {len(data)} bytes in time.")
+            raise TransferTimeoutError(
+                f"The camera accepted only {count} of {len(data)} bytes in time."
+            )
 
     def read(self, into: Bytes, timeout_s: float) -> int:
         """Receive one transfer into a buffer and return its length."""
-        with usb_faults():
+        with translate_usb_errors():
             return self.device.read(self.address, _window(into), _milliseconds(timeout_s))
 
     def halt(self) -> None:
         """Halt the endpoint."""
-        with usb_faults():
+        with translate_usb_errors():
             self.device.ctrl_transfer(_TO_ENDPOINT, _SET_FEATURE, _ENDPOINT_HALT, self.address)
 
     def clear_halt(self) -> None:
         """Clear a halt on the endpoint."""
-        with usb_faults():
+        with translate_usb_errors():
             self.device.clear_halt(self.address)
 
 
@@ -222,7 +226,7 @@ class UsbLink:
 
 def _claim(device: usb.core.Device, interfaces: CameraInterfaces) -> None:
     try:
-        with usb_faults():
+        with translate_usb_errors():
             _configure(device)
             for number in interfaces.numbers:
                 # Not every system has kernel drivers to detach.
@@ -230,8 +234,8 @@ def _claim(device: usb.core.Device, interfaces: CameraInterfaces) -> None:
                     if device.is_kernel_driver_active(number):
                         device.detach_kernel_driver(number)
                 usb.util.claim_interface(device, number)
-    except CameraBusy as busy:
-        raise _busy(device, busy) from busy.__cause__
+    except CameraBusyError as busy:
+        raise _describe_busy(device, busy) from busy.__cause__
 
 
 def _configure(device: usb.core.Device) -> None:
@@ -244,11 +248,13 @@ def _configure(device: usb.core.Device) -> None:
         device.set_configuration()
 
 
-def _busy(device: usb.core.Device, busy: CameraBusy) -> CameraBusy:
+def _describe_busy(device: usb.core.Device, busy: CameraBusyError) -> CameraBusyError:
     holder = None
     if device.bus is not None and device.address is not None:
-        holder = holder_of(device.bus, device.address)
-    return busy if holder is None else CameraBusy(f"The camera is in use by {holder}.", busy.hint)
+        holder = find_holder(device.bus, device.address)
+    return (
+        busy if holder is None else CameraBusyError(f"The camera is in use by {holder}.", busy.hint)
+    )
 
 
 def link_speed(device: usb.core.Device) -> LinkSpeed:
@@ -270,13 +276,13 @@ def read_strings(
         CameraUnpluggedError: If the device is disconnected.
     """
     try:
-        with usb_faults():
+        with translate_usb_errors():
             _configure(device)
             return [_string(device, index) for index in indices], None
-    except CameraUnplugged:
+    except CameraUnpluggedError:
         raise
-    except DeviceError as trouble:
-        return [""] * len(indices), trouble
+    except DeviceError as error:
+        return [""] * len(indices), error
     finally:
         usb.util.dispose_resources(device)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from fieldcam.camera.genapi import Registers
-from fieldcam.errors import CameraRefused
+from fieldcam.errors import CameraRefusedError
 
 Layout = tuple[tuple[int, int, str], ...]
 """The offset, length in bytes and name of each register."""
@@ -111,16 +111,18 @@ def read_blocks(registers: Registers) -> Iterator[RegisterContent]:
         base = pointers.get(f"{block} address")
         if base is None:
             continue
-        for each in _read(registers, block, base, layout):
+        for each in _read_block(registers, block, base, layout):
             if each.number:
                 pointers.setdefault(each.name, each.number)
             yield each
 
 
-def _read(registers: Registers, block: str, base: int, layout: Layout) -> Iterator[RegisterContent]:
+def _read_block(
+    registers: Registers, block: str, base: int, layout: Layout
+) -> Iterator[RegisterContent]:
     for offset, length, name in layout:
         address = base + offset
         try:
             yield RegisterContent(block, name, address, registers.read(address, length))
-        except CameraRefused as error:
+        except CameraRefusedError as error:
             yield RegisterContent(block, name, address, b"", error.message)

@@ -13,7 +13,7 @@ import numpy as np
 from fieldcam.camera.genapi.registers import Registers
 from fieldcam.camera.usb3vision.assembly import (
     FrameAssembler,
-    SpoiledFrame,
+    IncompleteFrame,
     StreamCounts,
 )
 from fieldcam.camera.usb3vision.bootstrap import read_sirm, read_u32
@@ -27,12 +27,12 @@ from fieldcam.camera.usb3vision.transfer_plan import (
 )
 from fieldcam.camera.usb3vision.transport import (
     BulkIn,
-    LinkFault,
-    TransferFault,
-    TransferOverflow,
-    TransferTimeout,
+    LinkError,
+    TransferError,
+    TransferOverflowError,
+    TransferTimeoutError,
 )
-from fieldcam.errors import CameraUnsupported, CaptureTimeout, FrameIncomplete
+from fieldcam.errors import CaptureTimeoutError, IncompleteFrameError, UnsupportedCameraError
 
 POOL_FRAMES = 4
 """One frame being filled, one or two being saved and one being previewed."""
@@ -52,7 +52,7 @@ class ImageStream:
     def __init__(self, pipe: BulkIn, registers: Registers, address: int) -> None:
         """Use the SIRM at `address`, which is 0 if the camera has none."""
         if not address:
-            raise CameraUnsupported("The camera has no image stream.")
+            raise UnsupportedCameraError("The camera has no image stream.")
         self._pipe = pipe
         self._registers = registers
         self._address = address
@@ -90,18 +90,18 @@ class ImageStream:
         """
         deadline_s = time.monotonic() + timeout_s
         while True:
-            assembler = self._armed()
+            assembler = self._require_assembler()
             left_s = deadline_s - time.monotonic()
             if assembler.in_block:
                 left_s = max(left_s, MID_FRAME_S)
             elif left_s <= 0:
-                raise CaptureTimeout(f"The camera sent no image within {timeout_s:g} s.")
+                raise CaptureTimeoutError(f"The camera sent no image within {timeout_s:g} s.")
             outcome = self._step(assembler, left_s)
             if isinstance(outcome, UsbFrame):
                 self._faults = 0
                 return outcome
             if outcome is not None:
-                raise FrameIncomplete(f"The image {outcome.reason}.", "Retake the photo.")
+                raise IncompleteFrameError(f"The image {outcome.reason}.", "Retake the photo.")
 
     def flush(self) -> int:
         """Discard the frames that have already arrived, and return their number.
@@ -111,9 +111,9 @@ class ImageStream:
         """
         deadline_s = time.monotonic() + _MAX_DRAIN_S
         count = 0
-        with suppress(CaptureTimeout):
+        with suppress(CaptureTimeoutError):
             while time.monotonic() < deadline_s:
-                with suppress(FrameIncomplete):
+                with suppress(IncompleteFrameError):
                     self.receive(_QUIET_S)
                 count += 1
         return count
@@ -124,46 +124,48 @@ class ImageStream:
         self._drain()
         switch_stream(self._registers, self._address, on=False)
 
-    def _armed(self) -> FrameAssembler:
+    def _require_assembler(self) -> FrameAssembler:
         if self._assembler is None:
-            raise CaptureTimeout("The camera's stream is off.")
+            raise CaptureTimeoutError("The camera's stream is off.")
         return self._assembler
 
-    def _step(self, assembler: FrameAssembler, timeout_s: float) -> UsbFrame | SpoiledFrame | None:
+    def _step(
+        self, assembler: FrameAssembler, timeout_s: float
+    ) -> UsbFrame | IncompleteFrame | None:
         try:
             count = self._pipe.read(assembler.window(), timeout_s)
-        except TransferTimeout:
+        except TransferTimeoutError:
             return assembler.abandon("stopped partway")
-        except TransferFault as fault:
-            spoiled = assembler.abandon(f"was cut off. {fault.message.rstrip('.')}")
+        except TransferError as fault:
+            incomplete = assembler.abandon(f"was cut off. {fault.message.rstrip('.')}")
             self._recover(fault)
-            return spoiled
+            return incomplete
         return assembler.received(count)
 
-    def _recover(self, fault: TransferFault) -> None:
+    def _recover(self, fault: TransferError) -> None:
         """Recover from a fault. Clearing a halt after a bus error can hang (aravis issue 301)."""
         self._faults += 1
         if self._faults > MAX_FAULTS:
             raise fault
-        if isinstance(fault, LinkFault):
+        if isinstance(fault, LinkError):
             # An unplugged camera first appears as a bus error. A register read reveals it.
             read_u32(self._registers, self._address)
         elif self._faults == 1:
             self._pipe.clear_halt()
         else:
-            self._arm_anew(fault)
+            self._rearm(fault)
 
-    def _arm_anew(self, fault: TransferFault) -> None:
-        if isinstance(fault, TransferOverflow):
+    def _rearm(self, fault: TransferError) -> None:
+        if isinstance(fault, TransferOverflowError):
             halved = self._largest_transfer // 2
             self._largest_transfer = max(halved, _MIN_TRANSFER_BYTES)
         counts = self.counts
         self.arm()
-        self._armed().counts = counts
+        self._require_assembler().counts = counts
 
     def _reset_endpoint(self) -> None:
         """Reset the camera's stream by setting and clearing a halt."""
-        with suppress(TransferFault):
+        with suppress(TransferError):
             self._pipe.halt()
         self._pipe.clear_halt()
         self._drain()
@@ -172,6 +174,6 @@ class ImageStream:
         """Read until no data is left, so that an old image is not mistaken for a new one."""
         scratch = np.empty(_DRAIN_BYTES, np.uint8)
         deadline_s = time.monotonic() + _MAX_DRAIN_S
-        with suppress(TransferFault):
+        with suppress(TransferError):
             while time.monotonic() < deadline_s:
                 self._pipe.read(scratch, _QUIET_S)

@@ -14,11 +14,11 @@ from fieldcam.camera.usb3vision.descriptor_text import BOS, interface_classes
 from fieldcam.camera.usb3vision.devices import port_name
 from fieldcam.camera.usb3vision.pyusb_transport import link_speed, load_libusb, read_strings
 from fieldcam.camera.usb3vision.transport import LinkSpeed
-from fieldcam.camera.usb3vision.usb_faults import usb_faults
-from fieldcam.errors import CameraUnplugged, DeviceError
+from fieldcam.camera.usb3vision.usb_faults import translate_usb_errors
+from fieldcam.errors import CameraUnpluggedError, DeviceError
 
 _AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS = 1, 3, 7, 8, 9, 0x0B, 0xE0
-NO_HEADS = frozenset((_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS))
+NON_CAMERA_CLASSES = frozenset((_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS))
 """The interface classes of devices that are certainly not cameras."""
 
 _DEVICE = (
@@ -64,7 +64,7 @@ class UsbDevice:
     """The device descriptor, followed by each configuration's descriptors."""
     object_store: bytes
     """The binary device object store (BOS), or empty if there is none."""
-    trouble: DeviceError | None
+    error: DeviceError | None
     """The error that prevented reading the names and the object store."""
 
 
@@ -74,7 +74,7 @@ class Survey:
 
     candidates: tuple[UsbDevice, ...]
     """The possible cameras, sorted by bus and port."""
-    left_out: int
+    skipped: int
     """The number of hubs, keyboards, disks and similar devices."""
 
 
@@ -85,24 +85,24 @@ def survey_bus(backend: IBackend | None = None) -> Survey:
         UsbLibraryError: If libusb cannot be started.
     """
     found: list[UsbDevice] = []
-    left_out = 0
-    with usb_faults():
+    skipped = 0
+    with translate_usb_errors():
         devices = list(usb.core.find(find_all=True, backend=backend))
     for device in devices:
         # The device may disconnect or withhold its descriptors.
-        with suppress(usb.core.USBError, NotImplementedError, CameraUnplugged):
+        with suppress(usb.core.USBError, NotImplementedError, CameraUnpluggedError):
             raw = b"".join(_descriptors(device))
-            if interface_classes(raw) <= NO_HEADS:
-                left_out += 1
+            if interface_classes(raw) <= NON_CAMERA_CLASSES:
+                skipped += 1
             else:
-                found.append(_look_at(device, raw))
-    return Survey(tuple(sorted(found, key=lambda each: (each.bus, each.port))), left_out)
+                found.append(_inspect_device(device, raw))
+    return Survey(tuple(sorted(found, key=lambda each: (each.bus, each.port))), skipped)
 
 
-def _look_at(device: usb.core.Device, raw: bytes) -> UsbDevice:
+def _inspect_device(device: usb.core.Device, raw: bytes) -> UsbDevice:
     indices = (device.iManufacturer, device.iProduct, device.iSerialNumber)
-    names, trouble = read_strings(device, indices)
-    store = b"" if trouble else _object_store(device)
+    names, error = read_strings(device, indices)
+    store = b"" if error else _object_store(device)
     return UsbDevice(
         (device.idVendor, device.idProduct),
         device.bus or 0,
@@ -112,31 +112,31 @@ def _look_at(device: usb.core.Device, raw: bytes) -> UsbDevice:
         tuple(names),
         raw,
         store,
-        trouble,
+        error,
     )
 
 
 def _descriptors(device: usb.core.Device) -> Iterator[bytes]:
     """Rebuild the raw descriptors from pyusb's parsed ones, without opening the device."""
-    yield _packed(device, _DEVICE)
+    yield _pack_descriptor(device, _DEVICE)
     for configuration in device:
-        yield _packed(configuration, _CONFIGURATION)
+        yield _pack_descriptor(configuration, _CONFIGURATION)
         yield bytes(configuration.extra_descriptors)
         for interface in configuration:
-            yield _packed(interface, _INTERFACE)
+            yield _pack_descriptor(interface, _INTERFACE)
             yield bytes(interface.extra_descriptors)
             yield from (_endpoint(endpoint) for endpoint in interface)
 
 
 def _endpoint(endpoint: usb.core.Endpoint) -> bytes:
     """Pack an endpoint descriptor, which is longer for audio devices."""
-    short = _packed(endpoint, _ENDPOINT)
+    short = _pack_descriptor(endpoint, _ENDPOINT)
     is_long = short[0] >= _LONG_ENDPOINT_BYTES
-    own = _packed(endpoint, _LONG_ENDPOINT) if is_long else short
+    own = _pack_descriptor(endpoint, _LONG_ENDPOINT) if is_long else short
     return own + bytes(endpoint.extra_descriptors)
 
 
-def _packed(parsed: object, layout: tuple[str, str]) -> bytes:
+def _pack_descriptor(parsed: object, layout: tuple[str, str]) -> bytes:
     form, names = layout
     return struct.pack(form, *(getattr(parsed, name) for name in names.split()))
 
@@ -144,15 +144,15 @@ def _packed(parsed: object, layout: tuple[str, str]) -> bytes:
 def _object_store(device: usb.core.Device) -> bytes:
     """Read the BOS, or return b"" if there is none, as before USB 2.1."""
     try:
-        head = _ask_for_store(device, _STORE_BYTES)
-        return _ask_for_store(device, int.from_bytes(head[2:4], "little"))
+        header = _request_store(device, _STORE_BYTES)
+        return _request_store(device, int.from_bytes(header[2:4], "little"))
     except (usb.core.USBError, NotImplementedError):
         return b""
     finally:
         usb.util.dispose_resources(device)
 
 
-def _ask_for_store(device: usb.core.Device, length: int) -> bytes:
+def _request_store(device: usb.core.Device, length: int) -> bytes:
     return bytes(device.ctrl_transfer(_FROM_DEVICE, _GET_DESCRIPTOR, BOS << 8, 0, length))
 
 

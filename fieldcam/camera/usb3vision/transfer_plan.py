@@ -11,7 +11,7 @@ from fieldcam.camera.genapi.registers import Registers
 from fieldcam.camera.usb3vision.bootstrap import Sirm, write_u32
 from fieldcam.camera.usb3vision.leaders import LEADER_BYTES, TRAILER_BYTES
 from fieldcam.camera.usb3vision.transport import MAX_PACKET_BYTES, round_up
-from fieldcam.errors import CameraUnsupported
+from fieldcam.errors import UnsupportedCameraError
 
 MAX_TRANSFER_BYTES = 1 << 20
 """Far below the 16 MiB that usbfs allows for all of a machine's transfers."""
@@ -49,11 +49,11 @@ class TransferPlan:
 def plan_transfers(sirm: Sirm, largest_transfer: int = MAX_TRANSFER_BYTES) -> TransferPlan:
     """Plan a block's transfers, raising UnsupportedCameraError for implausible sizes."""
     if not 1 <= sirm.payload_bytes <= MAX_PAYLOAD_BYTES:
-        raise CameraUnsupported(
+        raise UnsupportedCameraError(
             f"The camera reports an unsupported image size of {sirm.payload_bytes} bytes."
         )
     if max(sirm.leader_bytes, sirm.trailer_bytes) > _MAX_LEADER_BYTES:
-        raise CameraUnsupported("The camera reports an implausibly large leader or trailer.")
+        raise UnsupportedCameraError("The camera reports an implausibly large leader or trailer.")
     unit = max(sirm.alignment_bytes, MAX_PACKET_BYTES)
     payload = max(unit, largest_transfer - largest_transfer % unit)
     count, rest = divmod(sirm.payload_bytes, payload)

@@ -38,23 +38,23 @@ class LinkSpeed(IntEnum):
         return self >= LinkSpeed.SUPER
 
 
-class TransferFault(DeviceError):
+class TransferError(DeviceError):
     """A transfer failed, but the camera may still be connected."""
 
 
-class TransferTimeout(TransferFault):
+class TransferTimeoutError(TransferError):
     """No bytes were transferred before the timeout."""
 
 
-class EndpointStalled(TransferFault):
+class EndpointStalledError(TransferError):
     """The camera halted the endpoint, which stays blocked until the halt is cleared."""
 
 
-class TransferOverflow(TransferFault):
+class TransferOverflowError(TransferError):
     """The camera sent more data than was requested (babble)."""
 
 
-class LinkFault(TransferFault):
+class LinkError(TransferError):
     """The bus reported an error: a bad cable, or the first sign of an unplugged camera."""
 
 

@@ -10,19 +10,19 @@ from contextlib import contextmanager
 import usb.core
 
 from fieldcam.camera.usb3vision.transport import (
-    EndpointStalled,
-    LinkFault,
-    TransferOverflow,
-    TransferTimeout,
+    EndpointStalledError,
+    LinkError,
+    TransferOverflowError,
+    TransferTimeoutError,
 )
 from fieldcam.errors import (
-    CameraBusy,
-    CameraForbidden,
-    CameraUnplugged,
-    CameraUnsupported,
+    CameraBusyError,
+    CameraPermissionError,
+    CameraUnpluggedError,
     DeviceError,
-    UsbLibraryMissing,
-    UsbMemoryShort,
+    UnsupportedCameraError,
+    UsbLibraryError,
+    UsbMemoryError,
 )
 
 UDEV_RULE_PATH = "/etc/udev/rules.d/60-fieldcam-camera.rules"
@@ -37,51 +37,57 @@ _USBFS_MEMORY = "/sys/module/usbcore/parameters/usbfs_memory_mb"
 
 _CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
     errno.ENODEV: (
-        CameraUnplugged,
+        CameraUnpluggedError,
         "The camera was disconnected.",
         "Check its cable at both ends. If this happened at a flash, check its power supply.",
     ),
     errno.EACCES: (
-        CameraForbidden,
+        CameraPermissionError,
         "You do not have permission to use the camera.",
         f"Add this line to {UDEV_RULE_PATH}: {UDEV_RULE} - then run `sudo udevadm control"
         " --reload` and reconnect the camera.",
     ),
-    errno.EBUSY: (CameraBusy, "Another program is using the camera.", "Close it and try again."),
+    errno.EBUSY: (
+        CameraBusyError,
+        "Another program is using the camera.",
+        "Close it and try again.",
+    ),
     errno.ENOMEM: (
-        UsbMemoryShort,
+        UsbMemoryError,
         "The kernel's memory limit for USB transfers was reached.",
         f"Run: echo 256 | sudo tee {_USBFS_MEMORY}",
     ),
-    errno.ETIMEDOUT: (TransferTimeout, "The camera sent nothing in time.", ""),
-    errno.EPIPE: (EndpointStalled, "The camera halted a transfer.", "Retake the photo."),
+    errno.ETIMEDOUT: (TransferTimeoutError, "The camera sent nothing in time.", ""),
+    errno.EPIPE: (EndpointStalledError, "The camera halted a transfer.", "Retake the photo."),
     errno.EOVERFLOW: (
-        TransferOverflow,
+        TransferOverflowError,
         "The camera sent more data than was requested.",
         "Retake the photo.",
     ),
 }
-_LINK = (LinkFault, "The USB link reported an error.", "Use a shorter cable or another port.")
+_LINK = (LinkError, "The USB link reported an error.", "Use a shorter cable or another port.")
 
 
-def device_error(error: usb.core.USBError) -> DeviceError:
+def to_device_error(error: usb.core.USBError) -> DeviceError:
     """Return the DeviceError subclass instance for a failed libusb call."""
-    leaf, message, hint = _CAUSES.get(error.errno or 0, _LINK)
-    return leaf(message, hint)
+    error_type, message, hint = _CAUSES.get(error.errno or 0, _LINK)
+    return error_type(message, hint)
 
 
 @contextmanager
-def usb_faults() -> Iterator[None]:
+def translate_usb_errors() -> Iterator[None]:
     """Convert any pyusb error in the block to a DeviceError."""
     try:
         yield
     except usb.core.NoBackendError as error:
-        raise UsbLibraryMissing(
+        raise UsbLibraryError(
             "libusb could not be started, so no USB camera can be used.",
             "Check that this machine or container has access to USB devices, or install the"
             " system's libusb (on Debian and Ubuntu: sudo apt install libusb-1.0-0).",
         ) from error
     except usb.core.USBError as error:
-        raise device_error(error) from error
+        raise to_device_error(error) from error
     except NotImplementedError as error:
-        raise CameraUnsupported("This system's USB library cannot drive the camera.") from error
+        raise UnsupportedCameraError(
+            "This system's USB library cannot drive the camera."
+        ) from error

@@ -5,13 +5,13 @@ import json
 import zipfile
 from collections.abc import Iterator
 
-from fieldcam.cli.cameras.features import feature_lines
+from fieldcam.cli.cameras.features import format_features
 from fieldcam.cli.cameras.report import (
     Findings,
-    device_lines,
-    document,
-    register_lines,
-    versions,
+    findings_to_dict,
+    format_device,
+    format_registers,
+    get_versions,
 )
 
 README = """\
@@ -62,30 +62,33 @@ their order and their beginnings are what is needed.
 """
 
 
-def bundle(findings: Findings) -> bytes:
+def build_bundle(findings: Findings) -> bytes:
     """Build the zip archive of the findings."""
     target = io.BytesIO()
     with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as archive:
-        for name, content in _files(findings):
+        for name, content in _iter_bundle_files(findings):
             archive.writestr(name, content)
     return target.getvalue()
 
 
-def _files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
+def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
     yield "README.txt", README
-    yield "versions.txt", _text(f"{name} {version}" for name, version in versions().items())
-    yield "probe.json", json.dumps(document(findings), indent=2, allow_nan=False)
+    yield (
+        "versions.txt",
+        _join_lines(f"{name} {version}" for name, version in get_versions().items()),
+    )
+    yield "probe.json", json.dumps(findings_to_dict(findings), indent=2, allow_nan=False)
     for device in findings.survey.candidates:
         yield f"usb/{device.port}.bin", device.descriptors + device.object_store
-        yield f"usb/{device.port}.txt", _text(device_lines(device))
+        yield f"usb/{device.port}.txt", _join_lines(format_device(device))
     for report in findings.reports:
         folder = f"cameras/{report.camera.port}"
-        yield f"{folder}/registers.txt", _text(register_lines(report))
-        yield f"{folder}/features.txt", _text(feature_lines(report.features))
-        yield f"{folder}/problems.txt", _text(report.problems)
+        yield f"{folder}/registers.txt", _join_lines(format_registers(report))
+        yield f"{folder}/features.txt", _join_lines(format_features(report.features))
+        yield f"{folder}/problems.txt", _join_lines(report.problems)
         if report.description:
             yield f"{folder}/description.xml", report.description
 
 
-def _text(lines: Iterator[str] | list[str]) -> str:
+def _join_lines(lines: Iterator[str] | list[str]) -> str:
     return "".join(f"{line}\n" for line in lines)

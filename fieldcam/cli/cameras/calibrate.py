@@ -16,31 +16,31 @@ from fieldcam.cli.arguments import (
     add_command,
     add_json,
     add_paper,
-    plausible_number,
-    positive_count,
+    make_plausible_parser,
+    parse_positive_count,
 )
-from fieldcam.cli.cameras.boards import take_pairs
-from fieldcam.cli.console import emit_either, narrate, table
-from fieldcam.cli.progress import progress
-from fieldcam.cli.tag_cards import HOW_TO_PRINT
-from fieldcam.errors import BadInput
+from fieldcam.cli.cameras.boards import capture_board_pairs
+from fieldcam.cli.console import emit_either, format_table, narrate
+from fieldcam.cli.progress import show_progress
+from fieldcam.cli.tag_cards import PRINT_HINT
+from fieldcam.errors import InputError
 from fieldcam.values.plausibility import BOARD_SQUARE_MM
 
 if TYPE_CHECKING:
     from fieldcam.calibration.boards import Board
-    from fieldcam.calibration.calibrating import BoardPair, Calibrated
+    from fieldcam.calibration.calibrating import BoardPair, CalibrationResult
     from fieldcam.exchange.board_pairs import PairFolder
 
 BOARDS = ("checkerboard", "charuco")
 SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
-HOW_TO_MEASURE = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
-PICTURE_NAME, REPORT_NAME = "coverage.png", "report.json"
+MEASURE_HINT = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
+COVERAGE_NAME, REPORT_NAME = "coverage.png", "report.json"
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `calibrate` command."""
     parser = add_command(
-        commands, "calibrate", "calibrate the camera from images of a board", _calibrate
+        commands, "calibrate", "calibrate the camera from images of a board", _run_calibrate
     )
     parser.add_argument(
         "folder",
@@ -57,14 +57,14 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     parser.add_argument(
         "--squares",
-        type=squares,
+        type=parse_squares,
         default=(9, 6),
         metavar="CxR",
         help="columns and rows of squares, not corners (default: 9x6)",
     )
     parser.add_argument(
         "--square-mm",
-        type=plausible_number(BOARD_SQUARE_MM),
+        type=make_plausible_parser(BOARD_SQUARE_MM),
         default=20.0,
         metavar="MM",
         help="the measured side of a printed square (default: %(default)s)",
@@ -80,7 +80,7 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     parser.add_argument(
         "--views",
-        type=positive_count,
+        type=parse_positive_count,
         default=20,
         metavar="N",
         help="the number of pairs to capture (default: %(default)s)",
@@ -95,7 +95,7 @@ def register(commands: Subparsers[Parser]) -> None:
     add_json(parser)
 
 
-def squares(text: str) -> tuple[int, int]:
+def parse_squares(text: str) -> tuple[int, int]:
     """Parse the numbers of columns and rows, such as 9x6."""
     match = SQUARES.fullmatch(text)
     if match is None:
@@ -103,78 +103,82 @@ def squares(text: str) -> tuple[int, int]:
     return int(match[1]), int(match[2])
 
 
-def _calibrate(arguments: argparse.Namespace) -> None:
-    from fieldcam.calibration.boards import Board, Kind
+def _run_calibrate(arguments: argparse.Namespace) -> None:
+    from fieldcam.calibration.boards import Board, BoardKind
 
     columns, rows = arguments.squares
-    board = Board(Kind(arguments.board), columns, rows, arguments.square_mm)
+    board = Board(BoardKind(arguments.board), columns, rows, arguments.square_mm)
     if arguments.print_board is not None:
         _print_board(arguments, board)
     elif arguments.folder is None:
-        raise BadInput("The folder of image pairs is missing.", "See `fieldcam calibrate --help`.")
+        raise InputError(
+            "The folder of image pairs is missing.", "See `fieldcam calibrate --help`."
+        )
     else:
         _calibrate_folder(arguments, board)
 
 
 def _print_board(arguments: argparse.Namespace, board: Board) -> None:
     from fieldcam.disk.targets import check_new_target, write_target
-    from fieldcam.report.board_sheets import board_sheet
+    from fieldcam.report.board_sheets import make_board_sheet
     from fieldcam.report.documents.calibration_report import board_report
-    from fieldcam.report.pdf import pdf_document
+    from fieldcam.report.pdf import encode_pdf
     from fieldcam.report.tag_sheets import Paper
 
     check_new_target(arguments.print_board, ".pdf", "the board is written as PDF")
     paper = Paper[arguments.paper.upper()]
-    write_target(arguments.print_board, pdf_document([board_sheet(board, paper)], paper))
+    write_target(arguments.print_board, encode_pdf([make_board_sheet(board, paper)], paper))
     file = {"file": str(arguments.print_board), "paper": arguments.paper}
     size = f"{board.columns}x{board.rows} squares of {board.square_mm:g} mm"
-    lines = (f"{arguments.print_board}: {board.kind}, {size}.", HOW_TO_PRINT, HOW_TO_MEASURE)
+    lines = (f"{arguments.print_board}: {board.kind}, {size}.", PRINT_HINT, MEASURE_HINT)
     emit_either(arguments.json, {**file, "board": board_report(board)}, lines)
 
 
 def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
-    from fieldcam.calibration.calibrating import calibrate, look
+    from fieldcam.calibration.calibrating import calibrate, detect_boards
     from fieldcam.exchange.board_pairs import read_pair_folder
-    from fieldcam.exchange.head_file import read_head
+    from fieldcam.exchange.head_file import read_rig_serials
 
     if arguments.out is not None:
         _check_new(arguments.out)
     if arguments.camera:
-        from fieldcam.store.folder import data_path
+        from fieldcam.store.folder import resolve_data_path
 
-        take_pairs(arguments.folder, board, arguments.views, data_path(arguments.data))
-    found, serials = read_pair_folder(arguments.folder), read_head(arguments.folder)
+        capture_board_pairs(
+            arguments.folder, board, arguments.views, resolve_data_path(arguments.data)
+        )
+    found, serials = read_pair_folder(arguments.folder), read_rig_serials(arguments.folder)
     for problem in found.problems:
         narrate(problem.text)
-    out = arguments.out or _next_in_use(arguments)
-    pairs = progress(_pairs(found), len(found.pairs), "pair")
-    result = calibrate(board, look(board, pairs))
-    _write(out, result, serials)
+    out = arguments.out or _get_default_output(arguments)
+    pairs = show_progress(_read_pairs(found), len(found.pairs), "pair")
+    result = calibrate(board, detect_boards(board, pairs))
+    _write_calibration(out, result, serials)
     if arguments.out is None:
         narrate("The app will use this calibration from now on.")
-    _tell(arguments, result, out)
+    _print_result(arguments, result, out)
 
 
 def _check_new(out: Path) -> None:
     """Raise InputError before any work is done if the output folder exists."""
     if out.exists():
-        raise BadInput(
+        raise InputError(
             f"{out} already exists, and calibrations are never overwritten.",
             "Choose a new folder with --out.",
         )
 
 
-def _next_in_use(arguments: argparse.Namespace) -> Path:
+def _get_default_output(arguments: argparse.Namespace) -> Path:
     """Return the folder for a new calibration that the app will use."""
-    from fieldcam.store.calibrations import next_calibration
-    from fieldcam.store.folder import data_path, open_data_folder
+    from fieldcam.store.calibrations import get_next_calibration_path
+    from fieldcam.store.folder import open_data_folder, resolve_data_path
     from fieldcam.values import DataKind
 
-    data = open_data_folder(data_path(arguments.data), DataKind.FIELD)
-    return next_calibration(data.path, datetime.now(UTC).astimezone().date())
+    data = open_data_folder(resolve_data_path(arguments.data), DataKind.FIELD)
+    return get_next_calibration_path(data.path, datetime.now(UTC).astimezone().date())
 
 
-def _pairs(found: PairFolder) -> Iterator[BoardPair]:
+def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
     from fieldcam.calibration.calibrating import BoardPair
     from fieldcam.exchange.images import read_pair
 
@@ -182,8 +186,10 @@ def _pairs(found: PairFolder) -> Iterator[BoardPair]:
         yield BoardPair(paths.name, *read_pair(paths.left, paths.right))
 
 
-def _write(out: Path, result: Calibrated, serials: tuple[str, str] | None) -> None:
-    from fieldcam.calibration.written import calibration_files
+def _write_calibration(
+    out: Path, result: CalibrationResult, serials: tuple[str, str] | None
+) -> None:
+    from fieldcam.calibration.written import format_calibration_files
     from fieldcam.disk.durable import write_folder_durably
     from fieldcam.exchange.images import encode_png
     from fieldcam.report.coverage_picture import draw_coverage
@@ -191,34 +197,39 @@ def _write(out: Path, result: Calibrated, serials: tuple[str, str] | None) -> No
 
     report = json.dumps(calibration_report(result), indent=1, allow_nan=False)
     files = {
-        **calibration_files(result.camera, result.rig, serials),
+        **format_calibration_files(result.camera, result.rig, serials),
         REPORT_NAME: report.encode("ascii") + b"\n",
-        PICTURE_NAME: encode_png(draw_coverage(result)),
+        COVERAGE_NAME: encode_png(draw_coverage(result)),
     }
     write_folder_durably(out, files)
 
 
-def _tell(arguments: argparse.Namespace, result: Calibrated, out: Path) -> None:
+def _print_result(arguments: argparse.Namespace, result: CalibrationResult, out: Path) -> None:
     from fieldcam.report.documents.calibration_report import calibration_report
 
     document = {"out": str(out), **calibration_report(result)}
-    lines = (*table(_rows(result), "<>>>>><"), "", *_summary(result), f"Wrote {out}.")
+    lines = (
+        *format_table(_format_views(result), "<>>>>><"),
+        "",
+        *_format_summary(result),
+        f"Wrote {out}.",
+    )
     emit_either(arguments.json, document, lines)
 
 
-def _rows(result: Calibrated) -> list[list[str]]:
+def _format_views(result: CalibrationResult) -> list[list[str]]:
     rows = [["view", "left px", "right px", "rows px", "range mm", "tilt", "used"]]
     for each in result.views:
-        judged = each.judged
+        judged = each.fit
         errors = (judged.left_rms_px, judged.right_rms_px, each.rows_px)
         held = (f"{judged.pose.range_mm:.0f}", f"{judged.pose.tilt_deg:.0f}°")
-        used = f"no: {judged.why_dropped}" if judged.why_dropped else "yes"
+        used = f"no: {judged.drop_reason}" if judged.drop_reason else "yes"
         rows.append([judged.view.name, *(f"{error:.2f}" for error in errors), *held, used])
-    rows += [[each.name, "-", "-", "-", "-", "-", f"no: {each.why}"] for each in result.unseen]
+    rows += [[each.name, "-", "-", "-", "-", "-", f"no: {each.reason}"] for each in result.unseen]
     return rows
 
 
-def _summary(result: Calibrated) -> Iterator[str]:
+def _format_summary(result: CalibrationResult) -> Iterator[str]:
     camera, (left, right) = result.rig.rectified, (result.camera.left, result.camera.right)
     used, taken = len(result.kept), len(result.views) + len(result.unseen)
     yield (

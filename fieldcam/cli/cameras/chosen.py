@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
-from fieldcam.errors import BadInput, CameraUnplugged
+from fieldcam.errors import CameraUnpluggedError, InputError
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
@@ -25,17 +25,17 @@ def choose_cameras(serial: str | None) -> tuple[AttachedCamera, ...]:
         CameraUnpluggedError: If no camera matches.
         CameraPermissionError: If none matches but one could not be queried.
     """
-    from fieldcam.camera.usb3vision.devices import attached_cameras
+    from fieldcam.camera.usb3vision.devices import list_cameras
 
-    cameras = attached_cameras()
+    cameras = list_cameras()
     if serial is None:
         return cameras
     found = tuple(c for c in cameras if serial in (c.names.serial, c.names.guid))
     if not found:
         for camera in cameras:
-            if camera.trouble is not None:
-                raise camera.trouble
-        raise CameraUnplugged(f"Camera {serial} is not attached.", CHECK_CABLE)
+            if camera.error is not None:
+                raise camera.error
+        raise CameraUnpluggedError(f"Camera {serial} is not attached.", CHECK_CABLE)
     return found
 
 
@@ -43,8 +43,8 @@ def choose_camera(serial: str | None) -> AttachedCamera:
     """Return the only matching camera, raising InputError if there are several."""
     cameras = choose_cameras(serial)
     if not cameras:
-        raise CameraUnplugged("No USB3 Vision camera is attached.", CHECK_CABLE)
+        raise CameraUnpluggedError("No USB3 Vision camera is attached.", CHECK_CABLE)
     if len(cameras) > 1:
         serials = ", ".join(camera.names.serial or camera.port for camera in cameras)
-        raise BadInput(f"Several cameras are attached: {serials}.", "Choose one with --serial.")
+        raise InputError(f"Several cameras are attached: {serials}.", "Choose one with --serial.")
     return cameras[0]

@@ -13,45 +13,45 @@ from fieldcam.cli.arguments import (
     Subparsers,
     add_command,
     add_json,
-    positive_count,
-    tag_id,
+    parse_positive_count,
+    parse_tag_id,
 )
 from fieldcam.cli.cameras.chosen import CHECK_CABLE
-from fieldcam.cli.console import emit, emit_json, narrate, table
-from fieldcam.cli.progress import progress
-from fieldcam.errors import BadInput, CameraUnplugged, DeviceError, StorageError
+from fieldcam.cli.console import emit, emit_json, format_table, narrate
+from fieldcam.cli.progress import show_progress
+from fieldcam.errors import CameraUnpluggedError, DeviceError, InputError, StorageError
 from fieldcam.values import ReasonCode
 
 if TYPE_CHECKING:
-    from fieldcam.camera.grabbing import EyeLight, Grabbed
+    from fieldcam.camera.grabbing import Brightness, GrabbedPair
     from fieldcam.camera.port import FlashStereoDevice
 
 Entry = dict[str, Any]
-DOUBTS = {
-    ReasonCode.SWAPPED_EYES: "Objects appear farther right in the right image, so the cameras are swapped."
-    " Exchange `left` and `right` in camera.toml (see docs/camera.md).",
-    ReasonCode.MISPAIRED: "The left and right images show different scenes. Check `layout` in camera.toml, and"
-    " whether something is blocking one lens.",
+STEREO_WARNINGS = {
+    ReasonCode.SWAPPED_CAMERAS: "Objects appear farther right in the right image, so the"
+    " cameras are swapped. Exchange `left` and `right` in camera.toml (see docs/camera.md).",
+    ReasonCode.MISPAIRED: "The left and right images show different scenes. Check `layout` in"
+    " camera.toml, and whether something is blocking one lens.",
 }
 """The warnings about the order of the left and right images."""
 
 
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `camera grab` command."""
-    parser = add_command(actions, "grab", "capture stereo pairs into a folder", _grab)
+    parser = add_command(actions, "grab", "capture stereo pairs into a folder", _run_grab)
     parser.add_argument(
         "out", type=Path, metavar="OUT_DIR", help="the folder, created if necessary"
     )
     parser.add_argument(
         "--count",
-        type=positive_count,
+        type=parse_positive_count,
         default=1,
         metavar="N",
         help="the number of pairs (default: %(default)s)",
     )
     parser.add_argument(
         "--tag",
-        type=tag_id,
+        type=parse_tag_id,
         default=0,
         metavar="ID",
         help="the tag number to use in file names (default: %(default)s)",
@@ -62,51 +62,53 @@ def register(actions: Subparsers[Parser]) -> None:
     add_json(parser)
 
 
-def _grab(arguments: argparse.Namespace) -> None:
+def _run_grab(arguments: argparse.Namespace) -> None:
     """Capture pairs, and report those that succeeded even if an error follows."""
     _check_folder(arguments.out)
-    taken: list[Grabbed] = []
-    trouble: DeviceError | StorageError | None = None
+    taken: list[GrabbedPair] = []
+    failure: DeviceError | StorageError | None = None
     try:
-        for grabbed in progress(_pairs(arguments), arguments.count, "pair"):
+        for grabbed in show_progress(_capture_pairs(arguments), arguments.count, "pair"):
             taken.append(grabbed)
     except (DeviceError, StorageError) as error:
         if not taken:
             raise
-        trouble = error
+        failure = error
     if arguments.json:
-        emit_json(_document(taken, trouble))
+        emit_json(_build_document(taken, failure))
     else:
-        for line in _lines(taken):
+        for line in _format_pairs(taken):
             emit(line)
         narrate(f"To use `fieldcam import` on {arguments.out}, add a calibration.yml to it.")
-    for eyes in dict.fromkeys(grabbed.eyes for grabbed in taken if grabbed.eyes is not None):
-        narrate(DOUBTS[eyes])
-    if trouble is not None:
-        raise trouble
+    for sides in dict.fromkeys(
+        grabbed.pairing_problem for grabbed in taken if grabbed.pairing_problem is not None
+    ):
+        narrate(STEREO_WARNINGS[sides])
+    if failure is not None:
+        raise failure
 
 
 def _check_folder(folder: Path) -> None:
     """Check that the folder can be written before the flash fires, without creating it."""
     try:
-        there = next(each for each in (folder, *folder.absolute().parents) if each.exists())
+        existing = next(each for each in (folder, *folder.absolute().parents) if each.exists())
     except OSError as error:
-        raise BadInput(f"Cannot write to {folder}: {error.strerror}.") from error
-    if not there.is_dir() or not os.access(there, os.W_OK | os.X_OK):
-        why = "it is not a folder" if not there.is_dir() else "permission denied"
-        raise BadInput(f"Cannot write to {there}: {why}.", "Choose a writable folder.")
+        raise InputError(f"Cannot write to {folder}: {error.strerror}.") from error
+    if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):
+        reason = "it is not a folder" if not existing.is_dir() else "permission denied"
+        raise InputError(f"Cannot write to {existing}: {reason}.", "Choose a writable folder.")
 
 
-def _pairs(arguments: argparse.Namespace) -> Iterator[Grabbed]:
+def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
     from fieldcam.camera.finding import open_camera
     from fieldcam.camera.grabbing import grab_pairs
-    from fieldcam.session.set_up.today import clock_doubt, day_of
+    from fieldcam.session.set_up.today import format_clock_warning, to_visit_date
     from fieldcam.store.clock import now
-    from fieldcam.store.folder import data_path_if_any
+    from fieldcam.store.folder import find_data_path
 
-    if (doubt := clock_doubt(day_of(now()), ())) is not None:
-        narrate(f"{doubt} The output folder is named after this date.")
-    with open_camera(data_path_if_any(arguments.data)) as camera:
+    if (warning := format_clock_warning(to_visit_date(now()), ())) is not None:
+        narrate(f"{warning} The output folder is named after this date.")
+    with open_camera(find_data_path(arguments.data)) as camera:
         _check_serial(camera, arguments.serial)
         for note in camera.notes:
             narrate(note)
@@ -115,25 +117,27 @@ def _pairs(arguments: argparse.Namespace) -> Iterator[Grabbed]:
 
 def _check_serial(camera: FlashStereoDevice, serial: str | None) -> None:
     if serial is not None and serial not in camera.serials:
-        eyes = " and ".join(camera.serials)
-        raise CameraUnplugged(
-            f"The attached camera has the serial numbers {eyes}, not {serial}.", CHECK_CABLE
+        sides = " and ".join(camera.serials)
+        raise CameraUnpluggedError(
+            f"The attached camera has the serial numbers {sides}, not {serial}.", CHECK_CABLE
         )
 
 
-def _document(taken: Sequence[Grabbed], trouble: DeviceError | StorageError | None) -> Entry:
+def _build_document(
+    taken: Sequence[GrabbedPair], failure: DeviceError | StorageError | None
+) -> Entry:
     first = taken[0].raw
     height_px, width_px = first.left.shape[:2]
     return {
         "serials": {"left": first.left_serial, "right": first.right_serial},
         "pixel_format": first.pixel_format,
         "size_px": [width_px, height_px],
-        "pairs": [_entry(grabbed) for grabbed in taken],
-        "problem": None if trouble is None else trouble.message,
+        "pairs": [_pair_to_dict(grabbed) for grabbed in taken],
+        "problem": None if failure is None else failure.message,
     }
 
 
-def _entry(grabbed: Grabbed) -> Entry:
+def _pair_to_dict(grabbed: GrabbedPair) -> Entry:
     raw, file = grabbed.raw, grabbed.file
     return {
         "left": str(file.left),
@@ -143,26 +147,29 @@ def _entry(grabbed: Grabbed) -> Entry:
         "timestamps_ns": {"left": raw.left_timestamp_ns, "right": raw.right_timestamp_ns},
         "took_ms": round(grabbed.took_ms, 1),
         "saved_ms": round(grabbed.saved_ms, 1),
-        "light": {"left": _light(grabbed.left), "right": _light(grabbed.right)},
-        "eyes": grabbed.eyes,
+        "light": {
+            "left": _exposure_to_dict(grabbed.left),
+            "right": _exposure_to_dict(grabbed.right),
+        },
+        "eyes": grabbed.pairing_problem,
     }
 
 
-def _light(light: EyeLight) -> Entry:
+def _exposure_to_dict(light: Brightness) -> Entry:
     return {"mean": round(light.mean, 2), "clipped_fraction": round(light.clipped_fraction, 5)}
 
 
-def _lines(taken: Sequence[Grabbed]) -> Iterator[str]:
+def _format_pairs(taken: Sequence[GrabbedPair]) -> Iterator[str]:
     first = taken[0].raw
     height_px, width_px = first.left.shape[:2]
-    eyes = f"left {first.left_serial}, right {first.right_serial}"
-    yield f"{eyes}: {width_px} x {height_px} pixels each, {first.pixel_format}"
+    sides = f"left {first.left_serial}, right {first.right_serial}"
+    yield f"{sides}: {width_px} x {height_px} pixels each, {first.pixel_format}"
     rows = [["left file", "took ms", "saved ms", "mean left", "right", "clipped left", "right"]]
-    rows += [_row(grabbed) for grabbed in taken]
-    yield from table(rows, "<>>>>>>")
+    rows += [_format_row(grabbed) for grabbed in taken]
+    yield from format_table(rows, "<>>>>>>")
 
 
-def _row(grabbed: Grabbed) -> list[str]:
+def _format_row(grabbed: GrabbedPair) -> list[str]:
     left, right = grabbed.left, grabbed.right
     return [
         f"{grabbed.file.left.parent.name}/{grabbed.file.left.name}",

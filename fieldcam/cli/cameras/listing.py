@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from fieldcam.cli.console import printable
+from fieldcam.cli.console import sanitize
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
 
-SPEEDS = (
+SPEED_LABELS = (
     "unknown",
     "USB 1, 1.5 Mbit/s",
     "USB 1, 12 Mbit/s",
@@ -19,14 +19,14 @@ SPEEDS = (
     "USB 3, 10 Gbit/s",
 )
 """The labels by `LinkSpeed` value."""
-SLOW = "a pair takes about 0.1 s to arrive; use a USB 3 port and cable"
+SLOW_LINK_HINT = "a pair takes about 0.1 s to arrive; use a USB 3 port and cable"
 
 
-def camera_entry(camera: AttachedCamera) -> dict[str, Any]:
+def camera_to_dict(camera: AttachedCamera) -> dict[str, Any]:
     """Describe a camera as a JSON object."""
-    from fieldcam.camera.usb3vision.holders import holder_of
+    from fieldcam.camera.usb3vision.holders import find_holder
 
-    names, trouble = camera.names, camera.trouble
+    names, error = camera.names, camera.error
     return {
         "vendor": names.vendor,
         "model": names.model,
@@ -40,26 +40,26 @@ def camera_entry(camera: AttachedCamera) -> dict[str, Any]:
         "speed": camera.speed.name.lower(),
         "usb3": camera.speed.is_usb3,
         "power_ma": camera.power_ma,
-        "held_by": holder_of(camera.bus, camera.address),
-        "trouble": None if trouble is None else {"text": trouble.message, "hint": trouble.hint},
+        "held_by": find_holder(camera.bus, camera.address),
+        "trouble": None if error is None else {"text": error.message, "hint": error.hint},
     }
 
 
-def camera_lines(camera: AttachedCamera) -> Iterator[str]:
+def format_camera(camera: AttachedCamera) -> Iterator[str]:
     """Describe a camera as text."""
-    entry = camera_entry(camera)
+    entry = camera_to_dict(camera)
     title = " ".join(filter(None, (entry["vendor"], entry["model"], entry["serial"])))
-    yield printable(title) or f"Unnamed camera {entry['usb_id']}"
-    facts = {
+    yield sanitize(title) or f"Unnamed camera {entry['usb_id']}"
+    details = {
         "GUID": entry["guid"],
         "name": entry["user_name"],
         "port": f"{camera.port} (bus {camera.bus}, address {camera.address})",
-        "speed": SPEEDS[camera.speed],
+        "speed": SPEED_LABELS[camera.speed],
         "power": f"draws up to {camera.power_ma} mA from the port",
         "in use": entry["held_by"] and f"by {entry['held_by']}",
     }
-    yield from (f"  {name:<8}{printable(text)}" for name, text in facts.items() if text)
+    yield from (f"  {name:<8}{sanitize(text)}" for name, text in details.items() if text)
     if not camera.speed.is_usb3:
-        yield f"  slow    {SLOW}"
-    if camera.trouble is not None:
-        yield f"  error   {camera.trouble}"
+        yield f"  slow    {SLOW_LINK_HINT}"
+    if camera.error is not None:
+        yield f"  error   {camera.error}"

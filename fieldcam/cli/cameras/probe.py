@@ -7,14 +7,14 @@ from pathlib import Path
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.cameras.chosen import add_serial, choose_cameras
-from fieldcam.cli.cameras.report import Findings, document, lines
+from fieldcam.cli.cameras.report import Findings, findings_to_dict, format_findings
 from fieldcam.cli.console import emit_either, narrate
 
 
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `camera probe` command."""
     summary = "report everything that USB cameras expose, including unknown models"
-    parser = add_command(actions, "probe", summary, _probe)
+    parser = add_command(actions, "probe", summary, _run_probe)
     add_serial(parser)
     parser.add_argument(
         "--out",
@@ -25,27 +25,27 @@ def register(actions: Subparsers[Parser]) -> None:
     add_json(parser)
 
 
-def _probe(arguments: argparse.Namespace) -> None:
+def _run_probe(arguments: argparse.Namespace) -> None:
     from fieldcam.disk.targets import check_new_target, write_target
 
     if arguments.out is not None:
         check_new_target(arguments.out, ".zip", "the bundle is a zip archive")
-    findings = _look(arguments.serial)
-    emit_either(arguments.json, document(findings), lines(findings))
+    findings = _probe_all(arguments.serial)
+    emit_either(arguments.json, findings_to_dict(findings), format_findings(findings))
     if arguments.out is not None:
-        from fieldcam.cli.cameras.bundle import bundle
+        from fieldcam.cli.cameras.bundle import build_bundle
 
-        write_target(arguments.out, bundle(findings))
+        write_target(arguments.out, build_bundle(findings))
         narrate(f"Wrote {arguments.out}. Its README.txt explains what to send with it.")
 
 
-def _look(serial: str | None) -> Findings:
-    from fieldcam.camera.usb3vision.description import cache_folder
+def _probe_all(serial: str | None) -> Findings:
+    from fieldcam.camera.usb3vision.description import get_cache_folder
     from fieldcam.camera.usb3vision.probing import CameraReport, probe_camera
     from fieldcam.camera.usb3vision.survey import survey_bus
 
     reports: list[CameraReport] = []
     for camera in choose_cameras(serial):
         narrate(f"Querying the camera on USB port {camera.port}.")
-        reports.append(probe_camera(camera, cache_folder()))
+        reports.append(probe_camera(camera, get_cache_folder()))
     return Findings(survey_bus(), tuple(reports))

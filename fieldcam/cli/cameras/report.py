@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from fieldcam import __version__
-from fieldcam.cli.cameras.features import feature_lines
-from fieldcam.cli.cameras.listing import camera_entry, camera_lines
-from fieldcam.cli.console import printable, screen_width, table
-from fieldcam.words import number_of
+from fieldcam.cli.cameras.features import format_features
+from fieldcam.cli.cameras.listing import camera_to_dict, format_camera
+from fieldcam.cli.console import format_table, get_screen_width, sanitize
+from fieldcam.words import format_count
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.manifest import ManifestEntry
@@ -27,7 +27,7 @@ class Findings:
     reports: tuple[CameraReport, ...]
 
 
-def versions() -> dict[str, str]:
+def get_versions() -> dict[str, str]:
     """Return the versions of the software involved in USB transfers."""
     from fieldcam.camera.usb3vision.survey import libusb_version
 
@@ -39,69 +39,69 @@ def versions() -> dict[str, str]:
     }
 
 
-def document(findings: Findings) -> dict[str, Any]:
+def findings_to_dict(findings: Findings) -> dict[str, Any]:
     """Convert the findings to JSON, with bytes in hexadecimal."""
     return {
-        "versions": versions(),
-        "devices": [_device(device) for device in findings.survey.candidates],
-        "left_out": findings.survey.left_out,
-        "cameras": [_camera(report) for report in findings.reports],
+        "versions": get_versions(),
+        "devices": [_device_to_dict(device) for device in findings.survey.candidates],
+        "left_out": findings.survey.skipped,
+        "cameras": [_report_to_dict(report) for report in findings.reports],
     }
 
 
-def lines(findings: Findings) -> Iterator[str]:
+def format_findings(findings: Findings) -> Iterator[str]:
     """Format the findings as text."""
     for device in findings.survey.candidates:
-        yield from device_lines(device)
+        yield from format_device(device)
         yield ""
-    yield _summary(findings.survey)
+    yield _format_summary(findings.survey)
     for report in findings.reports:
         yield ""
-        yield from camera_lines(report.camera)
-        yield from report_lines(report)
+        yield from format_camera(report.camera)
+        yield from format_report(report)
 
 
-def device_lines(device: UsbDevice) -> Iterator[str]:
+def format_device(device: UsbDevice) -> Iterator[str]:
     """Format a USB device and its descriptors."""
     from fieldcam.camera.usb3vision.descriptor_text import describe_descriptors
 
-    names = printable(" ".join(filter(None, device.names))) or "unnamed"
+    names = sanitize(" ".join(filter(None, device.names))) or "unnamed"
     yield f"USB {device.port} (bus {device.bus}, address {device.address}): {names}"
     for line in describe_descriptors(device.descriptors + device.object_store):
         yield f"  {line}"
-    if device.trouble is not None:
-        yield f"  error: {device.trouble}"
+    if device.error is not None:
+        yield f"  error: {device.error}"
 
 
-def report_lines(report: CameraReport) -> Iterator[str]:
+def format_report(report: CameraReport) -> Iterator[str]:
     """Format the problems, registers, manifest and features of a USB3 Vision camera."""
-    known = str(report.camera.trouble)
-    yield from (f"  problem {printable(each)}" for each in report.problems if each != known)
+    known = str(report.camera.error)
+    yield from (f"  problem {sanitize(each)}" for each in report.problems if each != known)
     if report.registers:
-        yield from ("", *register_lines(report))
+        yield from ("", *format_registers(report))
     if report.manifest:
-        yield from ("", *map(_manifest_line, report.manifest))
+        yield from ("", *map(_format_manifest_entry, report.manifest))
     if report.features:
-        yield from ("", *feature_lines(report.features, width=screen_width()))
+        yield from ("", *format_features(report.features, width=get_screen_width()))
 
 
-def register_lines(report: CameraReport) -> list[str]:
+def format_registers(report: CameraReport) -> list[str]:
     """Format a table of the bootstrap registers."""
     rows = [
-        [each.block, f"{each.address:x}", each.name, printable(each.text)]
+        [each.block, f"{each.address:x}", each.name, sanitize(each.text)]
         for each in report.registers
     ]
-    return table([["block", "address", "register", "content"], *rows], "<><<")
+    return format_table([["block", "address", "register", "content"], *rows], "<><<")
 
 
-def _summary(survey: Survey) -> str:
-    found = number_of(len(survey.candidates), "USB device")
+def _format_summary(survey: Survey) -> str:
+    found = format_count(len(survey.candidates), "USB device")
     return (
-        f"{found} may be a camera; {survey.left_out} others (hubs, keyboards, disks) were skipped."
+        f"{found} may be a camera; {survey.skipped} others (hubs, keyboards, disks) were skipped."
     )
 
 
-def _manifest_line(entry: ManifestEntry) -> str:
+def _format_manifest_entry(entry: ManifestEntry) -> str:
     version = ".".join(map(str, entry.file_version))
     schema = ".".join(map(str, entry.schema_version))
     return (
@@ -110,7 +110,7 @@ def _manifest_line(entry: ManifestEntry) -> str:
     )
 
 
-def _device(device: UsbDevice) -> dict[str, Any]:
+def _device_to_dict(device: UsbDevice) -> dict[str, Any]:
     vendor, product, serial = device.names
     return {
         "usb_id": f"{device.usb_id[0]:04x}:{device.usb_id[1]:04x}",
@@ -123,12 +123,12 @@ def _device(device: UsbDevice) -> dict[str, Any]:
         "speed": device.speed.name.lower(),
         "descriptors": device.descriptors.hex(),
         "object_store": device.object_store.hex(),
-        "trouble": None if device.trouble is None else device.trouble.message,
+        "trouble": None if device.error is None else device.error.message,
     }
 
 
-def _camera(report: CameraReport) -> dict[str, Any]:
-    return camera_entry(report.camera) | {
+def _report_to_dict(report: CameraReport) -> dict[str, Any]:
+    return camera_to_dict(report.camera) | {
         "registers": [
             {
                 "block": each.block,
@@ -139,13 +139,13 @@ def _camera(report: CameraReport) -> dict[str, Any]:
             }
             for each in report.registers
         ],
-        "manifest": [_manifest(entry) for entry in report.manifest],
+        "manifest": [_manifest_to_dict(entry) for entry in report.manifest],
         "features": report.features,
         "problems": report.problems,
     }
 
 
-def _manifest(entry: ManifestEntry) -> dict[str, Any]:
+def _manifest_to_dict(entry: ManifestEntry) -> dict[str, Any]:
     return {
         "file_version": list(entry.file_version),
         "schema_version": list(entry.schema_version),

@@ -9,10 +9,10 @@ from fieldcam.cli.arguments import Parser, Subparsers, add_command
 from fieldcam.cli.console import emit, narrate
 
 
-def register(actions: Subparsers[Parser]) -> None:
+def _register_authorize(actions: Subparsers[Parser]) -> None:
     """Register the `office authorize` command."""
     parser = add_command(
-        actions, "authorize", "print the authorized_keys line that admits a laptop", _authorize
+        actions, "authorize", "print the authorized_keys line that admits a laptop", _run_authorize
     )
     parser.add_argument(
         "key", type=Path, metavar="KEY", help="the laptop's public key, such as id_ed25519.pub"
@@ -26,8 +26,8 @@ def register(actions: Subparsers[Parser]) -> None:
     )
 
 
-def _authorize(arguments: argparse.Namespace) -> None:
-    from fieldcam.sync.authorized_key import authorized_line
+def _run_authorize(arguments: argparse.Namespace) -> None:
+    from fieldcam.sync.authorized_key import build_authorized_line
 
-    emit(authorized_line(arguments.key, arguments.inbox))
+    emit(build_authorized_line(arguments.key, arguments.inbox))
     narrate("Append this line to ~/.ssh/authorized_keys in the account that the laptops use.")

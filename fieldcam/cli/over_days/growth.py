@@ -14,32 +14,32 @@ from fieldcam.cli.arguments import (
     add_block,
     add_command,
     add_json,
-    day,
-    positive_number,
+    parse_day,
+    parse_positive_number,
     warn_if_implausible,
 )
 from fieldcam.cli.console import emit_either, narrate
-from fieldcam.cli.looking import looked_at
-from fieldcam.cli.over_days.stored_block import stored_block
-from fieldcam.cli.progress import progress
-from fieldcam.errors import BadInput
+from fieldcam.cli.looking import open_data
+from fieldcam.cli.over_days.stored_block import choose_block
+from fieldcam.cli.progress import show_progress
+from fieldcam.errors import InputError
 from fieldcam.growth.places import Association
 from fieldcam.growth.size_rule import SizeRule
 
 _METHOD = Association.GEOMETRY
-WHY_HTML = "the report is an HTML page"
+HTML_REASON = "the report is an HTML page"
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `growth` command."""
-    parser = add_command(commands, "growth", "growth rates and predicted fruit set", _growth)
+    parser = add_command(commands, "growth", "growth rates and predicted fruit set", _run_growth)
     add_block(parser, "a stored block (default: the newest with two visits), or a table's group")
     parser.add_argument(
         "--calipers", type=Path, metavar="CSV", help="use a caliper table or workbook instead"
     )
     parser.add_argument(
         "--dates",
-        type=_days,
+        type=_parse_dates,
         default=(),
         metavar="D1,D2,...",
         help="the visit dates, if the table only numbers its visits",
@@ -59,39 +59,46 @@ def register(commands: Subparsers[Parser]) -> None:
         f" {_METHOD.size_rule}, or {Association.PAPER.size_rule} with --associate paper)",
     )
     parser.add_argument(
-        "--from", dest="start", type=day, metavar="DATE", help="the earlier of the two visits"
+        "--from", dest="start", type=parse_day, metavar="DATE", help="the earlier of the two visits"
     )
     parser.add_argument(
-        "--to", dest="end", type=day, metavar="DATE", help="the later visit (default: the newest)"
+        "--to",
+        dest="end",
+        type=parse_day,
+        metavar="DATE",
+        help="the later visit (default: the newest)",
     )
-    _add_crop(parser)
+    _add_crop_options(parser)
     parser.add_argument("--report", type=Path, metavar="HTML", help="write a printable HTML report")
     add_json(parser)
 
 
-def _add_crop(parser: Parser) -> None:
+def _add_crop_options(parser: Parser) -> None:
     crop = parser.add_argument_group("with --calipers (a stored block uses its Set-up values)")
     crop.add_argument(
-        "--bloom-clusters", type=positive_number, metavar="N", help="mean flower clusters per tree"
+        "--bloom-clusters",
+        type=parse_positive_number,
+        metavar="N",
+        help="mean flower clusters per tree",
     )
     crop.add_argument(
-        "--target", type=positive_number, metavar="N", help="target crop load in fruit/tree"
+        "--target", type=parse_positive_number, metavar="N", help="target crop load in fruit/tree"
     )
     crop.add_argument(
         "--trunk", metavar="GIRTH", help="mean trunk girth, as '12.6 cm', or diameter, as 'd 4 cm'"
     )
     crop.add_argument(
         "--per-cm2",
-        type=positive_number,
+        type=parse_positive_number,
         metavar="N",
         help="target fruit per cm2 of trunk cross-section",
     )
     crop.add_argument(
-        "--price", type=positive_number, metavar="N", help="price per apple at harvest"
+        "--price", type=parse_positive_number, metavar="N", help="price per apple at harvest"
     )
     crop.add_argument(
         "--sprayed",
-        type=day,
+        type=parse_day,
         action="append",
         default=[],
         metavar="DATE",
@@ -99,30 +106,30 @@ def _add_crop(parser: Parser) -> None:
     )
 
 
-def _growth(arguments: argparse.Namespace) -> None:
-    from fieldcam.cli.over_days.growth_words import growth_lines, untagged_growth_lines
+def _run_growth(arguments: argparse.Namespace) -> None:
+    from fieldcam.cli.over_days.growth_words import format_growth, format_untagged_growth
     from fieldcam.disk.targets import check_target, write_target
-    from fieldcam.growth.outlook import Outlook
+    from fieldcam.growth.outlook import GrowthReport
 
     if arguments.report is not None:
-        check_target(arguments.report, ".html", WHY_HTML)
+        check_target(arguments.report, ".html", HTML_REASON)
     compute = _forecast_stored if arguments.calipers is None else _forecast_table
     forecast = compute(arguments)
     if arguments.report is not None:
         write_target(arguments.report, forecast.to_html().encode())
         narrate(f"Wrote {arguments.report}.")
     report, notes = forecast.details.report, forecast.details.notes
-    if isinstance(report, Outlook):
-        lines = growth_lines(report, notes)
+    if isinstance(report, GrowthReport):
+        lines = format_growth(report, notes)
     else:
-        lines = untagged_growth_lines(report, notes)
+        lines = format_untagged_growth(report, notes)
     emit_either(arguments.json, forecast.to_dict(), lines)
 
 
 def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
-    from fieldcam.session.set_up.trunks import girth_mm
+    from fieldcam.session.set_up.trunks import parse_girth_mm
 
-    _refuse_picture_options(arguments)
+    _reject_capture_options(arguments)
     calipers = fieldcam.read_calipers(
         arguments.calipers, block=arguments.block, blank=arguments.blank, dates=arguments.dates
     )
@@ -132,7 +139,7 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
         start=arguments.start,
         end=arguments.end,
         sprayed=arguments.sprayed,
-        trunk_girth_mm=None if arguments.trunk is None else girth_mm(arguments.trunk),
+        trunk_girth_mm=None if arguments.trunk is None else parse_girth_mm(arguments.trunk),
         per_cm2=arguments.per_cm2,
         price=arguments.price,
     )
@@ -143,9 +150,9 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
 
 
 def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
-    _refuse_table_options(arguments)
-    with looked_at(arguments.data) as store:
-        summary = stored_block(store.database, arguments.block, visits=2)
+    _reject_table_options(arguments)
+    with open_data(arguments.data) as store:
+        summary = choose_block(store.database, arguments.block, visits=2)
         block = fieldcam.Block(fieldcam.DataFolder(store.folder.path, store), summary)
         return block.forecast(
             start=arguments.start,
@@ -153,11 +160,11 @@ def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
             associate=arguments.associate,
             same_day=arguments.same_day,
             photos=arguments.report is not None,
-            progress=lambda clusters, total: progress(clusters, total, "cluster"),
+            progress=lambda clusters, total: show_progress(clusters, total, "cluster"),
         )
 
 
-def _refuse_table_options(arguments: argparse.Namespace) -> None:
+def _reject_table_options(arguments: argparse.Namespace) -> None:
     """Reject the options that a stored block takes from its Set-up instead."""
     given = {
         "--dates": arguments.dates,
@@ -171,22 +178,24 @@ def _refuse_table_options(arguments: argparse.Namespace) -> None:
     }
     for option, value in given.items():
         if value:
-            raise BadInput(
+            raise InputError(
                 f"{option} requires --calipers.",
                 "For a stored block, enter it in the app's Set-up (E).",
             )
 
 
-def _refuse_picture_options(arguments: argparse.Namespace) -> None:
+def _reject_capture_options(arguments: argparse.Namespace) -> None:
     """Reject the matching options, since a table has named fruit with one size per day."""
     given = {"--associate": arguments.associate, "--same-day": arguments.same_day}
     for option, value in given.items():
         if value is not None:
-            raise BadInput(f"{option} applies to stored photos and cannot be used with --calipers.")
+            raise InputError(
+                f"{option} applies to stored photos and cannot be used with --calipers."
+            )
 
 
 def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:
-    from fieldcam.session.set_up.trunks import girth_mm
+    from fieldcam.session.set_up.trunks import parse_girth_mm
     from fieldcam.values import Setting
     from fieldcam.values.plausibility import SETTING_RANGES
 
@@ -194,12 +203,14 @@ def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:
         Setting.BLOOM_CLUSTERS_PER_TREE: arguments.bloom_clusters,
         Setting.TARGET_FRUIT_PER_TREE: arguments.target,
         Setting.TARGET_FRUIT_PER_CM2: arguments.per_cm2,
-        Setting.TRUNK_GIRTH_MM: None if arguments.trunk is None else girth_mm(arguments.trunk),
+        Setting.TRUNK_GIRTH_MM: None
+        if arguments.trunk is None
+        else parse_girth_mm(arguments.trunk),
     }
     for setting, value in given.items():
         if value is not None:
             warn_if_implausible(value, SETTING_RANGES[setting])
 
 
-def _days(text: str) -> tuple[date, ...]:
-    return tuple(day(part.strip()) for part in text.split(","))
+def _parse_dates(text: str) -> tuple[date, ...]:
+    return tuple(parse_day(part.strip()) for part in text.split(","))

@@ -17,46 +17,51 @@ from fieldcam.cli.arguments import (
     add_method,
     add_networks,
     add_stereo,
-    name,
-    positive_count,
+    parse_name,
+    parse_positive_count,
 )
-from fieldcam.cli.console import emit, emit_json, narrate, table
-from fieldcam.cli.networks import checked_models
-from fieldcam.cli.over_days.stored_block import stored_block
-from fieldcam.cli.progress import reading
+from fieldcam.cli.console import emit, emit_json, format_table, narrate
+from fieldcam.cli.networks import load_verified_models
+from fieldcam.cli.over_days.stored_block import choose_block
+from fieldcam.cli.progress import show_analysis_progress
 from fieldcam.values import Settings
-from fieldcam.words import number_of, or_dash
+from fieldcam.words import format_count, format_optional
 
 if TYPE_CHECKING:
     from fieldcam.analysis.batch.pool import Pool
-    from fieldcam.session.over_days.choosing import Chosen
-    from fieldcam.session.over_days.reprocessing import Reread
-    from fieldcam.store.queries.recipes import ReadingTotals, ReadPicture, Recipe
+    from fieldcam.session.over_days.choosing import Activation
+    from fieldcam.session.over_days.reprocessing import ReprocessOutcome
+    from fieldcam.store.queries.recipes import AnalysisConfig, CaptureResults, ResultTotals
     from fieldcam.store.store import Store
     from fieldcam.values import EntryId
-    from fieldcam.values.status import Setup
+    from fieldcam.values.status import WorkerConfig
 
 OPERATOR = "reprocess"
-BESIDE = (
+INACTIVE_MESSAGE = (
     "The new results are stored but inactive, so growth and the screens are unchanged."
     " Run the same command with --use to activate them."
 )
-IN_USE = (
+ACTIVATED_MESSAGE = (
     "The new results are now active for growth and all screens. The earlier ones are"
     " kept, and `fieldcam reprocess --back` reactivates them. Future photos are analyzed"
     " with the networks that `fieldcam models list` shows."
 )
-COUNTING = "These results are already active."
-BACK = "The original results from walks and imports are active again."
-AS_BEFORE = "The original results from walks and imports are already active."
+ALREADY_ACTIVE_MESSAGE = "These results are already active."
+REVERTED_MESSAGE = "The original results from walks and imports are active again."
+ALREADY_ORIGINAL_MESSAGE = "The original results from walks and imports are already active."
 
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `reprocess` command."""
     parser = add_command(
-        commands, "reprocess", "reanalyze stored photos with other networks or settings", _reprocess
+        commands,
+        "reprocess",
+        "reanalyze stored photos with other networks or settings",
+        _run_reprocess,
     )
-    parser.add_argument("--block", type=name, metavar="NAME", help="a stored block (default: all)")
+    parser.add_argument(
+        "--block", type=parse_name, metavar="NAME", help="a stored block (default: all)"
+    )
     add_networks(parser)
     add_method(parser)
     add_stereo(parser)
@@ -74,7 +79,7 @@ def register(commands: Subparsers[Parser]) -> None:
     where = parser.add_mutually_exclusive_group()
     where.add_argument(
         "--workers",
-        type=positive_count,
+        type=parse_positive_count,
         metavar="N",
         help="the number of local processes (default: one per core)",
     )
@@ -85,164 +90,183 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 @dataclass(frozen=True, slots=True)
-class _Done:
+class _RunSummary:
     """The outcome of a run."""
 
-    pictures: int
-    read: int
+    captures: int
+    analyzed: int
     """The number analyzed in this run. The others have a result from an earlier one."""
-    problems: tuple[Reread, ...]
-    apart: int
+    problems: tuple[ReprocessOutcome, ...]
+    differing: int
     """The number of captures whose active result was a different one."""
-    before: ReadingTotals
+    before: ResultTotals
     """The totals over the captures that have both results, as for `after`."""
-    after: ReadingTotals
-    chosen: Chosen | None
+    after: ResultTotals
+    activation: Activation | None
     """None if the new results were not activated."""
 
 
-def _reprocess(arguments: argparse.Namespace) -> None:
-    from fieldcam.store.folder import data_path
+def _run_reprocess(arguments: argparse.Namespace) -> None:
+    from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.store import open_store
 
-    with open_store(data_path(arguments.data)) as store:
+    with open_store(resolve_data_path(arguments.data)) as store:
         store.sign_in(OPERATOR)
-        block = arguments.block and stored_block(store.database, arguments.block).id
+        block = arguments.block and choose_block(store.database, arguments.block).id
         if arguments.back:
-            _go_back(arguments, store, block)
+            _revert(arguments, store, block)
         else:
-            _read_again(arguments, store, block)
+            _reanalyze(arguments, store, block)
 
 
-def _go_back(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
-    from fieldcam.session.over_days.choosing import let_count
-    from fieldcam.store.queries.recipes import pictures_as_first_read
+def _revert(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+    from fieldcam.session.over_days.choosing import activate_results
+    from fieldcam.store.queries.recipes import list_captures_as_first_analyzed
 
-    chosen = let_count(store, pictures_as_first_read(store.database, block))
+    activation = activate_results(store, list_captures_as_first_analyzed(store.database, block))
     if arguments.json:
-        emit_json(_of_choice(chosen))
+        emit_json(_activation_to_dict(activation))
     else:
-        changed = f"Photos whose active result changed: {chosen.pictures}."
-        emit("\n".join([BACK, changed, *_words_lines(chosen)] if chosen.pictures else [AS_BEFORE]))
+        changed = f"Photos whose active result changed: {activation.captures}."
+        emit(
+            "\n".join(
+                [REVERTED_MESSAGE, changed, *_format_transfers(activation)]
+                if activation.captures
+                else [ALREADY_ORIGINAL_MESSAGE]
+            )
+        )
 
 
-def _read_again(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
-    from fieldcam.store.queries.recipes import Recipe
+def _reanalyze(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+    from fieldcam.store.queries.recipes import AnalysisConfig
 
-    models = checked_models(arguments.data, arguments.models)
-    recipe = Recipe(models.hashes, Settings(arguments.method, arguments.stereo))
-    done = _run(arguments, store, recipe, block)
+    models = load_verified_models(arguments.data, arguments.models)
+    config = AnalysisConfig(models.hashes, Settings(arguments.method, arguments.stereo))
+    done = _process(arguments, store, config, block)
     if arguments.json:
-        narrate(models.honesty)
-        emit_json(_document(done))
+        narrate(models.notice)
+        emit_json(_summary_to_dict(done))
     else:
-        emit("\n".join([*_lines(done), "", models.honesty]))
+        emit("\n".join([*_format_summary(done), "", models.notice]))
 
 
-def _run(
-    arguments: argparse.Namespace, store: Store, recipe: Recipe, block: EntryId | None
-) -> _Done:
-    from fieldcam.session.over_days.choosing import let_count
-    from fieldcam.store.queries.recipes import pictures_by, totals
+def _process(
+    arguments: argparse.Namespace, store: Store, config: AnalysisConfig, block: EntryId | None
+) -> _RunSummary:
+    from fieldcam.session.over_days.choosing import activate_results
+    from fieldcam.store.queries.recipes import compute_totals, list_captures_by_config
 
-    unread = [each for each in pictures_by(store.database, recipe, block) if each.made is None]
-    outcomes = tuple(_outcomes(arguments, store, recipe.settings, unread)) if unread else ()
-    pictures = pictures_by(store.database, recipe, block)
-    both = [(each.result, each.made) for each in pictures if each.result and each.made]
+    pending = [
+        each for each in list_captures_by_config(store.database, config, block) if each.made is None
+    ]
+    outcomes = tuple(_iter_outcomes(arguments, store, config.settings, pending)) if pending else ()
+    captures = list_captures_by_config(store.database, config, block)
+    both = [(each.result, each.made) for each in captures if each.result and each.made]
     problems = tuple(each for each in outcomes if each.problem)
-    return _Done(
-        pictures=len(pictures),
-        read=len(outcomes) - len(problems),
+    return _RunSummary(
+        captures=len(captures),
+        analyzed=len(outcomes) - len(problems),
         problems=problems,
-        apart=sum(before != after for before, after in both),
-        before=totals(store.database, (before for before, _ in both)),
-        after=totals(store.database, (after for _, after in both)),
-        chosen=let_count(store, pictures) if arguments.use else None,
+        differing=sum(before != after for before, after in both),
+        before=compute_totals(store.database, (before for before, _ in both)),
+        after=compute_totals(store.database, (after for _, after in both)),
+        activation=activate_results(store, captures) if arguments.use else None,
     )
 
 
-def _outcomes(
-    arguments: argparse.Namespace, store: Store, settings: Settings, unread: Sequence[ReadPicture]
-) -> Iterator[Reread]:
-    from fieldcam.session.catching_up import simulated_camera
-    from fieldcam.session.over_days.reprocessing import read_beside
-    from fieldcam.values.status import Setup
+def _iter_outcomes(
+    arguments: argparse.Namespace,
+    store: Store,
+    settings: Settings,
+    pending: Sequence[CaptureResults],
+) -> Iterator[ReprocessOutcome]:
+    from fieldcam.session.catching_up import find_simulated_calibration
+    from fieldcam.session.over_days.reprocessing import reprocess_captures
+    from fieldcam.values.status import WorkerConfig
 
-    setup = Setup(simulated_camera(store), settings, store.folder.path, arguments.models)
-    with _pool(arguments, setup, store.folder.path / "logs" / "reprocess.log") as pool:
-        yield from reading(read_beside(store, pool, unread), len(unread))
+    setup = WorkerConfig(
+        find_simulated_calibration(store), settings, store.folder.path, arguments.models
+    )
+    with _open_pool(arguments, setup, store.folder.path / "logs" / "reprocess.log") as pool:
+        yield from show_analysis_progress(reprocess_captures(store, pool, pending), len(pending))
 
 
-def _pool(arguments: argparse.Namespace, setup: Setup, log: Path) -> AbstractContextManager[Pool]:
+def _open_pool(
+    arguments: argparse.Namespace, setup: WorkerConfig, log: Path
+) -> AbstractContextManager[Pool]:
     if arguments.scheduler is not None:
-        from fieldcam.analysis.batch.dask_workers import cluster
+        from fieldcam.analysis.batch.dask_workers import dask_pool
 
-        return cluster(setup, arguments.scheduler)
-    from fieldcam.analysis.batch.pool import cores, local_pool
+        return dask_pool(setup, arguments.scheduler)
+    from fieldcam.analysis.batch.pool import count_cores, local_pool
 
-    return local_pool(setup, arguments.workers or cores(), log)
+    return local_pool(setup, arguments.workers or count_cores(), log)
 
 
-def _lines(done: _Done) -> Iterator[str]:
-    known = done.pictures - done.read - len(done.problems)
+def _format_summary(done: _RunSummary) -> Iterator[str]:
+    known = done.captures - done.analyzed - len(done.problems)
     yield (
-        f"{number_of(done.pictures, 'photo')}: {done.read} analyzed now, {known} earlier,"
+        f"{format_count(done.captures, 'photo')}: {done.analyzed} analyzed now, {known} earlier,"
         f" {len(done.problems)} failed."
     )
     if done.problems:
         yield "\nFailed (run the same command to retry):"
-        yield from (f"  {each.picture.name}: {each.problem}" for each in done.problems)
-    if done.pictures == len(done.problems):
+        yield from (f"  {each.capture.name}: {each.problem}" for each in done.problems)
+    if done.captures == len(done.problems):
         return
-    yield from ("", *table(_compared(done.before, done.after), "<>>"), "")
-    if not done.apart:
-        yield COUNTING
-    elif done.chosen is None:
-        yield BESIDE
+    yield from ("", *format_table(_compare_totals(done.before, done.after), "<>>"), "")
+    if not done.differing:
+        yield ALREADY_ACTIVE_MESSAGE
+    elif done.activation is None:
+        yield INACTIVE_MESSAGE
     else:
-        yield IN_USE
-        yield from _words_lines(done.chosen)
+        yield ACTIVATED_MESSAGE
+        yield from _format_transfers(done.activation)
 
 
-def _words_lines(chosen: Chosen) -> Iterator[str]:
-    if chosen.carried:
-        yield f"Marks, names and matches transferred: {chosen.carried}."
-    if chosen.left:
+def _format_transfers(activation: Activation) -> Iterator[str]:
+    if activation.transferred:
+        yield f"Marks, names and matches transferred: {activation.transferred}."
+    if activation.unmatched:
         yield (
             "In these photos, a marked, named or matched fruitlet is missing from the active"
             " result:"
         )
-        yield from (f"  {each.name}" for each in chosen.left)
+        yield from (f"  {each.name}" for each in activation.unmatched)
 
 
-def _compared(before: ReadingTotals, after: ReadingTotals) -> list[tuple[str, str, str]]:
+def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str, str, str]]:
     return [
         ("photos with both results", "before", "new"),
         ("ACCEPT", str(before.accept), str(after.accept)),
         ("CONFIRM", str(before.confirm), str(after.confirm)),
         ("RETAKE", str(before.retake), str(after.retake)),
         ("fruitlets sized", str(before.sized), str(after.sized)),
-        ("mean diameter mm", or_dash(before.mean_mm, ".2f"), or_dash(after.mean_mm, ".2f")),
+        (
+            "mean diameter mm",
+            format_optional(before.mean_mm, ".2f"),
+            format_optional(after.mean_mm, ".2f"),
+        ),
     ]
 
 
-def _document(done: _Done) -> dict[str, Any]:
+def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
     return {
-        "pictures": done.pictures,
-        "read": done.read,
+        "pictures": done.captures,
+        "read": done.analyzed,
         "problems": [
-            {"picture": each.picture.name, "text": each.problem} for each in done.problems
+            {"picture": each.capture.name, "text": each.problem} for each in done.problems
         ],
         "before": asdict(done.before),
         "after": asdict(done.after),
-        "in_use": done.chosen is not None,
-        **_of_choice(done.chosen),
+        "in_use": done.activation is not None,
+        **_activation_to_dict(done.activation),
     }
 
 
-def _of_choice(chosen: Chosen | None) -> dict[str, Any]:
+def _activation_to_dict(activation: Activation | None) -> dict[str, Any]:
     return {
-        "changed": 0 if chosen is None else chosen.pictures,
-        "words_carried": 0 if chosen is None else chosen.carried,
-        "words_left": [] if chosen is None else [each.name for each in chosen.left],
+        "changed": 0 if activation is None else activation.captures,
+        "words_carried": 0 if activation is None else activation.transferred,
+        "words_left": [] if activation is None else [each.name for each in activation.unmatched],
     }

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from fieldcam.values import BlockSummary
 
 
-def stored_block(database: Database, wanted: str | None, visits: int = 0) -> BlockSummary:
+def choose_block(database: Database, wanted: str | None, visits: int = 0) -> BlockSummary:
     """Return the named block, or else the newest one with at least `visits` visits.
 
     If no block has that many, the newest is used. An automatic choice is reported on stderr.
@@ -20,9 +20,9 @@ def stored_block(database: Database, wanted: str | None, visits: int = 0) -> Blo
     Raises:
         InputError: If no block or several blocks match.
     """
-    from fieldcam.store.queries.blocks import blocks, choose_block
+    from fieldcam.store.queries.blocks import choose_block, list_blocks
 
     chosen = choose_block(database, wanted, visits)
-    if wanted is None and (count := len(blocks(database))) > 1:
+    if wanted is None and (count := len(list_blocks(database))) > 1:
         narrate(f'Using "{chosen.name}", one of {count} blocks. Choose another with --block.')
     return chosen

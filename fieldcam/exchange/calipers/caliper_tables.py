@@ -8,19 +8,19 @@ from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 
-from fieldcam.errors import BadInput
-from fieldcam.exchange.calipers.columns import SHAPES, caliper_table
+from fieldcam.errors import InputError
+from fieldcam.exchange.calipers.columns import LAYOUTS_HINT, find_caliper_table
 from fieldcam.exchange.calipers.groups import select_group
 from fieldcam.exchange.calipers.record import interpret
 from fieldcam.exchange.calipers.sizes import (
     FruitOnDay,
     check_sizes,
-    in_one_numbering,
-    named_by_size,
-    sizes_of,
+    make_clusters_unique,
+    name_by_size_rank,
+    resolve_cells,
 )
-from fieldcam.exchange.calipers.table_shapes import cells_of, has_dates
-from fieldcam.exchange.tables.dates import calendar_of
+from fieldcam.exchange.calipers.table_shapes import has_dates, parse_cells
+from fieldcam.exchange.tables.dates import parse_dates
 from fieldcam.exchange.tables.files import read_sheets
 from fieldcam.exchange.tables.headings import Table
 from fieldcam.exchange.tables.problems import Problems
@@ -28,7 +28,7 @@ from fieldcam.exchange.tables.sheets import Sheet
 from fieldcam.growth.typos import SizeKey, find_typos
 from fieldcam.growth.warnings.block import describe_typo
 from fieldcam.values import BlankMeaning, BlockRecord, SizeSource
-from fieldcam.words import number_of, spelled_out
+from fieldcam.words import escape_surrogates, format_count
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,32 +63,32 @@ def read_calipers(
         blank: What blank cells mean, or None to infer it from the table.
 
     Raises:
-        BadInput: If the file cannot be used. The message lists every problem with its cell.
+        InputError: If the file cannot be used. The message lists every problem with its cell.
     """
-    name = spelled_out(path.name)
+    name = escape_surrogates(path.name)
     problems = Problems(name)
-    tables, sheet_notes = _tables(name, read_sheets(path))
+    tables, sheet_notes = _find_caliper_tables(name, read_sheets(path))
     tables, group = select_group(name, tables, block)
     cells = []
     for table in tables:
         with problems.collect():
-            parsed, table_notes = cells_of(table, dates, problems)
+            parsed, table_notes = parse_cells(table, dates, problems)
             cells += parsed
             sheet_notes += table_notes
     titles = [name, *(text for each in tables for text in (each.sheet.title or "", *each.titles))]
-    calendar = calendar_of((cell.day for cell in cells), problems, date.today(), titles)
-    sizes, tree_note = sizes_of(cells, calendar)
+    calendar = parse_dates((cell.day for cell in cells), problems, date.today(), titles)
+    sizes, tree_note = resolve_cells(cells, calendar)
     sizes = check_sizes(name, sizes, problems)
-    numbered, renumbering = in_one_numbering(name, sizes, problems)
-    named = named_by_size(numbered, problems)
+    numbered, renumbering = make_clusters_unique(name, sizes, problems)
+    named = name_by_size_rank(numbered, problems)
     if not named:
         problems.raise_if_any()
-    interpreted = interpret(block or group or spelled_out(path.stem), named, blank)
-    places = {(each.cluster, each.fruit, each.day): each.place for each in named}
+    interpreted = interpret(block or group or escape_surrogates(path.stem), named, blank)
+    locations = {(each.cluster, each.fruit, each.day): each.location for each in named}
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
         problems.add(
-            *(BadInput(describe_typo(each, places)) for each in find_typos(interpreted.record))
+            *(InputError(describe_typo(each, locations)) for each in find_typos(interpreted.record))
         )
     problems.raise_if_any()
     notes = (
@@ -97,7 +97,7 @@ def read_calipers(
         *calendar.notes,
         tree_note,
         renumbering,
-        *_notes(name, numbered),
+        *_collect_notes(name, numbered),
         *interpreted.notes,
     )
     return CaliperTable(
@@ -105,38 +105,40 @@ def read_calipers(
         tuple(dict.fromkeys(filter(None, notes))),
         named=all(each.fruit for each in numbered),
         alternatives=interpreted.alternatives,
-        cells=places,
+        cells=locations,
     )
 
 
-def _tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table], list[str]]:
+def _find_caliper_tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table], list[str]]:
     """Return the caliper tables among the sheets, and notes on the sheets that were skipped."""
     filled = [sheet for sheet in sheets if sheet.rows]
     if not filled:
-        raise BadInput(f"{name} is empty.")
-    tables = [(sheet, caliper_table(sheet)) for sheet in filled]
+        raise InputError(f"{name} is empty.")
+    tables = [(sheet, find_caliper_table(sheet)) for sheet in filled]
     found = [table for _, table in tables if table is not None]
     if not found:
         top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
-        raise BadInput(f"{name} has no caliper table header. It begins with {top!r}.", SHAPES)
+        raise InputError(
+            f"{name} has no caliper table header. It begins with {top!r}.", LAYOUTS_HINT
+        )
     others = [sheet.title or "" for sheet, table in tables if table is None]
     dated = [table for table in found if has_dates(table)] or found
     undated = [table.sheet.title or "" for table in found if table not in dated]
     return dated, [
-        *_left_out("without a caliper table", others),
-        *_left_out("without a date in their name or a date column", undated),
-        *_left_out("without rows", [t.sheet.title or "" for t in found if not t.rows]),
+        *_note_skipped_sheets("without a caliper table", others),
+        *_note_skipped_sheets("without a date in their name or a date column", undated),
+        *_note_skipped_sheets("without rows", [t.sheet.title or "" for t in found if not t.rows]),
     ]
 
 
-def _left_out(which: str, sheets: Sequence[str]) -> Iterator[str]:
+def _note_skipped_sheets(which: str, sheets: Sequence[str]) -> Iterator[str]:
     if sheets:
         yield f"Skipped sheets {which}: {', '.join(sheets)}."
 
 
-def _notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
-    if comma := next((each for each in sizes if "," in each.written), None):
-        yield (f"{name} uses decimal commas: {comma.written} was read as {comma.diameter_mm} mm.")
+def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
+    if comma := next((each for each in sizes if "," in each.text), None):
+        yield (f"{name} uses decimal commas: {comma.text} was read as {comma.diameter_mm} mm.")
     if any(each.source is SizeSource.CAMERA for each in sizes):
         yield f"{name} contains camera sizes, so the camera's error model is used."
     if any(not each.fruit for each in sizes):
@@ -153,7 +155,7 @@ def _notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     named = {(each.cluster, each.fruit) for each in sizes}
     measured = {(each.cluster, each.fruit) for each in sizes if each.diameter_mm is not None}
     if never := len(named - measured):
-        yield f"Skipped {number_of(never, 'fruitlet')} without any size."
+        yield f"Skipped {format_count(never, 'fruitlet')} without any size."
     days = list(dict.fromkeys(each.day for each in sizes if each.cluster == sizes[0].cluster))
     if days != sorted(days):
         yield f"The dates in {name} were out of order and have been sorted."

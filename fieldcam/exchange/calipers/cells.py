@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import IntEnum
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.exchange.tables.problems import quote
 from fieldcam.values import Presence
 
@@ -18,7 +18,7 @@ class Placeholder(IntEnum):
     EMPTY = 1
     DASH = 2
     MARK = 3
-    FALLEN_WORD = 4
+    FALLEN_TEXT = 4
 
     @property
     def description(self) -> str:
@@ -56,43 +56,43 @@ class SizeCell:
     placeholder: Placeholder | None = None
 
 
-def size_of(text: str, place: str) -> SizeCell:
+def parse_size_cell(text: str, location: str) -> SizeCell:
     """Parse a size cell; a diameter may have a decimal point or comma.
 
     Raises:
         InputError: If the text is not a diameter, a known word or a placeholder. The message starts
             with `location`.
     """
-    word = "_".join(text.lower().split())
-    if word in PLACEHOLDERS:
-        return SizeCell(placeholder=PLACEHOLDERS[word])
-    if word in FALLEN:
-        return SizeCell(presence=Presence.FALLEN, placeholder=Placeholder.FALLEN_WORD)
-    if word in NOT_MEASURED:
+    token = "_".join(text.lower().split())
+    if token in PLACEHOLDERS:
+        return SizeCell(placeholder=PLACEHOLDERS[token])
+    if token in FALLEN:
+        return SizeCell(presence=Presence.FALLEN, placeholder=Placeholder.FALLEN_TEXT)
+    if token in NOT_MEASURED:
         return SizeCell(presence=Presence.NOT_SEEN)
     number = _DECIMAL.fullmatch(text)
     if number is None:
-        raise BadInput(f"{place}: {quote(text)} is not a diameter in mm.", _SIZE_HINT)
+        raise InputError(f"{location}: {quote(text)} is not a diameter in mm.", _SIZE_HINT)
     diameter_mm = float(number[1].replace(",", "."))
     if diameter_mm < 0 or not math.isfinite(diameter_mm):
-        raise BadInput(f"{place}: {quote(text)} is not a possible diameter.", _SIZE_HINT)
+        raise InputError(f"{location}: {quote(text)} is not a possible diameter.", _SIZE_HINT)
     return SizeCell(diameter_mm) if diameter_mm else SizeCell(placeholder=Placeholder.MARK)
 
 
-def stated(size: SizeCell, text: str, place: str) -> SizeCell:
+def apply_state(size: SizeCell, text: str, location: str) -> SizeCell:
     """Apply the value of a state column to a size cell."""
     if text not in list(Presence):
-        raise BadInput(f"{place}: {text!r} is not one of {', '.join(Presence)}.")
+        raise InputError(f"{location}: {text!r} is not one of {', '.join(Presence)}.")
     if (text == Presence.SIZED) != (size.diameter_mm is not None):
-        raise BadInput(
-            f"{place}: a fruit must have a size if and only if its state is {Presence.SIZED}."
+        raise InputError(
+            f"{location}: a fruit must have a size if and only if its state is {Presence.SIZED}."
         )
     return replace(size, presence=Presence(text))
 
 
-def certainty_of(text: str, place: str) -> float:
+def parse_confidence(text: str, location: str) -> float:
     """Parse a match confidence from 0 to 1."""
     with suppress(ValueError):
         if 0.0 <= (value := float(text)) <= 1.0:
             return value
-    raise BadInput(f"{place}: {text!r} is not a confidence from 0 to 1.")
+    raise InputError(f"{location}: {text!r} is not a confidence from 0 to 1.")

@@ -9,12 +9,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.exchange.calipers.columns import CLUSTER, DATE, is_known_column, visit_columns
-from fieldcam.exchange.tables.dates import is_day, strip_time
+from fieldcam.exchange.tables.dates import is_date_like, strip_time
 from fieldcam.exchange.tables.headings import Table, TableRow
-from fieldcam.exchange.tables.merged import Repeated, filled_down
-from fieldcam.exchange.tables.sheets import label_of
+from fieldcam.exchange.tables.merged import FillRule, fill_down
+from fieldcam.exchange.tables.sheets import normalize_label
 from fieldcam.exchange.tables.trees import ROW, TREE
 from fieldcam.words import normalize_name
 
@@ -55,7 +55,7 @@ def select_group(
         The tables with only that block's rows, and the block's name if the file gives one.
 
     Raises:
-        BadInput: If `wanted` does not select exactly one group. The message lists the groups.
+        InputError: If `wanted` does not select exactly one group. The message lists the groups.
     """
     tables = [_with_section_column(table) for table in tables]
     row_groups = [
@@ -91,7 +91,7 @@ def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Grou
     hint = f"Choose one, for example with --block {listed[0]}."
     if len(matches) > 1 and "sheet" not in headings:
         hint += " If they are one block, delete that column."
-    raise BadInput(f"{message} {names}.", hint)
+    raise InputError(f"{message} {names}.", hint)
 
 
 def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
@@ -106,7 +106,7 @@ def _with_section_column(table: Table) -> Table:
 
     def title(row: TableRow) -> str:
         first, *others = row.cells.values()
-        is_name = any(map(str.isalpha, first)) and not is_day(first)
+        is_name = any(map(str.isalpha, first)) and not is_date_like(first)
         return first if is_name and not any(others) and not _PART_OF_BLOCK.fullmatch(first) else ""
 
     if not table.rows or not title(table.rows[0]) or "block" in table.columns:
@@ -132,7 +132,7 @@ def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
     if _NOT_A_GROUP.fullmatch(name) or not all(values):
         return False
     keys = [column for column in map(table.column, (ROW, TREE, CLUSTER)) if column]
-    rows, _ = filled_down(table, Repeated(keys))
+    rows, _ = fill_down(table, FillRule(keys))
     pairs = {
         (tuple(map(row.cells.get, keys)), value) for row, value in zip(rows, values, strict=True)
     }
@@ -177,9 +177,9 @@ def _without_date(title: str) -> str:
     """Remove a date from either end of a sheet title: "Gala May 18" becomes "Gala"."""
     words = normalize_name(title.replace("_", " ")).split()
     for length in range(len(words), 0, -1):
-        if is_day(" ".join(words[-length:])):
+        if is_date_like(" ".join(words[-length:])):
             return " ".join(words[:-length])
-        if is_day(" ".join(words[:length])):
+        if is_date_like(" ".join(words[:length])):
             return " ".join(words[length:])
     return normalize_name(title)
 
@@ -193,4 +193,4 @@ def _key(group: Group) -> tuple[str, ...]:
 
 
 def _fold(name: str) -> str:
-    return label_of(normalize_name(name).casefold())
+    return normalize_label(normalize_name(name).casefold())

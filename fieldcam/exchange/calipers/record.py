@@ -20,7 +20,7 @@ from itertools import groupby
 
 from fieldcam.exchange.calipers.cells import Placeholder
 from fieldcam.exchange.calipers.sizes import FruitOnDay
-from fieldcam.growth.visits import BlockVisit, visits_of
+from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.values import (
     BlankMeaning,
     BlockRecord,
@@ -29,7 +29,7 @@ from fieldcam.values import (
     Sighting,
     SizeSource,
 )
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 MIN_SKIPPED_CLUSTERS = 5
 """Fewer blank clusters than this are taken to have lost all their fruit."""
@@ -149,9 +149,9 @@ def _meanings(
     elif len(endings) > 1:
         others_fell = endings.total() > 2 * endings[explicit]
     else:
-        others_fell = explicit is not Placeholder.FALLEN_WORD
+        others_fell = explicit is not Placeholder.FALLEN_TEXT
     others = Presence.FALLEN if others_fell else Presence.NOT_SEEN
-    meanings = dict.fromkeys(Placeholder, others) | {Placeholder.FALLEN_WORD: Presence.FALLEN}
+    meanings = dict.fromkeys(Placeholder, others) | {Placeholder.FALLEN_TEXT: Presence.FALLEN}
     # `--blank` always decides empty cells, and whatever the table uses in their place.
     flag_decides = blank is not None and (len(endings) == 1 or explicit is Placeholder.EMPTY)
     return meanings if flag_decides else meanings | {explicit: Presence.FALLEN}
@@ -199,7 +199,7 @@ def _measured_clusters(sizes: Sizes) -> dict[date, frozenset[int]]:
 
 
 def _visits(visited: Mapping[date, frozenset[int]]) -> tuple[BlockVisit, ...]:
-    return visits_of(BlockRecord("", SizeSource.CALIPERS, tuple(visited), visited, ()))
+    return group_visits(BlockRecord("", SizeSource.CALIPERS, tuple(visited), visited, ()))
 
 
 def _cluster_days(states: States, presence: Presence) -> Iterator[tuple[int, date]]:
@@ -241,8 +241,8 @@ def _skipped_clusters(blank: Set[int], bearing: Set[int]) -> set[int]:
     for is_blank, clusters in groupby(sorted(bearing), key=lambda cluster: cluster in blank):
         run = list(clusters)
         if is_blank and len(run) >= MIN_SKIPPED_CLUSTERS:
-            rate_elsewhere = (len(blank) - len(run)) / (len(bearing) - len(run))
-            if len(bearing) * rate_elsewhere ** len(run) < SKIPPED_RUN_PROBABILITY:
+            background_rate = (len(blank) - len(run)) / (len(bearing) - len(run))
+            if len(bearing) * background_rate ** len(run) < SKIPPED_RUN_PROBABILITY:
                 skipped.update(run)
     return skipped
 
@@ -277,10 +277,10 @@ def _blank_notes(block: BlockRecord, cells: _Cells) -> Iterator[str]:
             fell = any(seen.presence is Presence.FALLEN for seen in each.sightings.values())
             counts[max(trailing.values()), fell] += 1
     for (kind, fell), count in sorted(counts.items(), reverse=True):
-        if kind is not Placeholder.FALLEN_WORD:
+        if kind is not Placeholder.FALLEN_TEXT:
             yield (
                 f"Read as {'fallen' if fell else 'not measured'}:"
-                f" {number_of(count, 'fruitlet')} whose sizes end with {kind.description}."
+                f" {format_count(count, 'fruitlet')} whose sizes end with {kind.description}."
             )
 
 

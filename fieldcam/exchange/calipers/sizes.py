@@ -5,16 +5,16 @@ from dataclasses import dataclass, replace
 from datetime import date
 from statistics import median
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.exchange.calipers.cells import Placeholder
 from fieldcam.exchange.calipers.table_shapes import CaliperCell
 from fieldcam.exchange.tables.dates import Calendar
 from fieldcam.exchange.tables.problems import Problems
-from fieldcam.exchange.tables.sheets import too_large
-from fieldcam.exchange.tables.trees import tree_names
+from fieldcam.exchange.tables.sheets import make_table_size_error
+from fieldcam.exchange.tables.trees import make_tree_names
 from fieldcam.foreign.bounds import MAX_FRUITS
 from fieldcam.values import Presence, SizeSource
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 STRAY_FRACTION = 0.01
 """A date with at most this fraction of the fullest date's sizes is probably mistyped."""
@@ -27,7 +27,7 @@ MIN_MEDIAN_MM = 3.5
 class FruitOnDay:
     """One size cell: a fruit on one day."""
 
-    place: str
+    location: str
     """The cell's location, for error messages."""
     tree: str
     """Empty if the table has no trees."""
@@ -35,7 +35,7 @@ class FruitOnDay:
     fruit: str
     """Empty if the fruit have no names."""
     day: date
-    written: str
+    text: str
     diameter_mm: float | None
     presence: Presence | None
     """The state given by a keyword or a state column."""
@@ -45,13 +45,13 @@ class FruitOnDay:
     """The match confidence, for camera sizes."""
 
 
-def sizes_of(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[FruitOnDay], str]:
+def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[FruitOnDay], str]:
     """Resolve the dates and tree names of the cells, and return a note on the tree names."""
     cells = [cell for cell in cells if cell.day.text in calendar.days]
-    trees, note = tree_names([each.tree for each in cells])
+    trees, note = make_tree_names([each.tree for each in cells])
     sizes = [
         FruitOnDay(
-            cell.place,
+            cell.location,
             tree,
             cell.cluster,
             cell.fruit,
@@ -75,24 +75,24 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
         The cells without those that have an impossible size, for further checks.
     """
     if len({(each.tree, each.cluster, each.fruit) for each in sizes}) > MAX_FRUITS:
-        raise too_large(name, f"more than {MAX_FRUITS:,} fruits")
+        raise make_table_size_error(name, f"more than {MAX_FRUITS:,} fruits")
     by_day: dict[date, list[FruitOnDay]] = {}
     for each in sizes:
         if each.diameter_mm is not None:
             by_day.setdefault(each.day, []).append(each)
     if not by_day and not problems:
-        raise BadInput(f"{name} contains no sizes.")
+        raise InputError(f"{name} contains no sizes.")
     for day, sized in sorted(by_day.items()):
         problems.add(*_range_errors(name, day, sized))
     problems.add(*_stray_dates(by_day))
     if len({each.source for each in sizes}) > 1:
         message = f"{name} mixes camera and caliper sizes, which have different errors."
-        problems.add(BadInput(message, "Put them into separate tables."))
+        problems.add(InputError(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
     return [each for each in sizes if _is_possible(each)]
 
 
-def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[BadInput]:
+def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputError]:
     """Yield an error for each size whose date hardly any other size has: it would be a visit."""
     most = max(map(len, by_day.values()), default=0)
     for day, sized in by_day.items():
@@ -100,19 +100,21 @@ def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[BadInp
         if len(sized) <= STRAY_FRACTION * most and not has_neighbor:
             for each in sized:
                 message = (
-                    f"{day} has only {number_of(len(sized), 'size')}; other dates have {most}."
+                    f"{day} has only {format_count(len(sized), 'size')}; other dates have {most}."
                 )
-                yield BadInput(f"{each.place}: {message}", "Correct the date, or delete the size.")
+                yield InputError(
+                    f"{each.location}: {message}", "Correct the date, or delete the size."
+                )
 
 
 def _is_possible(size: FruitOnDay) -> bool:
     return size.diameter_mm is None or SIZES_MM[0] <= size.diameter_mm <= SIZES_MM[1]
 
 
-def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator[BadInput]:
+def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator[InputError]:
     median_mm = median(each.diameter_mm or 0.0 for each in sized)
     if median_mm < MIN_MEDIAN_MM:
-        yield BadInput(
+        yield InputError(
             f"{name}: the median size on {day} is {median_mm:.2g}. Are the sizes in cm or inches?",
             "fieldcam needs millimeters.",
         )
@@ -120,43 +122,43 @@ def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator
     low, high = SIZES_MM
     for each in sized:
         if not _is_possible(each):
-            yield BadInput(
-                f"{each.place}: {each.diameter_mm:g} mm is not a possible fruitlet size.",
+            yield InputError(
+                f"{each.location}: {each.diameter_mm:g} mm is not a possible fruitlet size.",
                 f"Sizes must be between {low:g} and {high:g} mm; check the decimal point.",
             )
 
 
-def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
+def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
     fell: dict[tuple[str, int, str], FruitOnDay] = {}
     for each in sorted(sizes, key=lambda each: each.day):
         key = each.tree, each.cluster, each.fruit
-        if each.fruit and each.placeholder is Placeholder.FALLEN_WORD:
+        if each.fruit and each.placeholder is Placeholder.FALLEN_TEXT:
             fell.setdefault(key, each)
         elif each.diameter_mm is not None and (before := fell.get(key)):
-            yield BadInput(
-                f"{each.place}: fruit {each.fruit} of cluster {each.cluster} has a size on"
-                f" {each.day}, but is {before.written!r} on {before.day}"
-                f" ({_end_of(before.place, each.place)})."
+            yield InputError(
+                f"{each.location}: fruit {each.fruit} of cluster {each.cluster} has a size on"
+                f" {each.day}, but is {before.text!r} on {before.day}"
+                f" ({_shorten_location(before.location, each.location)})."
             )
 
 
-def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[BadInput]:
+def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
     """Yield one error for each fruitlet that has two cells for one visit."""
-    places: dict[tuple[str, int, str, date], str] = {}
+    locations: dict[tuple[str, int, str, date], str] = {}
     reported = set()
     for each in sizes:
         fruit = each.tree, each.cluster, each.fruit
         key = *fruit, each.day
-        if each.fruit and key in places and fruit not in reported:
+        if each.fruit and key in locations and fruit not in reported:
             reported.add(fruit)
-            yield BadInput(
-                f"{each.place}: fruit {each.fruit} of cluster {each.cluster} on {each.day}"
-                f" is already in {_end_of(places[key], each.place)}."
+            yield InputError(
+                f"{each.location}: fruit {each.fruit} of cluster {each.cluster} on {each.day}"
+                f" is already in {_shorten_location(locations[key], each.location)}."
             )
-        places[key] = each.place
+        locations[key] = each.location
 
 
-def named_by_size(sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
+def name_by_size_rank(sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
     """Name unnamed fruitlets by their size rank in the cluster on that day, "1" for the largest.
 
     An unnamed fruitlet in a cluster whose other fruitlets have names is recorded as a problem.
@@ -166,7 +168,7 @@ def named_by_size(sizes: Sequence[FruitOnDay], problems: Problems) -> list[Fruit
     for each in sizes:
         if not each.fruit and each.cluster in named:
             message = f"this fruit of cluster {each.cluster} has no name, but the others do."
-            problems.add(BadInput(f"{each.place}: {message}"))
+            problems.add(InputError(f"{each.location}: {message}"))
         elif not each.fruit:
             groups.setdefault((each.cluster, each.day), []).append(each)
     found = [each for each in sizes if each.fruit]
@@ -176,7 +178,7 @@ def named_by_size(sizes: Sequence[FruitOnDay], problems: Problems) -> list[Fruit
     return found
 
 
-def in_one_numbering(
+def make_clusters_unique(
     name: str, sizes: Sequence[FruitOnDay], problems: Problems
 ) -> tuple[list[FruitOnDay], str]:
     """Give clusters unique numbers if each tree numbers its own, and return a note that says so.
@@ -185,27 +187,27 @@ def in_one_numbering(
     """
     trees: dict[int, dict[str, str]] = {}
     for each in sizes:
-        trees.setdefault(each.cluster, {}).setdefault(each.tree, each.place)
-    twice = {cluster: places for cluster, places in trees.items() if len(places) > 1}
+        trees.setdefault(each.cluster, {}).setdefault(each.tree, each.location)
+    twice = {cluster: locations for cluster, locations in trees.items() if len(locations) > 1}
     if not twice:
         return list(sizes), ""
     if 2 * len(twice) > len(trees) > 1:
-        return _renumbered(name, sizes)
-    for cluster, places in twice.items():
-        (one, there), (other, here), *_ = places.items()
+        return _renumber_clusters(name, sizes)
+    for cluster, locations in twice.items():
+        (one, there), (other, here), *_ = locations.items()
         problems.add(
-            BadInput(
+            InputError(
                 f"{here}: cluster {cluster} is on tree {other or '(unnamed)'}, but on tree"
-                f" {one or '(unnamed)'} in {_end_of(there, here)}. Were tags swapped?"
+                f" {one or '(unnamed)'} in {_shorten_location(there, here)}. Were tags swapped?"
             )
         )
     return list(sizes), ""
 
 
-def _renumbered(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
+def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
     order = list(dict.fromkeys(each.tree for each in sizes))
     width = 10 ** len(str(max(each.cluster for each in sizes)))
-    numbers = {tree: place * width for place, tree in enumerate(order, start=1)}
+    numbers = {tree: location * width for location, tree in enumerate(order, start=1)}
     first = sizes[0]
     note = (
         f"{name} restarts the cluster numbers on each tree, so cluster {first.cluster} of"
@@ -214,7 +216,7 @@ def _renumbered(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay
     return [replace(each, cluster=numbers[each.tree] + each.cluster) for each in sizes], note
 
 
-def _end_of(place: str, here: str) -> str:
+def _shorten_location(location: str, here: str) -> str:
     """Omit the file name from a location if the message already contains it."""
-    file, _, rest = place.partition(", ")
-    return rest if here.startswith(f"{file}, ") and rest else place
+    file, _, rest = location.partition(", ")
+    return rest if here.startswith(f"{file}, ") and rest else location

@@ -10,41 +10,46 @@ from dataclasses import dataclass, replace
 from datetime import date
 from functools import partial
 
-from fieldcam.errors import BadInput
-from fieldcam.exchange.calipers.cells import SizeCell, certainty_of, size_of, stated
+from fieldcam.errors import InputError
+from fieldcam.exchange.calipers.cells import (
+    SizeCell,
+    apply_state,
+    parse_confidence,
+    parse_size_cell,
+)
 from fieldcam.exchange.calipers.columns import (
     CERTAINTY,
     CLUSTER,
     DATE,
     DIAMETER,
     FRUIT,
+    LAYOUTS_HINT,
     MEASURED_BY,
-    SHAPES,
     STATE,
-    authors_fruit,
+    find_fruit_columns,
     is_visit_number,
     visit_columns,
 )
-from fieldcam.exchange.tables.dates import WrittenDate, is_day
+from fieldcam.exchange.tables.dates import DateCell, is_date_like
 from fieldcam.exchange.tables.headings import Table, TableRow
-from fieldcam.exchange.tables.merged import Repeated, filled_down
+from fieldcam.exchange.tables.merged import FillRule, fill_down
 from fieldcam.exchange.tables.problems import Problems
-from fieldcam.exchange.tables.sheets import label_of
-from fieldcam.exchange.tables.trees import ROW, TREE, StandingTree, tree_of
-from fieldcam.values import SizeSource, fruit_name
-from fieldcam.words import number_of
+from fieldcam.exchange.tables.sheets import normalize_label
+from fieldcam.exchange.tables.trees import ROW, TREE, TreeRef, parse_tree
+from fieldcam.values import SizeSource, normalize_fruit_name
+from fieldcam.words import format_count
 
 
 @dataclass(frozen=True, slots=True)
 class CaliperCell:
     """One size cell, before its date and tree name are resolved against the whole file."""
 
-    place: str
-    tree: StandingTree
+    location: str
+    tree: TreeRef
     cluster: int
     fruit: str
     """Empty if the fruit have no names."""
-    day: WrittenDate
+    day: DateCell
     text: str
     size: SizeCell
     source: SizeSource
@@ -58,14 +63,14 @@ class _SizeColumn:
 
     name: str
     fruit: str
-    day: WrittenDate
+    day: DateCell
     state: str | None = None
     """The column with the fruitlet's state on that visit, in a table that fieldcam exported."""
     certainty: str | None = None
     """The column with the certainty of the match, likewise."""
 
 
-def cells_of(
+def parse_cells(
     table: Table, dates: Sequence[date], problems: Problems
 ) -> tuple[list[CaliperCell], list[str]]:
     """Parse the size cells of a table.
@@ -79,13 +84,13 @@ def cells_of(
         The cells that could be parsed, and notes on what was assumed.
 
     Raises:
-        BadInput: If a required column is missing, or `dates` does not fit the table.
+        InputError: If a required column is missing, or `dates` does not fit the table.
     """
-    cluster = _needed(table, CLUSTER)
+    cluster = _require_column(table, CLUSTER)
     problems.add(*table.bad_rows)
-    rows, merged = _rows(table, cluster)
+    rows, merged = _fill_rows(table, cluster)
     titles = f"Skipped above the header: {'; '.join(table.titles)}." if table.titles else ""
-    columns_of = _layout(table, dates)
+    columns_of = _detect_layout(table, dates)
     sheet_tree = re.fullmatch(r"tree\W*(\d+)", table.sheet.title or "", re.IGNORECASE)
     cells = []
     for row in rows:
@@ -96,67 +101,78 @@ def cells_of(
                 with problems.collect():
                     sizes.append((column, *_parse_size(row, column)))
         with problems.collect():
-            tree, tag = tree_of(table, row), row.whole(cluster, "cluster")
+            tree, tag = parse_tree(table, row), row.integer(cluster, "cluster")
             if sheet_tree and not tree.tree:
-                tree = replace(tree, tree=label_of(sheet_tree[1]))
-            cells += [_cell(row, tree, tag, *size) for size in sizes]
+                tree = replace(tree, tree=normalize_label(sheet_tree[1]))
+            cells += [_make_cell(row, tree, tag, *size) for size in sizes]
     return cells, [titles, merged]
 
 
 def has_dates(table: Table) -> bool:
     """Return whether a table has dates in a column, its headers or its sheet title."""
-    named = table.sheet.title is not None and is_day(table.sheet.title)
+    named = table.sheet.title is not None and is_date_like(table.sheet.title)
     return named or bool(visit_columns(table)) or table.column(DATE) is not None
 
 
-def _rows(table: Table, cluster: str) -> tuple[list[TableRow], str]:
+def _fill_rows(table: Table, cluster: str) -> tuple[list[TableRow], str]:
     whole = [name for name in (table.column(ROW), table.column(TREE), cluster) if name]
     dates = table.column(DATE)
-    return filled_down(table, Repeated(whole, [dates] if dates else [], table.column(FRUIT)))
+    return fill_down(table, FillRule(whole, [dates] if dates else [], table.column(FRUIT)))
 
 
-def _layout(table: Table, dates: Sequence[date]) -> Callable[[TableRow], Iterator[_SizeColumn]]:
+def _detect_layout(
+    table: Table, dates: Sequence[date]
+) -> Callable[[TableRow], Iterator[_SizeColumn]]:
     """Recognize the table's layout, and return a function that lists a row's size columns."""
     visits = visit_columns(table)
     if visits and all(map(is_visit_number, visits)):
-        return partial(_wide, table, _needed(table, FRUIT), _numbered(table, visits, dates))
+        return partial(
+            _wide_layout,
+            table,
+            _require_column(table, FRUIT),
+            _dates_from_option(table, visits, dates),
+        )
     if dates:
-        raise BadInput(f"{table.name} already contains dates.", "Omit --dates.")
+        raise InputError(f"{table.name} already contains dates.", "Omit --dates.")
     if visits:
-        return partial(_wide, table, _needed(table, FRUIT), _dated(table, visits))
-    if fruit_columns := authors_fruit(table):
-        return partial(_by_cluster, table, fruit_columns)
-    return partial(_long, table, _needed(table, DIAMETER))
+        return partial(
+            _wide_layout, table, _require_column(table, FRUIT), _dates_from_headers(table, visits)
+        )
+    if fruit_columns := find_fruit_columns(table):
+        return partial(_cluster_layout, table, fruit_columns)
+    return partial(_long_layout, table, _require_column(table, DIAMETER))
 
 
-def _by_cluster(table: Table, columns: Sequence[str], row: TableRow) -> Iterator[_SizeColumn]:
+def _cluster_layout(table: Table, columns: Sequence[str], row: TableRow) -> Iterator[_SizeColumn]:
     """Yield the columns fl1 to flN of the layout with a row for each cluster and visit."""
-    day = _day(table, row)
+    day = _get_row_date(table, row)
     for column in columns:
-        yield _SizeColumn(column, fruit_name(column), day)
+        yield _SizeColumn(column, normalize_fruit_name(column), day)
 
 
-def _long(table: Table, diameter: str, row: TableRow) -> Iterator[_SizeColumn]:
+def _long_layout(table: Table, diameter: str, row: TableRow) -> Iterator[_SizeColumn]:
     """Yield the size column of the layout with a row for each fruitlet and visit."""
     fruit = table.column(FRUIT)
-    yield _SizeColumn(diameter, fruit_name(row.name(fruit)) if fruit else "", _day(table, row))
+    yield _SizeColumn(
+        diameter, normalize_fruit_name(row.name(fruit)) if fruit else "", _get_row_date(table, row)
+    )
 
 
-def _wide(
-    table: Table, fruit: str, days: Mapping[str, WrittenDate], row: TableRow
+def _wide_layout(
+    table: Table, fruit: str, days: Mapping[str, DateCell], row: TableRow
 ) -> Iterator[_SizeColumn]:
     """Yield the size columns of the layout with a row for each fruitlet."""
-    states, certainties = _said(table, STATE), _said(table, CERTAINTY)
-    name = fruit_name(row.name(fruit))
+    states, certainties = _columns_with_prefix(table, STATE), _columns_with_prefix(table, CERTAINTY)
+    name = normalize_fruit_name(row.name(fruit))
     if not name:
-        raise BadInput(f"{row.place}: the fruit has no name.")
+        raise InputError(f"{row.location}: the fruit has no name.")
     for column, day in days.items():
         state = states.get(day.text)
         if not states or (state and row.cells[state]):
             yield _SizeColumn(column, name, day, state, certainties.get(day.text))
 
 
-def _said(table: Table, prefix: str) -> dict[str, str]:
+def _columns_with_prefix(table: Table, prefix: str) -> dict[str, str]:
     """Return the columns with a prefix, keyed by the visit that follows the prefix."""
     names = (name for name in table.columns if name.startswith(prefix))
     return {name.removeprefix(prefix): name for name in names}
@@ -164,83 +180,87 @@ def _said(table: Table, prefix: str) -> dict[str, str]:
 
 def _parse_size(row: TableRow, column: _SizeColumn) -> tuple[SizeCell, float]:
     """Return the content of a size cell, and the certainty of its match from 0 to 1."""
-    size = size_of(row.cells[column.name], row.cell_place(column.name))
+    size = parse_size_cell(row.cells[column.name], row.cell_location(column.name))
     if column.state:
-        size = stated(size, row.cells[column.state], row.cell_place(column.state))
+        size = apply_state(size, row.cells[column.state], row.cell_location(column.state))
     if column.certainty and row.cells[column.certainty]:
-        return size, certainty_of(row.cells[column.certainty], row.cell_place(column.certainty))
+        return size, parse_confidence(
+            row.cells[column.certainty], row.cell_location(column.certainty)
+        )
     return size, 1.0
 
 
-def _cell(
+def _make_cell(
     row: TableRow,
-    tree: StandingTree,
+    tree: TreeRef,
     cluster: int,
     column: _SizeColumn,
     size: SizeCell,
     certainty: float,
 ) -> CaliperCell:
-    place, text = row.cell_place(column.name), row.cells[column.name]
+    location, text = row.cell_location(column.name), row.cells[column.name]
     by_camera = row.cells.get(MEASURED_BY, "") == SizeSource.CAMERA
     source = SizeSource.CAMERA if by_camera else SizeSource.CALIPERS
     return CaliperCell(
-        place, tree, cluster, column.fruit, column.day, text, size, source, certainty
+        location, tree, cluster, column.fruit, column.day, text, size, source, certainty
     )
 
 
-def _day(table: Table, row: TableRow) -> WrittenDate:
+def _get_row_date(table: Table, row: TableRow) -> DateCell:
     """Return a row's date from the date column, or else from the sheet title."""
     column = table.column(DATE)
     if column is not None:
-        return _written(table, row.cells[column], row.cell_place(column))
-    if table.sheet.title is not None and is_day(table.sheet.title):
-        return WrittenDate(table.sheet.title, table.name)
-    raise _missing(table, DATE)
+        return _make_date_cell(table, row.cells[column], row.cell_location(column))
+    if table.sheet.title is not None and is_date_like(table.sheet.title):
+        return DateCell(table.sheet.title, table.name)
+    raise _make_missing_column_error(table, DATE)
 
 
-def _dated(table: Table, visits: Mapping[str, str]) -> dict[str, WrittenDate]:
+def _dates_from_headers(table: Table, visits: Mapping[str, str]) -> dict[str, DateCell]:
     if number := next((name for visit, name in visits.items() if is_visit_number(visit)), None):
-        raise BadInput(f"{table.name}: column {number} has a visit number, but others have dates.")
+        raise InputError(
+            f"{table.name}: column {number} has a visit number, but others have dates."
+        )
     return {
-        column: _written(table, visit, table.heading_place(column))
+        column: _make_date_cell(table, visit, table.heading_location(column))
         for visit, column in visits.items()
     }
 
 
-def _written(table: Table, text: str, place: str) -> WrittenDate:
-    return WrittenDate(text, place, typed=text not in table.sheet.real_dates)
+def _make_date_cell(table: Table, text: str, location: str) -> DateCell:
+    return DateCell(text, location, typed=text not in table.sheet.real_dates)
 
 
-def _numbered(
+def _dates_from_option(
     table: Table, visits: Mapping[str, str], dates: Sequence[date]
-) -> dict[str, WrittenDate]:
+) -> dict[str, DateCell]:
     columns = [visits[number] for number in sorted(visits, key=int)]
     used = [column for column in columns if any(row.cells[column] for row in table.rows)]
     if not dates:
-        raise BadInput(
+        raise InputError(
             f"{table.name} numbers its visits ({', '.join(columns)}), but their dates are missing.",
             "Specify them with --dates 2026-05-21,2026-05-25 and so on.",
         )
     if list(dates) != sorted(set(dates)):
-        raise BadInput(f"The dates {', '.join(map(str, dates))} are not in order.")
+        raise InputError(f"The dates {', '.join(map(str, dates))} are not in order.")
     if len(dates) not in (len(used), len(columns)):
-        raise BadInput(
-            f"{table.name} has sizes for {number_of(len(used), 'visit')}, but --dates lists"
+        raise InputError(
+            f"{table.name} has sizes for {format_count(len(used), 'visit')}, but --dates lists"
             f" {len(dates)}."
         )
     named = columns if len(dates) == len(columns) else used
     return {
-        column: WrittenDate(day.isoformat(), "--dates")
+        column: DateCell(day.isoformat(), "--dates")
         for column, day in zip(named, dates, strict=True)
     }
 
 
-def _needed(table: Table, names: Sequence[str]) -> str:
+def _require_column(table: Table, names: Sequence[str]) -> str:
     found = table.column(names)
     if found is None:
-        raise _missing(table, names)
+        raise _make_missing_column_error(table, names)
     return found
 
 
-def _missing(table: Table, names: Sequence[str]) -> BadInput:
-    return BadInput(f"{table.name}: the column {names[0]} is missing.", SHAPES)
+def _make_missing_column_error(table: Table, names: Sequence[str]) -> InputError:
+    return InputError(f"{table.name}: the column {names[0]} is missing.", LAYOUTS_HINT)

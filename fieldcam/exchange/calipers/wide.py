@@ -5,16 +5,16 @@ from datetime import date
 from functools import partial
 from math import floor
 
-from fieldcam.exchange.calipers.columns import CERTAINTY, DIAM, DOUBT, MEASURED_BY, STATE
+from fieldcam.exchange.calipers.columns import CERTAINTY, DIAM, FLAGS_COLUMN, MEASURED_BY, STATE
 from fieldcam.exchange.calipers.record import record_of_sizes
-from fieldcam.exchange.tables.written import csv_text
-from fieldcam.growth.warnings.doubts import doubts_told, is_doubtful
+from fieldcam.exchange.tables.written import format_csv
+from fieldcam.growth.warnings.doubts import describe_flags, is_uncertain_match
 from fieldcam.values import BlockRecord, FruitletRecord, Presence, SizeSource
 
 Cell = Callable[[FruitletRecord], str]
 
 
-def wide_table(record: BlockRecord) -> str:
+def format_wide_table(record: BlockRecord) -> str:
     """Format a block as CSV `tree,cluster,fruit,diam.<date>...`, one row per fruitlet.
 
     `state.<date>` columns are added if empty cells would be ambiguous, such as for a fruitlet that
@@ -22,49 +22,49 @@ def wide_table(record: BlockRecord) -> str:
     of uncertain matches, and `doubt` describes those and any implausible growth. Sizes are rounded
     to 0.01 mm.
     """
-    columns = dict(_columns(record))
+    columns = dict(_wide_columns(record))
     rows = ([cell(each) for cell in columns.values()] for each in record.fruitlets)
-    return csv_text([list(columns), *rows])
+    return format_csv([list(columns), *rows])
 
 
-def _columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
+def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
     yield "tree", lambda each: record.tree_of.get(each.tag_id, "")
     yield "cluster", lambda each: str(each.tag_id)
     yield "fruit", lambda each: each.fruitlet
     for day in record.visits:
-        yield f"{DIAM}{day}", partial(_size, day)
+        yield f"{DIAM}{day}", partial(_format_size, day)
     if _needs_states(record):
         for day in record.visits:
-            yield f"{STATE}{day}", partial(_state, day)
+            yield f"{STATE}{day}", partial(_format_state, day)
     for day in record.visits:
-        if any(_certainty(day, each) for each in record.fruitlets):
-            yield f"{CERTAINTY}{day}", partial(_certainty, day)
+        if any(_format_confidence(day, each) for each in record.fruitlets):
+            yield f"{CERTAINTY}{day}", partial(_format_confidence, day)
     if record.source is SizeSource.CAMERA:
         yield MEASURED_BY, lambda each: record.source
-    if any(_doubts(record, each) for each in record.fruitlets):
-        yield DOUBT, partial(_doubts, record)
+    if any(_format_flags(record, each) for each in record.fruitlets):
+        yield FLAGS_COLUMN, partial(_format_flags, record)
 
 
-def _size(day: date, fruitlet: FruitletRecord) -> str:
+def _format_size(day: date, fruitlet: FruitletRecord) -> str:
     seen = fruitlet.sightings.get(day)
     return "" if seen is None or seen.diameter_mm is None else f"{seen.diameter_mm:.2f}"
 
 
-def _state(day: date, fruitlet: FruitletRecord) -> str:
+def _format_state(day: date, fruitlet: FruitletRecord) -> str:
     seen = fruitlet.sightings.get(day)
     return "" if seen is None else str(seen.presence)
 
 
-def _certainty(day: date, fruitlet: FruitletRecord) -> str:
+def _format_confidence(day: date, fruitlet: FruitletRecord) -> str:
     """Format an uncertain match's confidence, rounding down so that it stays uncertain."""
     seen = fruitlet.sightings.get(day)
-    if seen is None or not is_doubtful(seen):
+    if seen is None or not is_uncertain_match(seen):
         return ""
     return f"{floor(100 * seen.confidence) / 100:.2f}"
 
 
-def _doubts(record: BlockRecord, fruitlet: FruitletRecord) -> str:
-    return ", ".join(doubts_told(fruitlet, record.visits, record.source))
+def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
+    return ", ".join(describe_flags(fruitlet, record.visits, record.source))
 
 
 def _needs_states(record: BlockRecord) -> bool:

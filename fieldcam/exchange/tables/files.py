@@ -8,20 +8,20 @@ from io import BytesIO
 from pathlib import Path
 from zipfile import ZipFile
 
-from fieldcam.errors import BadInput
-from fieldcam.exchange.tables.delimited import csv_sheet
+from fieldcam.errors import InputError
+from fieldcam.exchange.tables.delimited import read_csv_sheet
 from fieldcam.exchange.tables.markup import check_markup
-from fieldcam.exchange.tables.opendocument import opendocument_sheets
-from fieldcam.exchange.tables.sheets import Sheet, too_large
-from fieldcam.exchange.tables.workbook import DAMAGED, workbook_sheets
+from fieldcam.exchange.tables.opendocument import read_ods_sheets
+from fieldcam.exchange.tables.sheets import Sheet, make_table_size_error
+from fieldcam.exchange.tables.workbook import WORKBOOK_ERRORS, read_xlsx_sheets
 from fieldcam.foreign.bounds import MAX_UNPACKED_BYTES, TABLE
-from fieldcam.foreign.files import read_foreign
-from fieldcam.words import spelled_out
+from fieldcam.foreign.files import read_untrusted
+from fieldcam.words import escape_surrogates
 
 _ZIP = b"PK\x03\x04"
 _OLD_OFFICE = b"\xd0\xcf\x11\xe0"
 """The signature of Excel 97-2003 files and of encrypted modern ones."""
-_AS_WHAT = "Save it as .xlsx, .ods or CSV (UTF-8)."
+_SAVE_AS_HINT = "Save it as .xlsx, .ods or CSV (UTF-8)."
 
 
 def read_sheets(path: Path) -> list[Sheet]:
@@ -30,26 +30,28 @@ def read_sheets(path: Path) -> list[Sheet]:
     Raises:
         InputError: If the file is unreadable, too large or in another format.
     """
-    data, name = read_foreign(path, TABLE), spelled_out(path.name)
+    data, name = read_untrusted(path, TABLE), escape_surrogates(path.name)
     if data.startswith(_ZIP):
-        return _zipped(name, data)
+        return _read_zipped(name, data)
     if data.startswith(_OLD_OFFICE):
-        raise BadInput(f"{name} is an Excel 97-2003 workbook or is password-protected.", _AS_WHAT)
-    return [csv_sheet(name, data)]
+        raise InputError(
+            f"{name} is an Excel 97-2003 workbook or is password-protected.", _SAVE_AS_HINT
+        )
+    return [read_csv_sheet(name, data)]
 
 
-def _zipped(name: str, data: bytes) -> list[Sheet]:
+def _read_zipped(name: str, data: bytes) -> list[Sheet]:
     try:
         with ZipFile(BytesIO(data)) as archive:
             parts = archive.infolist()
             if sum(part.file_size for part in parts) > MAX_UNPACKED_BYTES:
-                raise too_large(name, f"more than {MAX_UNPACKED_BYTES >> 20} MB")
+                raise make_table_size_error(name, f"more than {MAX_UNPACKED_BYTES >> 20} MB")
             check_markup(name, archive)
-    except DAMAGED as error:
-        raise BadInput(f"{name} is not a readable workbook.", _AS_WHAT) from error
+    except WORKBOOK_ERRORS as error:
+        raise InputError(f"{name} is not a readable workbook.", _SAVE_AS_HINT) from error
     names = {part.filename for part in parts}
     if "content.xml" in names:
-        return opendocument_sheets(name, data)
+        return read_ods_sheets(name, data)
     if "[Content_Types].xml" in names:
-        return workbook_sheets(name, data)
-    raise BadInput(f"{name} is an archive, not a workbook.", _AS_WHAT)
+        return read_xlsx_sheets(name, data)
+    raise InputError(f"{name} is an archive, not a workbook.", _SAVE_AS_HINT)

@@ -8,11 +8,11 @@ from typing import IO
 from xml.parsers import expat
 from zipfile import ZipFile
 
-from fieldcam.errors import BadInput
-from fieldcam.exchange.tables.sheets import too_large
-from fieldcam.foreign.bounds import DEEPEST_ELEMENTS, MAX_HOLLOW_ELEMENTS, MAX_WORKBOOK_ELEMENTS
+from fieldcam.errors import InputError
+from fieldcam.exchange.tables.sheets import make_table_size_error
+from fieldcam.foreign.bounds import MAX_EMPTY_ELEMENTS, MAX_WORKBOOK_ELEMENTS, MAX_XML_DEPTH
 
-_COPY_IT = "Copy the filled cells into a new workbook and save it."
+_COPY_CELLS_HINT = "Copy the filled cells into a new workbook and save it."
 
 
 def check_markup(name: str, archive: ZipFile) -> None:
@@ -20,19 +20,19 @@ def check_markup(name: str, archive: ZipFile) -> None:
 
     Parts that are not XML, such as images, are ignored.
     """
-    count = _Count(name)
+    count = _ElementCounter(name)
     for part in archive.infolist():
         with archive.open(part) as content, suppress(expat.ExpatError, LookupError):
             count.add(content)
 
 
-class _Count:
+class _ElementCounter:
     """A streaming counter of a workbook's XML elements."""
 
     def __init__(self, name: str) -> None:
         self._name = name
-        self._elements = self._hollow = self._depth = 0
-        self._nothing_yet = False
+        self._elements = self._empty = self._depth = 0
+        self._is_empty_so_far = False
 
     def add(self, content: IO[bytes]) -> None:
         parser = expat.ParserCreate()
@@ -40,35 +40,37 @@ class _Count:
         parser.StartElementHandler = self._start
         parser.EndElementHandler = self._end
         parser.CharacterDataHandler = self._text
-        parser.EntityDeclHandler = _leave
+        parser.EntityDeclHandler = _stop_at_entity
         self._depth = 0
         parser.ParseFile(content)
 
     def _start(self, _tag: str, _attributes: dict[str, str]) -> None:
         self._elements += 1
         self._depth += 1
-        self._nothing_yet = True
+        self._is_empty_so_far = True
         if self._elements > MAX_WORKBOOK_ELEMENTS:
-            raise too_large(
+            raise make_table_size_error(
                 self._name, f"more than {MAX_WORKBOOK_ELEMENTS:,} rows, cells and values"
             )
-        if self._depth > DEEPEST_ELEMENTS:
-            raise BadInput(f"{self._name} is corrupted: its XML is nested too deeply.", _COPY_IT)
+        if self._depth > MAX_XML_DEPTH:
+            raise InputError(
+                f"{self._name} is corrupted: its XML is nested too deeply.", _COPY_CELLS_HINT
+            )
 
     def _end(self, _tag: str) -> None:
         self._depth -= 1
-        self._hollow += self._nothing_yet
-        self._nothing_yet = False
-        if self._hollow > MAX_HOLLOW_ELEMENTS:
-            raise BadInput(
-                f"{self._name} has more than {MAX_HOLLOW_ELEMENTS:,} empty rows and cells.",
-                _COPY_IT,
+        self._empty += self._is_empty_so_far
+        self._is_empty_so_far = False
+        if self._empty > MAX_EMPTY_ELEMENTS:
+            raise InputError(
+                f"{self._name} has more than {MAX_EMPTY_ELEMENTS:,} empty rows and cells.",
+                _COPY_CELLS_HINT,
             )
 
     def _text(self, text: str) -> None:
-        self._nothing_yet = self._nothing_yet and text.isspace()
+        self._is_empty_so_far = self._is_empty_so_far and text.isspace()
 
 
-def _leave(*_declared: object) -> None:
+def _stop_at_entity(*_declared: object) -> None:
     """Stop at an entity declaration, which could expand without limit. The reader rejects it."""
     raise expat.ExpatError

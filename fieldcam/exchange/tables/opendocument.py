@@ -7,9 +7,9 @@ from io import BytesIO
 from typing import IO, TYPE_CHECKING
 from zipfile import ZipFile
 
-from fieldcam.errors import BadInput
-from fieldcam.exchange.tables.sheets import Sheet, filled_rows, too_large
-from fieldcam.exchange.tables.workbook import DAMAGED
+from fieldcam.errors import InputError
+from fieldcam.exchange.tables.sheets import Sheet, collect_rows, make_table_size_error
+from fieldcam.exchange.tables.workbook import WORKBOOK_ERRORS
 from fieldcam.foreign.bounds import MAX_CELLS, MAX_ROWS, MAX_SHEETS
 
 if TYPE_CHECKING:
@@ -21,24 +21,24 @@ _TEXT = "{urn:oasis:names:tc:opendocument:xmlns:text:1.0}"
 _CELLS = (f"{_TABLE}table-cell", f"{_TABLE}covered-table-cell")
 
 
-def opendocument_sheets(name: str, data: bytes) -> list[Sheet]:
+def read_ods_sheets(name: str, data: bytes) -> list[Sheet]:
     """Read all sheets of an OpenDocument file, or raise InputError."""
     try:
         with ZipFile(BytesIO(data)) as archive, archive.open("content.xml") as content:
-            return list(_sheets(name, content))
-    except DAMAGED as error:
-        raise BadInput(f"{name} is not a readable spreadsheet.") from error
+            return list(_parse_ods(name, content))
+    except WORKBOOK_ERRORS as error:
+        raise InputError(f"{name} is not a readable spreadsheet.") from error
 
 
-def _sheets(name: str, content: IO[bytes]) -> Iterator[Sheet]:
+def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
     from defusedxml.ElementTree import iterparse
 
-    read: list[_Rows] = []
+    read: list[_OdsRows] = []
     for event, element in iterparse(content, ("start", "end"), forbid_dtd=True):
         if event == "start" and element.tag == f"{_TABLE}table":
             if len(read) == MAX_SHEETS:
-                raise too_large(name, f"more than {MAX_SHEETS} sheets")
-            read.append(_Rows(name, element.get(f"{_TABLE}name", "").strip()))
+                raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
+            read.append(_OdsRows(name, element.get(f"{_TABLE}name", "").strip()))
         elif event == "end" and element.tag == f"{_TABLE}table-row" and read:
             read[-1].add(element)
             # Free the row so that the whole document is never in memory.
@@ -46,7 +46,7 @@ def _sheets(name: str, content: IO[bytes]) -> Iterator[Sheet]:
     return (rows.sheet() for rows in read)
 
 
-class _Rows:
+class _OdsRows:
     """A collector of the rows of one OpenDocument sheet."""
 
     def __init__(self, file: str, title: str) -> None:
@@ -59,16 +59,16 @@ class _Rows:
 
     def add(self, row: Element) -> None:
         """Add a nonempty row once for each repetition."""
-        texts, times = self._texts(row), _times(row, "rows")
+        texts, times = self._texts(row), _repeat_count(row, "rows")
         self._count(len(texts) * times)
         if texts and len(self._rows) + times > MAX_ROWS:
-            raise too_large(self.name, f"more than {MAX_ROWS:,} rows")
+            raise make_table_size_error(self.name, f"more than {MAX_ROWS:,} rows")
         if texts:
             self._rows += [(self._number + k, texts) for k in range(1, times + 1)]
         self._number += times
 
     def sheet(self) -> Sheet:
-        rows = filled_rows(self.name, self._rows)
+        rows = collect_rows(self.name, self._rows)
         return Sheet(self.file, self.title, rows, frozenset(self.dates))
 
     def _texts(self, row: Element) -> list[str]:
@@ -76,7 +76,7 @@ class _Rows:
         texts: list[str] = []
         empty = 0
         for cell in (each for each in row if each.tag in _CELLS):
-            text, times = _text(cell, self.dates), _times(cell, "columns")
+            text, times = _ods_cell_text(cell, self.dates), _repeat_count(cell, "columns")
             if text:
                 self._count(len(texts) + empty + times)
                 texts += [""] * empty + [text] * times
@@ -86,10 +86,10 @@ class _Rows:
     def _count(self, more: int) -> None:
         self._cells += more
         if self._cells > MAX_CELLS:
-            raise too_large(self.name, f"more than {MAX_CELLS:,} cells")
+            raise make_table_size_error(self.name, f"more than {MAX_CELLS:,} cells")
 
 
-def _text(cell: Element, dates: set[str]) -> str:
+def _ods_cell_text(cell: Element, dates: set[str]) -> str:
     """Return a cell's underlying value rather than its display text, with ISO 8601 dates."""
     kind = cell.get(f"{_OFFICE}value-type", "")
     if kind == "date" and (day := cell.get(f"{_OFFICE}date-value", "").partition("T")[0]):
@@ -100,6 +100,6 @@ def _text(cell: Element, dates: set[str]) -> str:
     return " ".join("".join(each.itertext()) for each in cell.findall(f"{_TEXT}p")).strip()
 
 
-def _times(element: Element, what: str) -> int:
+def _repeat_count(element: Element, what: str) -> int:
     """Return a cell's or row's repeat count, raising ValueError if it is not a number."""
     return max(1, int(element.get(f"{_TABLE}number-{what}-repeated", "1")))

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 MAX_LISTED = 100
 """A table with more problems than this has one systematic fault, which the first few show."""
@@ -15,26 +15,26 @@ class Problems:
 
     def __init__(self, file_name: str) -> None:
         self._file_name = file_name
-        self._errors: dict[str, BadInput] = {}
+        self._errors: dict[str, InputError] = {}
 
     def __bool__(self) -> bool:
         return bool(self._errors)
 
-    def add(self, *errors: BadInput) -> None:
+    def add(self, *errors: InputError) -> None:
         """Record errors."""
         for error in errors:
             self._errors.setdefault(error.message, error)
 
     @contextmanager
     def collect(self) -> Iterator[None]:
-        """Record a `BadInput` raised in the block, and continue after the block."""
+        """Record a `InputError` raised in the block, and continue after the block."""
         try:
             yield
-        except BadInput as error:
+        except InputError as error:
             self.add(error)
 
     def raise_if_any(self) -> None:
-        """Raise the only error as it is, or one `BadInput` with a line for each error."""
+        """Raise the only error as it is, or one `InputError` with a line for each error."""
         errors = list(self._errors.values())
         if len(errors) == 1:
             raise errors[0]
@@ -48,7 +48,7 @@ class Problems:
             lines.append(f"  {text.removeprefix(f'{self._file_name}, ')}")
         if len(errors) > MAX_LISTED:
             lines.append(f"  ... and {len(errors) - MAX_LISTED:,} more.")
-        raise BadInput("\n".join([*lines, "Correct them and run the command again."]))
+        raise InputError("\n".join([*lines, "Correct them and run the command again."]))
 
 
 def quote(text: str) -> str:

@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.foreign.bounds import MAX_ROWS
-from fieldcam.values import letter_of
+from fieldcam.values import index_to_letters
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,18 +36,18 @@ class Sheet:
         """The file name, with the sheet title if there is one."""
         return self.file if self.title is None else f"{self.file}, sheet {self.title}"
 
-    def row_place(self, number: int) -> str:
+    def row_location(self, number: int) -> str:
         """Return a location such as "gala.csv, line 3" or "gala.xlsx, sheet May, row 3"."""
         return f"{self.name}, {'line' if self.title is None else 'row'} {number}"
 
-    def cell_place(self, number: int, index: int, heading: str) -> str:
+    def cell_location(self, number: int, index: int, heading: str) -> str:
         """Return a location such as "gala.csv, line 3, column fruit" or "..., cell C3"."""
         if self.title is None:
-            return f"{self.row_place(number)}, column {heading}"
-        return f"{self.name}, cell {letter_of(index)}{number}"
+            return f"{self.row_location(number)}, column {heading}"
+        return f"{self.name}, cell {index_to_letters(index)}{number}"
 
 
-def filled_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[SheetRow, ...]:
+def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[SheetRow, ...]:
     """Return the nonempty rows, raising InputError if there are too many."""
     found: list[SheetRow] = []
     for number, cells in rows:
@@ -57,23 +57,23 @@ def filled_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[S
         if not stripped:
             continue
         if len(found) == MAX_ROWS:
-            raise too_large(name, f"more than {MAX_ROWS:,} rows")
+            raise make_table_size_error(name, f"more than {MAX_ROWS:,} rows")
         found.append(SheetRow(number, tuple(stripped)))
     return tuple(found)
 
 
-def too_large(name: str, what: str) -> BadInput:
+def make_table_size_error(name: str, excess: str) -> InputError:
     """Return the error for a table that has `excess`, such as "more than 5 rows"."""
-    return BadInput(f"{name} has {what}, which is too large for a table of one block.")
+    return InputError(f"{name} has {excess}, which is too large for a table of one block.")
 
 
-def whole_number(text: str) -> int | None:
+def parse_whole_number(text: str) -> int | None:
     """Parse a whole number of up to nine digits, or return None."""
     digits = _digits(text)
     return int(digits) if 0 < len(digits) < 10 else None
 
 
-def label_of(text: str) -> str:
+def normalize_label(text: str) -> str:
     """Normalize a tree label, so that "01" becomes "1"."""
     digits = _digits(text)
     return (digits.lstrip("0") or "0") if digits else text

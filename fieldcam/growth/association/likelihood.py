@@ -11,18 +11,18 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.special import log_ndtr
 
-from fieldcam.growth.association.points import F64, Points
+from fieldcam.growth.association.points import F64, ClusterPoints
 
 
 @dataclass(frozen=True, slots=True)
-class Plausibility:
+class MatchModel:
     """A model of movement and growth between two captures. `_sd` is a standard deviation."""
 
     still_sd_mm: float = 2.0
     """The per-axis position error within a cluster on the same day, mostly from depth."""
     bent_sd_mm: float = 3.8
     """The same error on different days, when stems bend and fruitlets push each other aside."""
-    turn_sd_rad: float = 0.35
+    rotation_sd_rad: float = 0.35
     """The cluster's apparent rotation about each axis, from both the camera and the spur."""
     swing_sd_mm: float = 15.0
     """The per-axis movement of the cluster's center relative to its tag."""
@@ -36,10 +36,10 @@ class Plausibility:
     reach_mm: float = 60.0
     """The side of the cube that contains a cluster's fruitlets."""
     size_range_mm: float = 8.0
-    seen_share: float = 0.85
+    seen_fraction: float = 0.85
     """The fraction of one capture's fruitlets that the other also shows."""
 
-    def place_sd_mm(self, days: float) -> float:
+    def position_sd_mm(self, days: float) -> float:
         """Return the per-axis standard deviation of a fruitlet's position."""
         return self.still_sd_mm if days == 0 else self.bent_sd_mm
 
@@ -47,16 +47,16 @@ class Plausibility:
         """Return the standard deviation of the cluster's log scale change."""
         return 0.01 + self.spread_sd_per_day * abs(days)
 
-    def place_log_odds(self, gaps_mm: F64, days: float) -> F64:
+    def position_log_odds(self, gaps_mm: F64, days: float) -> F64:
         """Return (..., N, M) log odds from (..., N, M, 3) position differences."""
-        sd = self.place_sd_mm(days)
-        place = -((gaps_mm**2).sum(axis=-1)) / (2 * sd**2)
-        place += 3 * np.log(self.reach_mm / (sd * np.sqrt(2 * np.pi)))
-        share = self.seen_share
-        place += np.log(share / (1 - share) ** 2) / 2
-        return np.asarray(place)
+        sd = self.position_sd_mm(days)
+        log_odds = -((gaps_mm**2).sum(axis=-1)) / (2 * sd**2)
+        log_odds += 3 * np.log(self.reach_mm / (sd * np.sqrt(2 * np.pi)))
+        fraction = self.seen_fraction
+        log_odds += np.log(fraction / (1 - fraction) ** 2) / 2
+        return np.asarray(log_odds)
 
-    def size_log_odds(self, first: Points, second: Points, days: float) -> F64:
+    def size_log_odds(self, first: ClusterPoints, second: ClusterPoints, days: float) -> F64:
         """Return (N, M) log odds from the sizes, or 0 where either size is missing."""
         grown_mm = second.diameters_mm[None, :] - first.diameters_mm[:, None]
         error_mm = np.hypot.outer(*(np.fmax(p.sds_mm, self.size_sd_mm) for p in (first, second)))

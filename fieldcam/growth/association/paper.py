@@ -9,17 +9,17 @@ import numpy as np
 from scipy.optimize import linear_sum_assignment
 from scipy.spatial import cKDTree
 
-from fieldcam.growth.association.points import F64, Points
+from fieldcam.growth.association.points import F64, ClusterPoints
 
 GATE_MM = 10.0
-REACHES_MM = (30.0, 3.0)
-ITERATIONS = 2000
-STILL = 1e-6
+ICP_RADII_MM = (30.0, 3.0)
+ICP_ITERATIONS = 2000
+ICP_TOLERANCE = 1e-6
 """ICP has converged when the rotation (rad) and translation (mm) change by less than this."""
 MIN_POINTS = 3
 
 
-def match_by_paper(first: Points, second: Points) -> F64:
+def match_by_paper(first: ClusterPoints, second: ClusterPoints) -> F64:
     """Return (N, M) match confidences by the paper's method: 1 for a match, otherwise 0."""
     certainty = np.zeros((len(first.seen), len(second.seen)))
     clouds = [[np.asarray(s.cloud_mm, np.float64) for s in p.seen] for p in (first, second)]
@@ -42,21 +42,21 @@ def _icp(source: F64, target: F64) -> tuple[F64, F64]:
     """Return the (3, 3) rotation and (3,) translation that align one cloud with another."""
     tree = cKDTree(target)
     rotation, shift = np.eye(3), np.zeros(3)
-    for reach_mm in REACHES_MM:
-        for _ in range(ITERATIONS):
+    for reach_mm in ICP_RADII_MM:
+        for _ in range(ICP_ITERATIONS):
             distance, nearest = tree.query(source @ rotation.T + shift)
             near = np.asarray(distance < reach_mm)
             if near.sum() < MIN_POINTS:
                 break
-            turned, step = rigid(source[near], target[np.asarray(nearest)[near]])
+            turned, step = fit_rigid_transform(source[near], target[np.asarray(nearest)[near]])
             change = max(np.abs(turned - rotation).max(), np.abs(step - shift).max())
             rotation, shift = turned, step
-            if change < STILL:
+            if change < ICP_TOLERANCE:
                 break
     return rotation, shift
 
 
-def rigid(source: F64, target: F64) -> tuple[F64, F64]:
+def fit_rigid_transform(source: F64, target: F64) -> tuple[F64, F64]:
     """Fit a (3, 3) rotation and (3,) translation to paired (N, 3) points (Kabsch)."""
     source_mean, target_mean = source.mean(axis=0), target.mean(axis=0)
     u, _, vt = np.linalg.svd((source - source_mean).T @ (target - target_mean))

@@ -7,11 +7,11 @@ import numpy as np
 import numpy.typing as npt
 
 from fieldcam.growth.places import SeenFruitlet, View
-from fieldcam.values import Calibration, Fruitlet, Place
+from fieldcam.values import Calibration, Fruitlet, FruitletRef
 
 F64 = npt.NDArray[np.float64]
 
-SURFACE_SHARE = 0.7
+SURFACE_FRACTION = 0.7
 """Half of a sphere's visible surface lies more than this fraction of its radius before its center.
 """
 UNSIZED_RADIUS_MM = 4.0
@@ -19,7 +19,7 @@ UNSIZED_RADIUS_MM = 4.0
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Points:
+class ClusterPoints:
     """The target cluster of one capture as 3D points."""
 
     seen: tuple[SeenFruitlet, ...]
@@ -48,36 +48,40 @@ def _or_nan(values: Sequence[float | None]) -> F64:
     return np.array([np.nan if value is None else value for value in values], np.float64)
 
 
-def points_of(view: View) -> Points:
+def extract_points(view: View) -> ClusterPoints:
     """Return a view's target fruitlets as points, with the operator's corrections applied."""
-    reading = view.reading
-    seen = tuple(_seen(view.id, f, reading.calibration) for f in counted(view))
-    tag = reading.tag
-    placed = tag is not None and tag.translation_mm is not None
-    turned = tag is not None and tag.rotation is not None
-    return Points(
+    result = view.result
+    seen = tuple(
+        _make_seen_fruitlet(view.id, f, result.calibration) for f in select_target_fruitlets(view)
+    )
+    tag = result.tag
+    has_position = tag is not None and tag.translation_mm is not None
+    has_rotation = tag is not None and tag.rotation is not None
+    return ClusterPoints(
         tuple(s for s in seen if s is not None),
-        np.array(tag.translation_mm) if tag is not None and placed else None,
-        np.array(tag.rotation) if tag is not None and turned else None,
+        np.array(tag.translation_mm) if tag is not None and has_position else None,
+        np.array(tag.rotation) if tag is not None and has_rotation else None,
     )
 
 
-def counted(view: View) -> Sequence[Fruitlet]:
+def select_target_fruitlets(view: View) -> Sequence[Fruitlet]:
     """Return the target cluster's fruitlets that the operator did not strike out."""
     chosen = (
-        view.reading.target
+        view.result.target
         if view.cluster is None
-        else [f for f in view.reading.fruitlets if f.cluster == view.cluster]
+        else [f for f in view.result.fruitlets if f.cluster == view.cluster]
     )
     return [f for f in chosen if f.id not in view.struck_out]
 
 
-def _seen(reading: str, fruitlet: Fruitlet, calibration: Calibration) -> SeenFruitlet | None:
+def _make_seen_fruitlet(
+    result: str, fruitlet: Fruitlet, calibration: Calibration
+) -> SeenFruitlet | None:
     center = _center_mm(fruitlet, calibration)
     if center is None:
         return None
     return SeenFruitlet(
-        Place(reading, fruitlet.id),
+        FruitletRef(result, fruitlet.id),
         fruitlet.diameter_mm,
         fruitlet.sd_mm,
         center,
@@ -90,7 +94,7 @@ def _center_mm(fruitlet: Fruitlet, calibration: Calibration) -> tuple[float, flo
     if fruitlet.range_mm is None:
         return None
     radius_mm = UNSIZED_RADIUS_MM if fruitlet.diameter_mm is None else fruitlet.diameter_mm / 2
-    z = fruitlet.range_mm + SURFACE_SHARE * radius_mm
+    z = fruitlet.range_mm + SURFACE_FRACTION * radius_mm
     x = (fruitlet.center_px[0] - calibration.cx_px) / calibration.focal_px * z
     y = (fruitlet.center_px[1] - calibration.cy_px) / calibration.focal_px * z
     return x, y, z

@@ -17,12 +17,12 @@ import numpy as np
 import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
-from fieldcam.growth.association.likelihood import Plausibility
-from fieldcam.growth.association.points import F64, Points
+from fieldcam.growth.association.likelihood import MatchModel
+from fieldcam.growth.association.points import F64, ClusterPoints
 
 Bools = npt.NDArray[np.bool_]
 Ints = npt.NDArray[np.intp]
-NONE = -1
+UNMATCHED = -1
 """The partner index of an unmatched fruitlet."""
 STEPS = 2
 """Gauss-Newton iterations. The problem is nearly linear."""
@@ -35,30 +35,30 @@ ANYWHERE_SD_MM = 100.0
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Expected:
+class PosePrior:
     """The prior on a cluster's pose before its fruitlets are matched."""
 
     rotation: F64
     """(H, 3, 3)"""
-    middle_mm: F64
+    center_mm: F64
     """The (H, 3) center in the second camera's frame."""
-    middle_sd_mm: float
-    log_spread: float
-    log_spread_sd: float
-    turn_sd_rad: float
+    center_sd_mm: float
+    log_scale: float
+    log_scale_sd: float
+    rotation_sd_rad: float
 
-    def of(self, chosen: Ints) -> Expected:
+    def select(self, chosen: Ints) -> PosePrior:
         """Return the priors at the given (n,) indices."""
-        return Expected(
-            self.rotation[chosen], self.middle_mm[chosen], self.middle_sd_mm, self.log_spread,
-            self.log_spread_sd, self.turn_sd_rad,
+        return PosePrior(
+            self.rotation[chosen], self.center_mm[chosen], self.center_sd_mm, self.log_scale,
+            self.log_scale_sd, self.rotation_sd_rad,
         )  # fmt: skip
 
     @property
     def sd(self) -> F64:
         """The (7,) standard deviations of the rotation, center and log scale."""
         return np.array(
-            [self.turn_sd_rad] * 3 + [self.middle_sd_mm] * 3 + [self.log_spread_sd], np.float64
+            [self.rotation_sd_rad] * 3 + [self.center_sd_mm] * 3 + [self.log_scale_sd], np.float64
         )
 
 
@@ -68,43 +68,43 @@ class Poses:
 
     rotation: F64
     """(H, 3, 3)"""
-    middle_mm: F64
+    center_mm: F64
     """(H, 3)"""
-    log_spread: F64
+    log_scale: F64
     """(H,)"""
-    expected: Expected
+    prior: PosePrior
 
     def __len__(self) -> int:
         return len(self.rotation)
 
-    def of(self, chosen: Ints) -> Poses:
+    def select(self, chosen: Ints) -> Poses:
         """Return the hypotheses at the given (n,) indices."""
         return Poses(
-            self.rotation[chosen], self.middle_mm[chosen], self.log_spread[chosen],
-            self.expected.of(chosen),
+            self.rotation[chosen], self.center_mm[chosen], self.log_scale[chosen],
+            self.prior.select(chosen),
         )  # fmt: skip
 
-    def arms(self, centers_mm: F64) -> F64:
+    def offsets(self, centers_mm: F64) -> F64:
         """Return the (H, N, 3) rotated and scaled offsets of points from the cluster's center."""
         turned = np.einsum("hij,nj->hni", self.rotation, centers_mm)
-        return np.asarray(turned * np.exp(self.log_spread)[:, None, None])
+        return np.asarray(turned * np.exp(self.log_scale)[:, None, None])
 
-    def moved(self, centers_mm: F64) -> F64:
+    def transform(self, centers_mm: F64) -> F64:
         """Return the (H, N, 3) points in the second camera's frame."""
-        return self.arms(centers_mm) + self.middle_mm[:, None]
+        return self.offsets(centers_mm) + self.center_mm[:, None]
 
-    def surprise(self) -> F64:
+    def prior_cost(self) -> F64:
         """Return the (H,) negative log prior, up to a constant."""
-        return np.asarray(((self._off() / self.expected.sd) ** 2).sum(axis=1) / 2)
+        return np.asarray(((self._deviation() / self.prior.sd) ** 2).sum(axis=1) / 2)
 
-    def _off(self) -> F64:
+    def _deviation(self) -> F64:
         """Return the (H, 7) deviations of the rotation, center and log scale from the prior."""
-        turn = turn_vectors(self.rotation @ self.expected.rotation.transpose(0, 2, 1))
-        shift = self.middle_mm - self.expected.middle_mm
-        spread = self.log_spread - self.expected.log_spread
+        turn = to_rotation_vectors(self.rotation @ self.prior.rotation.transpose(0, 2, 1))
+        shift = self.center_mm - self.prior.center_mm
+        spread = self.log_scale - self.prior.log_scale
         return np.concatenate([turn, shift, spread[:, None]], axis=1)
 
-    def fitted(self, source: F64, target: F64, matched: Bools, sd_mm: float) -> tuple[Poses, F64]:
+    def fit(self, source: F64, target: F64, matched: Bools, sd_mm: float) -> tuple[Poses, F64]:
         """Fit the most likely poses for (N, 3) points matched to (H, N, 3) targets.
 
         Returns:
@@ -113,39 +113,39 @@ class Poses:
         poses = self
         for _ in range(STEPS):
             poses, precision = poses._step(source, target, matched, sd_mm)
-        return poses, -np.linalg.slogdet(precision)[1] / 2 - np.log(self.expected.sd).sum()
+        return poses, -np.linalg.slogdet(precision)[1] / 2 - np.log(self.prior.sd).sum()
 
     def precision(self, source: F64, matched: Bools, sd_mm: float) -> F64:
         """Return the (H, 7, 7) precision matrices of the rotation, center and log scale."""
-        return self._held(self._jacobian(source, matched), sd_mm)
+        return self._precision_from_jacobian(self._jacobian(source, matched), sd_mm)
 
-    def _held(self, jacobian: F64, sd_mm: float) -> F64:
+    def _precision_from_jacobian(self, jacobian: F64, sd_mm: float) -> F64:
         flat = jacobian.reshape(len(self), -1, jacobian.shape[-1])
         held = flat.transpose(0, 2, 1) @ flat / sd_mm**2
-        return np.asarray(held + np.diag(self.expected.sd**-2))
+        return np.asarray(held + np.diag(self.prior.sd**-2))
 
     def _jacobian(self, source: F64, matched: Bools) -> F64:
         """Return the (H, N, 3, 7) Jacobian of positions by rotation, center and log scale."""
-        arm = self.arms(source)
+        arm = self.offsets(source)
         still = np.broadcast_to(np.eye(3), (*arm.shape, 3))
-        full = np.concatenate([-_cross(arm), still, arm[..., None]], axis=-1)
+        full = np.concatenate([-_cross_matrices(arm), still, arm[..., None]], axis=-1)
         return np.asarray(full * matched[..., None, None])
 
     def _step(self, source: F64, target: F64, matched: Bools, sd_mm: float) -> tuple[Poses, F64]:
-        gap = (target - self.moved(source)) * matched[..., None]
+        gap = (target - self.transform(source)) * matched[..., None]
         jacobian = self._jacobian(source, matched)
         pull = np.einsum("hnki,hnk->hi", jacobian, gap) / sd_mm**2
-        pull -= self._off() / self.expected.sd**2
-        precision = self._held(jacobian, sd_mm)
+        pull -= self._deviation() / self.prior.sd**2
+        precision = self._precision_from_jacobian(jacobian, sd_mm)
         step = np.linalg.solve(precision, pull[..., None])[..., 0]
         rotation = Rotation.from_rotvec(step[:, :3]).as_matrix() @ self.rotation
         fitted = Poses(
-            rotation, self.middle_mm + step[:, 3:6], self.log_spread + step[:, 6], self.expected
+            rotation, self.center_mm + step[:, 3:6], self.log_scale + step[:, 6], self.prior
         )
         return fitted, precision
 
 
-def turn_vectors(rotation: F64) -> F64:
+def to_rotation_vectors(rotation: F64) -> F64:
     """Convert (H, 3, 3) rotation matrices to (H, 3) rotation vectors in radians.
 
     SciPy's version validates each matrix, which took a third of the association time.
@@ -161,43 +161,50 @@ def turn_vectors(rotation: F64) -> F64:
     return np.asarray(found)
 
 
-def expected_poses(first: Points, second: Points, days: float, p: Plausibility) -> Poses:
+def make_prior_poses(
+    first: ClusterPoints, second: ClusterPoints, days: float, model: MatchModel
+) -> Poses:
     """Return the prior poses: an unchanged viewpoint, and the rotation of the tag."""
-    middle = first.centers_mm.mean(axis=0)
+    center = first.centers_mm.mean(axis=0)
     rotations = _expected_rotations(first, second)
     if first.tag_mm is not None and second.tag_mm is not None:
-        middles = [second.tag_mm + r @ (middle - first.tag_mm) for r in rotations]
-        sd_mm = p.swing_sd_mm
+        centers = [second.tag_mm + r @ (center - first.tag_mm) for r in rotations]
+        sd_mm = model.swing_sd_mm
     else:
         known = second.centers_mm if second.seen else first.centers_mm
-        middles = [known.mean(axis=0) for _ in rotations]
+        centers = [known.mean(axis=0) for _ in rotations]
         sd_mm = ANYWHERE_SD_MM
-    spread = p.spread_per_day * days
-    expected = Expected(
-        np.array(rotations), np.array(middles), sd_mm, spread, p.spread_sd(days), p.turn_sd_rad
+    spread = model.spread_per_day * days
+    expected = PosePrior(
+        np.array(rotations),
+        np.array(centers),
+        sd_mm,
+        spread,
+        model.spread_sd(days),
+        model.rotation_sd_rad,
     )
-    return Poses(expected.rotation, expected.middle_mm, np.full(len(rotations), spread), expected)
+    return Poses(expected.rotation, expected.center_mm, np.full(len(rotations), spread), expected)
 
 
-def first_guesses(first: Points, second: Points, days: float, p: Plausibility) -> Poses:
+def generate_hypotheses(
+    first: ClusterPoints, second: ClusterPoints, days: float, model: MatchModel
+) -> Poses:
     """Generate hypotheses from the priors alone and from one or two matched pairs."""
-    start = expected_poses(first, second, days, p)
+    start = make_prior_poses(first, second, days, model)
     b = second.centers_mm
-    source, rotations, middles = [], [], []
-    for k, arms in enumerate(start.arms(first.centers_mm - first.centers_mm.mean(axis=0))):
+    source, rotations, centers = [], [], []
+    for k, arms in enumerate(start.offsets(first.centers_mm - first.centers_mm.mean(axis=0))):
         one = (b[None] - arms[:, None]).reshape(-1, 3)
-        turns, shifts = _from_two(arms, b, SAME_GAP_SD * p.place_sd_mm(days))
+        turns, shifts = _align_pairs(arms, b, SAME_GAP_SD * model.position_sd_mm(days))
         still = np.broadcast_to(start.rotation[k], (len(one) + 1, 3, 3))
         rotations += [still, turns @ start.rotation[k]]
-        middles += [start.middle_mm[k][None], one, shifts]
+        centers += [start.center_mm[k][None], one, shifts]
         source += [k] * (len(still) + len(turns))
-    known = start.of(np.array(source))
-    return Poses(
-        np.concatenate(rotations), np.concatenate(middles), known.log_spread, known.expected
-    )
+    known = start.select(np.array(source))
+    return Poses(np.concatenate(rotations), np.concatenate(centers), known.log_scale, known.prior)
 
 
-def _expected_rotations(first: Points, second: Points) -> list[F64]:
+def _expected_rotations(first: ClusterPoints, second: ClusterPoints) -> list[F64]:
     """Return the identity and, if known, the tag's rotation between the captures."""
     found: list[F64] = [np.eye(3)]
     if first.tag_rotation is not None and second.tag_rotation is not None:
@@ -205,19 +212,19 @@ def _expected_rotations(first: Points, second: Points) -> list[F64]:
     return found
 
 
-def _from_two(arms: F64, b: F64, slack_mm: float) -> tuple[F64, F64]:
+def _align_pairs(arms: F64, b: F64, slack_mm: float) -> tuple[F64, F64]:
     """Return the smallest rotations, with translations, that align pairs of fruitlets."""
     i, k = np.nonzero(~np.eye(len(arms), dtype=bool))
     j, m = np.nonzero(~np.eye(len(b), dtype=bool))
     before, after = arms[k] - arms[i], b[m] - b[j]
     lengths = np.linalg.norm(before, axis=1), np.linalg.norm(after, axis=1)
     one, other = np.nonzero(np.abs(lengths[0][:, None] - lengths[1][None]) < slack_mm)
-    turns = _least_turns(before[one], after[other])
+    turns = _minimal_rotations(before[one], after[other])
     halfway = (arms[i] + arms[k])[one] / 2
     return turns, (b[j] + b[m])[other] / 2 - np.einsum("hij,hj->hi", turns, halfway)
 
 
-def _least_turns(source: F64, target: F64) -> F64:
+def _minimal_rotations(source: F64, target: F64) -> F64:
     """Return the (H, 3, 3) smallest rotations from (H, 3) directions to others."""
     u = source / np.maximum(np.linalg.norm(source, axis=1, keepdims=True), 1e-9)
     v = target / np.maximum(np.linalg.norm(target, axis=1, keepdims=True), 1e-9)
@@ -227,7 +234,7 @@ def _least_turns(source: F64, target: F64) -> F64:
     return Rotation.from_rotvec(axis / np.maximum(sine, 1e-9) * angle[:, None]).as_matrix()
 
 
-def _cross(vectors: F64) -> F64:
+def _cross_matrices(vectors: F64) -> F64:
     """Return the (..., 3, 3) cross-product matrices of vectors."""
     return np.asarray(vectors @ _CROSS).reshape(*vectors.shape[:-1], 3, 3)
 

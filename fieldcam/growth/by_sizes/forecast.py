@@ -17,18 +17,18 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.errors import BadInput
-from fieldcam.growth.by_sizes.groups import FAST, SLOW, SizeCounts, fitted
-from fieldcam.growth.by_sizes.walked import ENOUGH_CLUSTERS, SizeSample
-from fieldcam.growth.resampling import RESAMPLES, Interval, cluster_weights, interval90
+from fieldcam.errors import InputError
+from fieldcam.growth.by_sizes.groups import FAST, SLOW, SizeCounts, fit_groups
+from fieldcam.growth.by_sizes.walked import RECOMMENDED_CLUSTERS, SizeSample
+from fieldcam.growth.resampling import RESAMPLES, Interval, draw_cluster_weights, interval90
 from fieldcam.values import Floats
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
-MAX_SHARE = 0.1
+TOP_FRACTION = 0.1
 """The fraction of a day's largest fruitlets that the published rule uses as its reference."""
 HALF_WEIGHT = 0.5 ** (1 / 3)
 """The diameter ratio of a fruitlet with half the weight."""
-ENOUGH_DAYS = 7
+MIN_WALK_GAP_DAYS = 7
 """The minimum days between walks.
 
 The published method uses about eight. After 4 to 6 days, the interval covered the truth in only 75%
@@ -36,9 +36,9 @@ of simulated blocks.
 """
 MIN_CLUSTERS = 20
 """The minimum number of clusters per walk."""
-MIN_APART = 1.0
+MIN_SEPARATION_SD = 1.0
 """The minimum separation of the groups' mean sizes, in standard deviations of the first walk."""
-WIDEST_POINTS = 30.0
+MAX_INTERVAL_POINTS = 30.0
 """A wider interval, in percentage points, is uninformative."""
 METHOD_SD = 0.017
 """The method's own error in the persisting fraction, whatever the sample size.
@@ -46,7 +46,7 @@ METHOD_SD = 0.017
 In simulated blocks, the bias ranges from -0.017 to 0.023 depending on the day of the first walk.
 """
 _SEED = 21
-_STEPS, _STEPS_AGAIN = 200, 30
+_STEPS, _RESAMPLE_STEPS = 200, 30
 """The EM iterations for the full sample, and from that solution for each resample."""
 
 
@@ -64,7 +64,7 @@ class SizeForecast:
     """The persisting fruitlets per cluster of the first walk."""
     resampled_per_cluster: Floats
     """The (R,) bootstrap distribution of `persist_per_cluster`."""
-    slow_share: float
+    slow_fraction: float
     """The fraction of the second walk's fruitlets that will abscise."""
     fast_mm_per_day: float
     """The mean growth rate of the persisting group."""
@@ -87,9 +87,9 @@ class SizeForecast:
         apart_mm = (self.fast_mm_per_day - self.slow_mm_per_day) * self.days
         low, high = self.interval90_pct
         return (
-            self.days < ENOUGH_DAYS
-            or apart_mm < MIN_APART * self.before.diameters_mm.std()
-            or high - low > WIDEST_POINTS
+            self.days < MIN_WALK_GAP_DAYS
+            or apart_mm < MIN_SEPARATION_SD * self.before.diameters_mm.std()
+            or high - low > MAX_INTERVAL_POINTS
         )
 
     @property
@@ -99,11 +99,11 @@ class SizeForecast:
         These weigh more than half as much as the largest 10% on that day.
         """
         sizes = np.sort(self.after.diameters_mm)
-        largest = sizes[-max(1, round(MAX_SHARE * len(sizes))) :].mean()
+        largest = sizes[-max(1, round(TOP_FRACTION * len(sizes))) :].mean()
         return float(100.0 * (sizes > HALF_WEIGHT * largest).mean())
 
 
-def size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
+def compute_size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
     """Compute the forecast from two walks.
 
     Raises:
@@ -111,56 +111,60 @@ def size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
     """
     days = (after.day - before.day).days
     if days <= 0:
-        raise BadInput(f"The walk on {after.day} is not later than the walk on {before.day}.")
+        raise InputError(f"The walk on {after.day} is not later than the walk on {before.day}.")
     for sample in (before, after):
         if sample.sized < MIN_CLUSTERS:
-            raise BadInput(
+            raise InputError(
                 f"The walk on {sample.day} has sizes for"
-                f" {number_of(sample.sized, 'cluster')}. A forecast without tags needs at"
-                f" least {MIN_CLUSTERS}, and {ENOUGH_CLUSTERS} are recommended."
+                f" {format_count(sample.sized, 'cluster')}. A forecast without tags needs at"
+                f" least {MIN_CLUSTERS}, and {RECOMMENDED_CLUSTERS} are recommended."
             )
     rng = np.random.default_rng(_SEED)
-    weights = _weights(rng, before, after)
-    counts = SizeCounts.of(_sized(before, weights), _sized(after, weights), days)
-    one = fitted(counts.only(slice(0, 1)), _STEPS)
-    more = fitted(counts.only(slice(1, None)), _STEPS_AGAIN, one)
+    weights = _draw_weights(rng, before, after)
+    counts = SizeCounts.from_sizes(
+        _weighted_sizes(before, weights), _weighted_sizes(after, weights), days
+    )
+    one = fit_groups(counts.select(slice(0, 1)), _STEPS)
+    more = fit_groups(counts.select(slice(1, None)), _RESAMPLE_STEPS, one)
     # The number of fruitlets can only decrease.
-    first = _hanging(before, weights)
-    left = np.minimum(_hanging(after, weights) / first, 1.0)
-    stay = left * np.concatenate([one.share[FAST, :, 0], more.share[FAST, :, 0]])
-    stay[1:] = np.clip(stay[1:] + rng.normal(0.0, METHOD_SD, RESAMPLES), 0.0, 1.0)
+    first = _fruitlets_per_cluster(before, weights)
+    remaining = np.minimum(_fruitlets_per_cluster(after, weights) / first, 1.0)
+    persisting = remaining * np.concatenate([one.fraction[FAST, :, 0], more.fraction[FAST, :, 0]])
+    persisting[1:] = np.clip(persisting[1:] + rng.normal(0.0, METHOD_SD, RESAMPLES), 0.0, 1.0)
     fast, slow = (float(each) / days for each in one.grown_mm[:, 0, 0])
-    slow_share = float(one.share[SLOW, 0, 0])
+    slow_fraction = float(one.fraction[SLOW, 0, 0])
     return SizeForecast(
         before,
         after,
-        set_pct=100.0 * float(stay[0]),
-        resampled_pct=100.0 * stay[1:],
-        persist_per_cluster=float(stay[0] * first[0]),
-        resampled_per_cluster=stay[1:] * first[1:],
-        slow_share=slow_share,
+        set_pct=100.0 * float(persisting[0]),
+        resampled_pct=100.0 * persisting[1:],
+        persist_per_cluster=float(persisting[0] * first[0]),
+        resampled_per_cluster=persisting[1:] * first[1:],
+        slow_fraction=slow_fraction,
         fast_mm_per_day=fast,
         slow_mm_per_day=slow,
     )
 
 
-def _weights(
+def _draw_weights(
     rng: np.random.Generator, before: SizeSample, after: SizeSample
 ) -> dict[Hashable, Floats]:
     """Return (1 + R,) weights per cluster: 1 for the original sample, then each resample."""
     keys = list(dict.fromkeys(each.key for sample in (before, after) for each in sample.clusters))
-    drawn = cluster_weights(rng, len(keys))
+    drawn = draw_cluster_weights(rng, len(keys))
     weights = np.concatenate([np.ones((1, len(keys))), drawn])
     return dict(zip(keys, weights.T, strict=True))
 
 
-def _sized(sample: SizeSample, weights: Mapping[Hashable, Floats]) -> tuple[Floats, Floats]:
+def _weighted_sizes(
+    sample: SizeSample, weights: Mapping[Hashable, Floats]
+) -> tuple[Floats, Floats]:
     """Return the (N,) sizes and their (1 + R, N) weights."""
     of_sizes = [weights[each.key] for each in sample.clusters for _ in each.diameters_mm]
     return sample.diameters_mm, np.stack(of_sizes, axis=1)
 
 
-def _hanging(sample: SizeSample, weights: Mapping[Hashable, Floats]) -> Floats:
+def _fruitlets_per_cluster(sample: SizeSample, weights: Mapping[Hashable, Floats]) -> Floats:
     """Return the (1 + R,) mean numbers of fruitlets per cluster."""
     of_clusters = np.stack([weights[each.key] for each in sample.clusters], axis=1)
     hanging = np.array([each.hanging for each in sample.clusters])

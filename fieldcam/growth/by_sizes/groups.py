@@ -26,13 +26,13 @@ RATES_MM_PER_DAY = (0.35, 1.5), (-0.1, 0.25)
 """The bounds on each group's mean rate."""
 SPREADS_MM_PER_DAY = (0.03, 0.25), (0.02, 0.15)
 """The bounds on the standard deviation of each group's rates."""
-_USUAL_ODDS = np.array([0.0, 0.8]).reshape(2, 1, 1)
+_PRIOR_ODDS = np.array([0.0, 0.8]).reshape(2, 1, 1)
 """The prior log odds of persisting at the mean initial size, and their slope per standard
 deviation.
 
 Larger fruitlets persist more often.
 """
-_USUAL_ODDS_SD = np.array([2.0, 0.4]).reshape(2, 1, 1)
+_PRIOR_ODDS_SD = np.array([2.0, 0.4]).reshape(2, 1, 1)
 """The standard deviations of that prior."""
 _FLOOR = 1e-9
 Spectra = npt.NDArray[np.complex128]
@@ -52,23 +52,25 @@ class SizeCounts:
     """The number of sizes in the second walk."""
 
     @classmethod
-    def of(cls, before: tuple[Floats, Floats], after: tuple[Floats, Floats], days: int) -> Self:
+    def from_sizes(
+        cls, before: tuple[Floats, Floats], after: tuple[Floats, Floats], days: int
+    ) -> Self:
         """Build the histograms from each walk's (N,) sizes in mm and (R, N) weights."""
         low = min(before[0].min(), after[0].min())
         high = max(before[0].max(), after[0].max())
         # Use at least twice the occupied bins, so that circular convolution does not wrap.
         bins = 2 ** ceil(log2(2 * (high - low) / STEP_MM + 2))
-        one, other = (_counted(mm - low, weights, bins) for mm, weights in (before, after))
+        one, other = (_histogram(mm - low, weights, bins) for mm, weights in (before, after))
         return cls(one, other, days, after[0].size)
 
-    def only(self, resamples: slice) -> Self:
+    def select(self, resamples: slice) -> Self:
         """Return a subset of the resamples."""
         return replace(self, before=self.before[resamples], after=self.after[resamples])
 
 
-def _counted(above_mm: Floats, weights: Floats, bins: int) -> Floats:
-    places = np.rint(above_mm / STEP_MM).astype(np.int64)
-    counts = weights @ np.eye(bins)[places]
+def _histogram(above_mm: Floats, weights: Floats, bins: int) -> Floats:
+    indices = np.rint(above_mm / STEP_MM).astype(np.int64)
+    counts = weights @ np.eye(bins)[indices]
     return np.asarray(counts / counts.sum(axis=1, keepdims=True))
 
 
@@ -76,7 +78,7 @@ def _counted(above_mm: Floats, weights: Floats, bins: int) -> Floats:
 class TwoGroups:
     """The parameters of the fast and slow groups for R resamples."""
 
-    share: Floats
+    fraction: Floats
     """The (2, R, 1) fraction of the second walk's fruitlets in each group."""
     grown_mm: Floats
     """The (2, R, 1) mean growth between the walks."""
@@ -86,60 +88,60 @@ class TwoGroups:
     """The (2, R, 1) log odds of persisting at the mean initial size, and their slope."""
 
     @classmethod
-    def usual(cls, days: int) -> Self:
+    def prior(cls, days: int) -> Self:
         """Return the prior parameters of a typical block."""
         grown = np.array(USUAL_MM_PER_DAY).reshape(2, 1, 1) * days
         spread = np.array(SPREADS_MM_PER_DAY).mean(axis=1).reshape(2, 1, 1) * days
-        return cls(np.full((2, 1, 1), 0.5), grown, spread, _USUAL_ODDS)
+        return cls(np.full((2, 1, 1), 0.5), grown, spread, _PRIOR_ODDS)
 
 
-def fitted(counts: SizeCounts, steps: int, start: TwoGroups | None = None) -> TwoGroups:
+def fit_groups(counts: SizeCounts, steps: int, start: TwoGroups | None = None) -> TwoGroups:
     """Fit the groups by maximizing the likelihood of the second walk's sizes."""
-    groups = start or TwoGroups.usual(counts.days)
+    groups = start or TwoGroups.prior(counts.days)
     for _ in range(steps):
-        groups = _likelier(counts, groups)
+        groups = _em_step(counts, groups)
     return groups
 
 
-def _likelier(counts: SizeCounts, groups: TwoGroups) -> TwoGroups:
+def _em_step(counts: SizeCounts, groups: TwoGroups) -> TwoGroups:
     """Run one expectation maximization step."""
     bins = counts.before.shape[1]
     grown_mm = np.fft.fftfreq(bins, 1 / (bins * STEP_MM))
-    larger = _standardised(counts.before)
-    persists = 1 / (1 + np.exp(-groups.log_odds[0] - groups.log_odds[1] * larger))
+    z_scores = _standardize(counts.before)
+    persists = 1 / (1 + np.exp(-groups.log_odds[0] - groups.log_odds[1] * z_scores))
     starts = counts.before * np.stack([persists, 1 - persists])
     growth = np.exp(-0.5 * ((grown_mm - groups.grown_mm) / groups.sd_mm) ** 2)
     growth /= growth.sum(axis=2, keepdims=True)
     of_starts, of_growth = _spectra(starts), _spectra(growth)
-    expected = _back((of_starts * of_growth).sum(axis=0), bins)
+    expected = _inverse_fft((of_starts * of_growth).sum(axis=0), bins)
     wanted = _spectra(counts.after / expected)
-    by_growth = growth * _back(of_starts.conj() * wanted, bins)
-    by_start = starts * _back(of_growth.conj() * wanted, bins)
+    by_growth = growth * _inverse_fft(of_starts.conj() * wanted, bins)
+    by_start = starts * _inverse_fft(of_growth.conj() * wanted, bins)
     total = by_growth.sum(axis=2, keepdims=True)
     mean = (by_growth * grown_mm).sum(axis=2, keepdims=True) / total
     spread = np.sqrt((by_growth * (grown_mm - mean) ** 2).sum(axis=2, keepdims=True) / total)
     return TwoGroups(
-        share=total / total.sum(axis=0),
-        grown_mm=_within(mean, RATES_MM_PER_DAY, counts.days),
-        sd_mm=_within(spread, SPREADS_MM_PER_DAY, counts.days),
+        fraction=total / total.sum(axis=0),
+        grown_mm=_clip_to_rates(mean, RATES_MM_PER_DAY, counts.days),
+        sd_mm=_clip_to_rates(spread, SPREADS_MM_PER_DAY, counts.days),
         log_odds=groups.log_odds
-        + _better_odds(groups, by_start, persists, larger, counts.fruitlets),
+        + _logistic_step(groups, by_start, persists, z_scores, counts.fruitlets),
     )
 
 
-def _better_odds(
-    groups: TwoGroups, by_start: Floats, persists: Floats, larger: Floats, fruitlets: int
+def _logistic_step(
+    groups: TwoGroups, by_start: Floats, persists: Floats, z_scores: Floats, fruitlets: int
 ) -> Floats:
     """Return the (2, R, 1) Newton step of a logistic regression on the initial size."""
     everyone = by_start.sum(axis=0)
     left = by_start[FAST] - everyone * persists
     weight = everyone * persists * (1 - persists)
-    sure = 1 / fruitlets / _USUAL_ODDS_SD**2
-    pull, pull_by_size = (_USUAL_ODDS - groups.log_odds) * sure
-    known, known_by_size = sure[:, 0, 0]
-    slope, slope_by_size = _sums(left, larger * left)
+    precision = 1 / fruitlets / _PRIOR_ODDS_SD**2
+    pull, pull_by_size = (_PRIOR_ODDS - groups.log_odds) * precision
+    known, known_by_size = precision[:, 0, 0]
+    slope, slope_by_size = _sums(left, z_scores * left)
     slope, slope_by_size = slope + pull, slope_by_size + pull_by_size
-    a, b, c = _sums(weight, weight * larger, weight * larger**2)
+    a, b, c = _sums(weight, weight * z_scores, weight * z_scores**2)
     a, c = a + known, c + known_by_size
     steps = np.stack([c * slope - b * slope_by_size, a * slope_by_size - b * slope])
     return np.asarray(steps / (a * c - b**2))
@@ -149,14 +151,14 @@ def _sums(*of_bins: Floats) -> Iterator[Floats]:
     return (each.sum(axis=1, keepdims=True) for each in of_bins)
 
 
-def _standardised(counts: Floats) -> Floats:
+def _standardize(counts: Floats) -> Floats:
     """Return the (R, B) bin sizes as z-scores of each histogram."""
     size = np.arange(counts.shape[1])
     mean, square = _sums(counts * size, counts * size**2)
     return np.asarray((size - mean) / np.sqrt(np.maximum(square - mean**2, _FLOOR)))
 
 
-def _within(values: Floats, limits: tuple[tuple[float, float], ...], days: int) -> Floats:
+def _clip_to_rates(values: Floats, limits: tuple[tuple[float, float], ...], days: int) -> Floats:
     low, high = np.array(limits).T.reshape(2, 2, 1, 1) * days
     return np.asarray(np.clip(values, low, high))
 
@@ -165,6 +167,6 @@ def _spectra(of_bins: Floats) -> Spectra:
     return np.fft.rfft(of_bins)
 
 
-def _back(spectra: Spectra, bins: int) -> Floats:
+def _inverse_fft(spectra: Spectra, bins: int) -> Floats:
     """Invert the transform, flooring the counts at a small positive value."""
     return np.maximum(np.fft.irfft(spectra, bins), _FLOOR)

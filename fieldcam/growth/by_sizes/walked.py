@@ -10,7 +10,7 @@ import numpy as np
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.values import BlockRecord, Floats, Presence
 
-ENOUGH_CLUSTERS = 120
+RECOMMENDED_CLUSTERS = 120
 """The published recommendation per walk."""
 
 
@@ -46,7 +46,7 @@ class SizeSample:
         return np.array([*chain.from_iterable(each.diameters_mm for each in self.clusters)])
 
 
-def joined(samples: Sequence[SizeSample]) -> tuple[SizeSample, ...]:
+def merge_consecutive_walks(samples: Sequence[SizeSample]) -> tuple[SizeSample, ...]:
     """Merge samples from the same or consecutive days, since a walk can take two days."""
     found: list[SizeSample] = []
     last: date | None = None
@@ -59,7 +59,7 @@ def joined(samples: Sequence[SizeSample]) -> tuple[SizeSample, ...]:
     return tuple(found)
 
 
-def sample_of_tagged(block: BlockRecord, visit: BlockVisit) -> SizeSample:
+def sample_tagged_visit(block: BlockRecord, visit: BlockVisit) -> SizeSample:
     """Convert a tagged visit to a size sample, discarding the fruitlets' identities."""
     found: dict[int, list[float | None]] = {tag_id: [] for tag_id in sorted(visit.clusters)}
     for fruitlet in block.fruitlets:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from statistics import mean, median
 
-from fieldcam.growth.agreement import stated
+from fieldcam.growth.agreement import if_reportable
 from fieldcam.growth.evaluation.following_scores import (
     NO_FATES,
     NO_MATCHES,
@@ -14,11 +14,15 @@ from fieldcam.growth.evaluation.following_scores import (
     score_association,
     score_fates,
 )
-from fieldcam.growth.evaluation.named import NamedCluster, fruit_of, known_records
+from fieldcam.growth.evaluation.named import (
+    NamedCluster,
+    build_ground_truth_records,
+    get_caliper_fruit,
+)
 from fieldcam.growth.evaluation.sizing import SizePair, SizingScore, pair_sizes, score_sizes
-from fieldcam.growth.from_tracks import TrackedCluster, camera_record, tracked_cluster
+from fieldcam.growth.from_tracks import TrackedCluster, build_block_record, make_tracked_cluster
 from fieldcam.growth.places import Association
-from fieldcam.growth.tracking import track
+from fieldcam.growth.tracking import track_fruitlets
 from fieldcam.values import BlockRecord, FruitletRecord
 
 CALIPERS_S = 30.0
@@ -28,7 +32,7 @@ PersistPct = Callable[[BlockRecord], float | None]
 
 
 @dataclass(frozen=True, slots=True)
-class FollowingScore:
+class TrackingScore:
     """The accuracy of one association method, from matches to the forecast."""
 
     method: Association
@@ -38,7 +42,7 @@ class FollowingScore:
 
 
 @dataclass(frozen=True, slots=True)
-class ReadingsScore:
+class ResultSetScore:
     """The scores of one set of results."""
 
     name: str
@@ -50,11 +54,11 @@ class ReadingsScore:
     """The number of target fruitlets that have no name in their capture."""
     known_persist_pct: float | None
     """The forecast with ground-truth association."""
-    following: tuple[FollowingScore, ...]
+    tracking: tuple[TrackingScore, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Seconds:
+class Timing:
     """Statistics of the time per cluster."""
 
     n: int
@@ -64,7 +68,7 @@ class Seconds:
     @property
     def times_faster(self) -> float | None:
         """The speedup over calipers."""
-        return stated(CALIPERS_S / self.median_s, self.n) if self.median_s else None
+        return if_reportable(CALIPERS_S / self.median_s, self.n) if self.median_s else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,38 +78,38 @@ class Evaluation:
     block: str
     persist_pct: float | None
     """The caliper forecast, against which the camera forecasts are compared."""
-    readings: tuple[ReadingsScore, ...]
-    seconds: Mapping[str, Seconds] = field(default_factory=dict)
+    result_sets: tuple[ResultSetScore, ...]
+    seconds: Mapping[str, Timing] = field(default_factory=dict)
     """The timings by activity."""
     simulated: bool = False
     notes: tuple[str, ...] = ()
     """Assumptions, and the reasons for any missing forecast."""
-    refused: tuple[str, ...] = ()
+    withheld: tuple[str, ...] = ()
     """A note for each statistic that is withheld for lack of data."""
 
 
-def score_readings(
+def score_results(
     name: str,
     clusters: Iterable[NamedCluster],
     calipers: BlockRecord,
     persist_pct: PersistPct,
     methods: Sequence[Association] = tuple(Association),
-) -> ReadingsScore:
+) -> ResultSetScore:
     """Score a set of results, processing one cluster at a time to save memory."""
     known: list[FruitletRecord] = []
     photographed: list[TrackedCluster] = []
     runs = [_Run(method) for method in methods]
     unnamed = 0
     for cluster in clusters:
-        fruit = fruit_of(calipers, cluster.tag_id)
-        known += known_records(cluster, fruit)
-        photographed.append(tracked_cluster(cluster.tag_id, cluster.visits, ()))
+        fruit = get_caliper_fruit(calipers, cluster.tag_id)
+        known += build_ground_truth_records(cluster, fruit)
+        photographed.append(make_tracked_cluster(cluster.tag_id, cluster.visits, ()))
         unnamed += cluster.unnamed
         for run in runs:
             run.add(cluster, fruit)
     pairs = pair_sizes(known, calipers.fruitlets)
-    block = replace(camera_record(calipers.name, photographed), fruitlets=tuple(known))
-    return ReadingsScore(
+    block = replace(build_block_record(calipers.name, photographed), fruitlets=tuple(known))
+    return ResultSetScore(
         name,
         pairs,
         {day: score_sizes([p for p in pairs if p.day == day]) for day in _days(pairs)},
@@ -123,9 +127,9 @@ def aapd(persist_pct: float | None, truth_pct: float | None) -> float | None:
     return abs(persist_pct - truth_pct)
 
 
-def seconds_of(times_s: Sequence[float]) -> Seconds | None:
+def summarize_times(times_s: Sequence[float]) -> Timing | None:
     """Summarize durations, or return None if there are none."""
-    return Seconds(len(times_s), mean(times_s), median(times_s)) if times_s else None
+    return Timing(len(times_s), mean(times_s), median(times_s)) if times_s else None
 
 
 @dataclass(slots=True)
@@ -138,14 +142,14 @@ class _Run:
     fates: FateScore = NO_FATES
 
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
-        tracks = track(cluster.visits, self.method, cluster.words)
-        self.clusters.append(tracked_cluster(cluster.tag_id, cluster.visits, tracks))
+        tracks = track_fruitlets(cluster.visits, self.method, cluster.annotations)
+        self.clusters.append(make_tracked_cluster(cluster.tag_id, cluster.visits, tracks))
         self.association += score_association(cluster, tracks)
         self.fates += score_fates(cluster, tracks, truth)
 
-    def score(self, block: str, persist_pct: PersistPct) -> FollowingScore:
-        followed = camera_record(block, self.clusters)
-        return FollowingScore(self.method, self.association, self.fates, persist_pct(followed))
+    def score(self, block: str, persist_pct: PersistPct) -> TrackingScore:
+        record = build_block_record(block, self.clusters)
+        return TrackingScore(self.method, self.association, self.fates, persist_pct(record))
 
 
 def _days(pairs: Iterable[SizePair]) -> list[date]:

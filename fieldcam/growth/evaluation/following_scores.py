@@ -8,10 +8,10 @@ from datetime import date
 from itertools import pairwise
 from operator import add
 
-from fieldcam.growth.agreement import stated_share_pct
+from fieldcam.growth.agreement import reportable_pct
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.growth.places import Track
-from fieldcam.values import FruitletRecord, Place, Presence
+from fieldcam.values import FruitletRecord, FruitletRef, Presence
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,12 +25,12 @@ class AssociationScore:
     @property
     def precision_pct(self) -> float | None:
         """The percentage of the matches made that are correct, or None if there are too few."""
-        return stated_share_pct(self.right, self.made)
+        return reportable_pct(self.right, self.made)
 
     @property
     def recall_pct(self) -> float | None:
         """The percentage of the possible matches that were found, or None if there are too few."""
-        return stated_share_pct(self.right, self.possible)
+        return reportable_pct(self.right, self.possible)
 
     def __add__(self, other: AssociationScore) -> AssociationScore:
         return AssociationScore(*map(add, astuple(self), astuple(other)))
@@ -63,7 +63,7 @@ class FateScore:
     @property
     def right_pct(self) -> float | None:
         """The percentage of correct classifications, or None if there are too few cases."""
-        return stated_share_pct(self.right, self.cases)
+        return reportable_pct(self.right, self.cases)
 
     def __add__(self, other: FateScore) -> FateScore:
         return FateScore(*map(add, astuple(self), astuple(other)))
@@ -92,22 +92,22 @@ def score_fates(
     counted as an association error instead.
     """
     days = {visit.day for visit in cluster.visits}
-    told = {(name, day) for day in days for name in cluster.seen_on(day)} | cluster.out_of_sight
-    return sum((_score_fate(track, cluster.names, truth, told) for track in tracks), NO_FATES)
+    skipped = {(name, day) for day in days for name in cluster.seen_on(day)} | cluster.out_of_sight
+    return sum((_score_fate(track, cluster.names, truth, skipped) for track in tracks), NO_FATES)
 
 
 def _score_days(
     cluster: NamedCluster, tracks: Iterable[Track], one: date, other: date
 ) -> AssociationScore:
-    possible = _sized(cluster, one) & _sized(cluster, other)
-    named = {place.reading for place in cluster.names}
+    possible = _sized_names(cluster, one) & _sized_names(cluster, other)
+    named = {ref.reading for ref in cluster.names}
     right, made = set(), 0
     for track in tracks:
         ends = [track.visits.get(day) for day in (one, other)]
-        places = [v.places for v in ends if v and v.sighting.presence is Presence.SIZED]
-        names = [_names(here, cluster.names) for here in places]
-        judged = all(any(p.reading in named for p in here) for here in places)
-        if len(places) < 2 or not judged or not any(names):
+        refs = [v.refs for v in ends if v and v.sighting.presence is Presence.SIZED]
+        names = [_lookup_names(here, cluster.names) for here in refs]
+        judged = all(any(p.reading in named for p in here) for here in refs)
+        if len(refs) < 2 or not judged or not any(names):
             continue
         made += 1
         if len(names[0]) == 1 and names[0] == names[1]:
@@ -117,35 +117,35 @@ def _score_days(
 
 def _score_fate(
     track: Track,
-    names: Mapping[Place, str],
+    names: Mapping[FruitletRef, str],
     truth: Mapping[str, FruitletRecord],
-    told: Container[tuple[str, date]],
+    skipped: Container[tuple[str, date]],
 ) -> FateScore:
     score, fruit = NO_FATES, None
     for day, visit in sorted(track.visits.items(), key=lambda entry: entry[0]):
-        if visit.places:
-            here = _names(visit.places, names)
+        if visit.refs:
+            here = _lookup_names(visit.refs, names)
             fruit = truth.get(here.pop()) if len(here) == 1 else None
             continue
-        if fruit is None or (fruit.fruitlet, day) in told:
+        if fruit is None or (fruit.fruitlet, day) in skipped:
             continue
         known = fruit.sightings.get(day)
         if known is not None and known.presence is not Presence.NOT_SEEN:
-            score += _fate(visit.sighting.presence, known.presence)
+            score += _score_absence(visit.sighting.presence, known.presence)
     return score
 
 
-def _fate(said: Presence, true: Presence) -> FateScore:
+def _score_absence(predicted: Presence, true: Presence) -> FateScore:
     fell = true is Presence.FALLEN
-    if said is Presence.FALLEN:
+    if predicted is Presence.FALLEN:
         return FateScore(int(fell), int(not fell), 0, 0)
     return FateScore(0, 0, int(not fell), int(fell))
 
 
-def _sized(cluster: NamedCluster, day: date) -> set[str]:
+def _sized_names(cluster: NamedCluster, day: date) -> set[str]:
     shown = cluster.seen_on(day)
     return {name for name, seen in shown.items() if any(s.diameter_mm is not None for s in seen)}
 
 
-def _names(places: Iterable[Place], names: Mapping[Place, str]) -> set[str]:
-    return {names[place] for place in places if place in names}
+def _lookup_names(refs: Iterable[FruitletRef], names: Mapping[FruitletRef, str]) -> set[str]:
+    return {names[ref] for ref in refs if ref in names}

@@ -6,8 +6,8 @@ from datetime import date
 
 import numpy as np
 
-from fieldcam.growth.agreement import Agreement, agreement, stated, stated_share_pct
-from fieldcam.growth.between_visits import outliers
+from fieldcam.growth.agreement import Agreement, compute_agreement, if_reportable, reportable_pct
+from fieldcam.growth.between_visits import find_outliers
 from fieldcam.values import Floats, FruitletRecord, Presence
 
 
@@ -55,7 +55,7 @@ class SizingScore:
     @property
     def sized_pct(self) -> float | None:
         """The percentage of caliper-measured fruit that the camera sized."""
-        return stated_share_pct(self.sized, self.measured)
+        return reportable_pct(self.sized, self.measured)
 
 
 def pair_sizes(
@@ -65,37 +65,39 @@ def pair_sizes(
 
     The result includes every fruit with a size from either source, sorted by day, tag and name.
     """
-    ours = {(f.tag_id, f.fruitlet, day): s for f in camera for day, s in f.sightings.items()}
-    theirs = {(f.tag_id, f.fruitlet, day): s for f in calipers for day, s in f.sightings.items()}
+    by_camera = {(f.tag_id, f.fruitlet, day): s for f in camera for day, s in f.sightings.items()}
+    by_calipers = {
+        (f.tag_id, f.fruitlet, day): s for f in calipers for day, s in f.sightings.items()
+    }
     pairs = []
-    for key in sorted({*ours, *theirs}, key=lambda key: (key[2], key[0], key[1])):
-        one, other = ours.get(key), theirs.get(key)
+    for key in sorted({*by_camera, *by_calipers}, key=lambda key: (key[2], key[0], key[1])):
+        one, other = by_camera.get(key), by_calipers.get(key)
         camera_mm = None if one is None else one.diameter_mm
         calipers_mm = None if other is None else other.diameter_mm
         shown = one is not None and one.presence in (Presence.SIZED, Presence.SEEN)
         if camera_mm is not None or calipers_mm is not None:
             pairs.append(SizePair(*key, camera_mm, calipers_mm, shown))
-    return _outliers_marked(pairs)
+    return _mark_outliers(pairs)
 
 
 def score_sizes(pairs: Sequence[SizePair]) -> SizingScore:
     """Compute the sizing statistics for one day's pairs or for all days."""
     measured = [p for p in pairs if p.calipers_mm is not None]
     sized = [p for p in measured if p.camera_mm is not None]
-    camera, calipers = compared(pairs)
+    camera, calipers = get_paired_sizes(pairs)
     errors = camera - calipers
     return SizingScore(
         len(measured),
         len(sized),
         sum(p.outlier for p in sized),
-        mae_mm=_stated_mean(np.abs(errors)),
-        mape_pct=_stated_mean(100.0 * np.abs(errors / calipers)),
+        mae_mm=_reportable_mean(np.abs(errors)),
+        mape_pct=_reportable_mean(100.0 * np.abs(errors / calipers)),
         r2=line_r2(calipers, camera),
-        agreement=agreement(camera.tolist(), calipers.tolist()),
+        agreement=compute_agreement(camera.tolist(), calipers.tolist()),
     )
 
 
-def compared(pairs: Iterable[SizePair]) -> tuple[Floats, Floats]:
+def get_paired_sizes(pairs: Iterable[SizePair]) -> tuple[Floats, Floats]:
     """Return the (N,) camera and (N,) caliper sizes of complete pairs, without outliers."""
     both = [(p.camera_mm, p.calipers_mm) for p in pairs if p.error_mm is not None]
     sizes = np.array(both, np.float64).reshape(-1, 2)
@@ -106,11 +108,11 @@ def line_r2(x: Floats, y: Floats) -> float | None:
     """Return the R² of a linear fit of (N,) y on (N,) x."""
     if not len(x) or np.ptp(x) == 0 or np.ptp(y) == 0:
         return None
-    return stated(float(np.corrcoef(x, y)[0, 1] ** 2), len(x))
+    return if_reportable(float(np.corrcoef(x, y)[0, 1] ** 2), len(x))
 
 
-def _stated_mean(errors: Floats) -> float | None:
-    return stated(float(errors.mean()), len(errors)) if len(errors) else None
+def _reportable_mean(errors: Floats) -> float | None:
+    return if_reportable(float(errors.mean()), len(errors)) if len(errors) else None
 
 
 def only_by_camera(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:
@@ -123,10 +125,10 @@ def only_by_calipers(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:
     return tuple(p for p in pairs if not p.shown)
 
 
-def _outliers_marked(pairs: Sequence[SizePair]) -> tuple[SizePair, ...]:
+def _mark_outliers(pairs: Sequence[SizePair]) -> tuple[SizePair, ...]:
     by_day: dict[date, dict[SizePair, float]] = {}
     for pair in pairs:
         if pair.camera_mm is not None:
             by_day.setdefault(pair.day, {})[pair] = pair.camera_mm
-    odd = {pair for sizes in by_day.values() for pair in outliers(sizes)}
+    odd = {pair for sizes in by_day.values() for pair in find_outliers(sizes)}
     return tuple(replace(pair, outlier=pair in odd) for pair in pairs)

@@ -6,233 +6,234 @@ from datetime import date
 from fieldcam.growth.evidence import MAX_NOT_SEEN
 from fieldcam.growth.forecast import Forecast, FruitletState
 from fieldcam.growth.recommendation import MIN_START_MM, SPRAY_ACTS_AFTER_DAYS
-from fieldcam.growth.reference import FASTEST, PLAUSIBLE_MM_PER_DAY
+from fieldcam.growth.reference import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
 from fieldcam.growth.typos import SizeKey, Typo
 from fieldcam.growth.visits import (
     MIN_DAYS,
     BlockVisit,
-    undecided_pictures,
-    unread_pictures,
-    visits_of,
+    describe_unanalyzed,
+    describe_undecided,
+    group_visits,
 )
-from fieldcam.growth.warnings.dates import doubtful_dates, last_spray
-from fieldcam.growth.warnings.doubts import MAX_MM_PER_DAY, SURE, Doubt
-from fieldcam.growth.warnings.tags import named, tag_warnings
-from fieldcam.growth.warnings.warning import Warning
+from fieldcam.growth.warnings.dates import find_last_spray, warn_implausible_dates
+from fieldcam.growth.warnings.doubts import MAX_MM_PER_DAY, MIN_MATCH_CONFIDENCE, GrowthFlag
+from fieldcam.growth.warnings.tags import format_list, tag_warnings
+from fieldcam.growth.warnings.warning import ForecastWarning
 from fieldcam.values import BlankMeaning, BlockRecord, FruitletRecord, SizeSource, SprayRecord
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 RECOMMENDED_CLUSTERS = 50
 MAX_APART_POINTS = 3.0
 
 
-def warnings_about(
-    found: Forecast,
+def find_warnings(
+    forecast: Forecast,
     sprays: Sequence[SprayRecord] = (),
     by_size_order: Forecast | None = None,
     today: date | None = None,
-) -> tuple[Warning, ...]:
+) -> tuple[ForecastWarning, ...]:
     """Return all warnings about a forecast.
 
     `by_size_order` is the same forecast with fruitlets matched by size rank. `today` is the current
     date, or None for a simulated season.
     """
     return (
-        *doubtful_dates(found.block.visits, today),
-        *_early(found),
-        *_few(found),
-        *_not_measured(found),
-        *_not_counted(found),
-        *_odd_rates(found),
-        *_odd_fruitlets(found),
-        *tag_warnings(found),
-        *spray_warnings(found.end, sprays),
-        *(() if by_size_order is None else _apart(found, by_size_order)),
+        *warn_implausible_dates(forecast.block.visits, today),
+        *_warn_too_early(forecast),
+        *_warn_small_sample(forecast),
+        *_warn_missing_data(forecast),
+        *_warn_late_additions(forecast),
+        *_warn_implausible_reference(forecast),
+        *_warn_flagged_fruitlets(forecast),
+        *tag_warnings(forecast),
+        *spray_warnings(forecast.end, sprays),
+        *(() if by_size_order is None else _warn_size_order_mismatch(forecast, by_size_order)),
     )
 
 
-def _early(found: Forecast) -> Iterator[Warning]:
-    if found.days < MIN_DAYS:
-        yield Warning(
+def _warn_too_early(forecast: Forecast) -> Iterator[ForecastWarning]:
+    if forecast.days < MIN_DAYS:
+        yield ForecastWarning(
             "short_interval",
-            f"The two visits are {number_of(round(found.days), 'day')} apart. Growth over"
+            f"The two visits are {format_count(round(forecast.days), 'day')} apart. Growth over"
             f" less than {MIN_DAYS} days is within measurement error.",
         )
-    start_mm = found.mean_start_mm
+    start_mm = forecast.mean_start_mm
     if start_mm < MIN_START_MM:
-        yield Warning(
+        yield ForecastWarning(
             "small_fruitlets",
             f"The fruitlets averaged {start_mm:.1f} mm on the earlier visit. The model"
             f" needs at least {MIN_START_MM:.0f} mm.",
         )
-    if found.start.first == visits_of(found.block)[0].first:
-        yield Warning(
+    if forecast.start.first == group_visits(forecast.block)[0].first:
+        yield ForecastWarning(
             "first_interval",
             "This is the block's first interval, and early growth can be misleading."
             " Measure once more before deciding.",
         )
 
 
-def _few(found: Forecast) -> Iterator[Warning]:
-    clusters, counts = len(visits_of(found.block)[0].clusters), found.counts
+def _warn_small_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
+    clusters, counts = len(group_visits(forecast.block)[0].clusters), forecast.counts
     if clusters < RECOMMENDED_CLUSTERS:
-        yield Warning(
+        yield ForecastWarning(
             "few_clusters",
-            f"The first visit has only {number_of(clusters, 'cluster')}. Tag at least"
+            f"The first visit has only {format_count(clusters, 'cluster')}. Tag at least"
             f" {RECOMMENDED_CLUSTERS} for a narrower confidence interval.",
         )
-    if found.reference.n < FASTEST:
-        yield Warning(
+    if forecast.reference.n < REFERENCE_COUNT:
+        yield ForecastWarning(
             "few_fruitlets",
-            f"A growth rate is known for only {number_of(found.reference.n, 'fruitlet')}."
-            f" The reference is the mean of all instead of the {FASTEST} fastest, so the"
+            f"A growth rate is known for only {format_count(forecast.reference.n, 'fruitlet')}."
+            f" The reference is the mean of all instead of the {REFERENCE_COUNT} fastest, so the"
             " cutoff is too low.",
         )
     if counts.not_seen > MAX_NOT_SEEN * counts.initial:
-        yield Warning(
+        yield ForecastWarning(
             "many_not_seen",
             f"Excluded for lack of a size on one of the two visits: {counts.not_seen} of"
-            f" {number_of(counts.initial, 'fruitlet')}. More than {MAX_NOT_SEEN:.0%} makes"
+            f" {format_count(counts.initial, 'fruitlet')}. More than {MAX_NOT_SEEN:.0%} makes"
             " the forecast unreliable.",
         )
 
 
-def _not_measured(found: Forecast) -> Iterator[Warning]:
-    everywhere = visits_of(found.block)[0].clusters
+def _warn_missing_data(forecast: Forecast) -> Iterator[ForecastWarning]:
+    initial_clusters = group_visits(forecast.block)[0].clusters
     missed = [
-        f"{len(everywhere - visit.clusters)} on {visit}"
-        for visit in (found.start, found.end)
-        if everywhere - visit.clusters
+        f"{len(initial_clusters - visit.clusters)} on {visit}"
+        for visit in (forecast.start, forecast.end)
+        if initial_clusters - visit.clusters
     ]
     if missed:
-        yield Warning(
+        yield ForecastWarning(
             "clusters_missed",
-            f"Of the {number_of(len(everywhere), 'cluster')} from the first visit, some"
+            f"Of the {format_count(len(initial_clusters), 'cluster')} from the first visit, some"
             f" were not measured ({', '.join(missed)}). Their fruitlets count as not seen.",
         )
-    yield from picture_warnings(found.block)
-    if found.block.read_otherwise:
-        yield Warning(
+    yield from capture_warnings(forecast.block)
+    if forecast.block.analyzed_differently:
+        yield ForecastWarning(
             "read_otherwise",
             "A different network or method was used for"
-            f" {number_of(found.block.read_otherwise, 'photo')}, so sizes may differ by"
+            f" {format_count(forecast.block.analyzed_differently, 'photo')}, so sizes may differ by"
             " more than the fruitlets grew. Run `fieldcam reprocess --use` to analyze all"
             " photos the same way.",
         )
 
 
-def picture_warnings(block: BlockRecord) -> Iterator[Warning]:
+def capture_warnings(block: BlockRecord) -> Iterator[ForecastWarning]:
     """Yield warnings about captures that are excluded from the forecast."""
-    if text := unread_pictures(block):
-        yield Warning("unread_pictures", text)
-    if text := undecided_pictures(block):
-        yield Warning("undecided_pictures", text)
+    if text := describe_unanalyzed(block):
+        yield ForecastWarning("unread_pictures", text)
+    if text := describe_undecided(block):
+        yield ForecastWarning("undecided_pictures", text)
 
 
-def _not_counted(found: Forecast) -> Iterator[Warning]:
+def _warn_late_additions(forecast: Forecast) -> Iterator[ForecastWarning]:
     """Warn about late additions. Late fruitlets are normal for a camera, but not a table."""
-    first = visits_of(found.block)[0]
-    added = (found.start.clusters | found.end.clusters) - first.clusters
+    first = group_visits(forecast.block)[0]
+    added = (forecast.start.clusters | forecast.end.clusters) - first.clusters
     if added:
-        yield Warning(
+        yield ForecastWarning(
             "clusters_added",
-            f"Added after the first visit: {number_of(len(added), 'cluster')}, whose"
+            f"Added after the first visit: {format_count(len(added), 'cluster')}, whose"
             " fruitlets count as new and are excluded.",
         )
     late = [
-        _name(each.fruitlet)
-        for each in found.fruitlets
+        _format_fruitlet(each.fruitlet)
+        for each in forecast.fruitlets
         if each.state is FruitletState.NEW and each.fruitlet.tag_id in first.clusters
     ]
-    if late and found.block.source is SizeSource.CALIPERS:
-        yield Warning(
+    if late and forecast.block.source is SizeSource.CALIPERS:
+        yield ForecastWarning(
             "no_first_size",
             f"Excluded for lack of a size on the first visit ({first}):"
-            f" {number_of(len(late), 'fruitlet')} ({named(late)}).",
+            f" {format_count(len(late), 'fruitlet')} ({format_list(late)}).",
         )
 
 
-def _odd_rates(found: Forecast) -> Iterator[Warning]:
+def _warn_implausible_reference(forecast: Forecast) -> Iterator[ForecastWarning]:
     low, high = PLAUSIBLE_MM_PER_DAY
-    rate = found.reference.rate_mm_per_day
+    rate = forecast.reference.rate_mm_per_day
     if not low <= rate <= high:
-        yield Warning(
+        yield ForecastWarning(
             "odd_reference",
             f"The fastest fruitlets grew {rate:.2f} mm/day, but {low}–{high} is typical."
             " Check that the sizes are in mm and the dates are right.",
         )
 
 
-def _odd_fruitlets(found: Forecast) -> Iterator[Warning]:
-    sentences = [
-        f"{number_of(len(odd), 'fruitlet')} {did}, which is implausible ({counted}):"
-        f" {named(list(map(_name, odd)))}."
-        for odd, did, counted in (
+def _warn_flagged_fruitlets(forecast: Forecast) -> Iterator[ForecastWarning]:
+    messages = [
+        f"{format_count(len(odd), 'fruitlet')} {problem}, which is implausible ({treatment}):"
+        f" {format_list(list(map(_format_fruitlet, odd)))}."
+        for odd, problem, treatment in (
             (
-                _doubted(found, Doubt.GROWTH, FruitletState.IGNORED),
+                _find_flagged(forecast, GrowthFlag.GROWTH, FruitletState.IGNORED),
                 f"grew more than {MAX_MM_PER_DAY} mm/day",
                 "excluded because a size must be wrong",
             ),
             (
-                _doubted(found, Doubt.SHRUNK, FruitletState.ABSCISE),
+                _find_flagged(forecast, GrowthFlag.SHRUNK, FruitletState.ABSCISE),
                 "shrank by more than the measurement error",
                 "counted as dropping, but a size or the match may be wrong",
             ),
         )
         if odd
     ]
-    if sentences:
-        yield Warning("odd_growth", " ".join(sentences))
-    if doubtful := _doubted(found, Doubt.MATCH):
-        yield Warning(
+    if messages:
+        yield ForecastWarning("odd_growth", " ".join(messages))
+    if uncertain := _find_flagged(forecast, GrowthFlag.MATCH):
+        yield ForecastWarning(
             "doubtful_matches",
-            f"The match confidence is below {SURE * 100:.0f}% for"
-            f" {number_of(len(doubtful), 'fruitlet')}: {named(list(map(_name, doubtful)))}."
-            " Uncertain matches are excluded from the reference. If they affect the"
-            " recommendation, review them on the Two days screen.",
+            f"The match confidence is below {MIN_MATCH_CONFIDENCE * 100:.0f}% for"
+            f" {format_count(len(uncertain), 'fruitlet')}:"
+            f" {format_list(list(map(_format_fruitlet, uncertain)))}. Uncertain matches are"
+            " excluded from the reference. If they affect the recommendation, review them on the"
+            " Two days screen.",
         )
 
 
-def _doubted(
-    found: Forecast, doubt: Doubt, state: FruitletState | None = None
+def _find_flagged(
+    forecast: Forecast, flag: GrowthFlag, state: FruitletState | None = None
 ) -> list[FruitletRecord]:
     """Return the fruitlets with a flag, optionally only those in one state."""
     return [
         each.fruitlet
-        for each in found.fruitlets
-        if doubt in each.doubts and state in (None, each.state)
+        for each in forecast.fruitlets
+        if flag in each.flags and state in (None, each.state)
     ]
 
 
-def _name(fruitlet: FruitletRecord) -> str:
+def _format_fruitlet(fruitlet: FruitletRecord) -> str:
     return f"fruitlet {fruitlet.fruitlet} of cluster {fruitlet.tag_id}"
 
 
-def spray_warnings(end: BlockVisit, sprays: Sequence[SprayRecord]) -> Iterator[Warning]:
+def spray_warnings(end: BlockVisit, sprays: Sequence[SprayRecord]) -> Iterator[ForecastWarning]:
     """Warn about sprays whose effect was not yet visible on `end`, the later of two visits."""
-    spray = last_spray(sprays, end.first)
+    spray = find_last_spray(sprays, end.first)
     days = None if spray is None else (end.first - spray.sprayed_on).days
     if days is not None and days < SPRAY_ACTS_AFTER_DAYS:
-        yield Warning(
+        yield ForecastWarning(
             "soon_after_spray",
-            f"The last spray was {number_of(days, 'day')} before the visit on {end}. Its"
+            f"The last spray was {format_count(days, 'day')} before the visit on {end}. Its"
             f" effect takes about {SPRAY_ACTS_AFTER_DAYS} days to show.",
         )
     since = sorted({each.sprayed_on for each in sprays if each.sprayed_on > end.days[-1]})
     if since:
-        yield Warning(
+        yield ForecastWarning(
             "sprayed_since",
             f"The block was sprayed on {', '.join(map(str, since))}, after the visit on"
             f" {end}, so the forecast does not include that spray. Is the date right?",
         )
 
 
-def _apart(found: Forecast, other: Forecast) -> Iterator[Warning]:
-    if found.set_pct is None or other.set_pct is None:
+def _warn_size_order_mismatch(forecast: Forecast, other: Forecast) -> Iterator[ForecastWarning]:
+    if forecast.set_pct is None or other.set_pct is None:
         return
-    apart = abs(found.set_pct - other.set_pct)
+    apart = abs(forecast.set_pct - other.set_pct)
     if apart > MAX_APART_POINTS:
-        yield Warning(
+        yield ForecastWarning(
             "size_order_differs",
             f"Matching by size order predicts {other.set_pct:.0f}% fruit set, a difference"
             f" of {apart:.0f} points. Size order is wrong where fruitlets dropped or were"
@@ -240,29 +241,31 @@ def _apart(found: Forecast, other: Forecast) -> Iterator[Warning]:
         )
 
 
-def blank_warnings(found: Forecast, others: Mapping[BlankMeaning, Forecast]) -> Iterator[Warning]:
+def blank_warnings(
+    forecast: Forecast, others: Mapping[BlankMeaning, Forecast]
+) -> Iterator[ForecastWarning]:
     """Warn if another interpretation of a table's blank cells changes the fruit set."""
     for meaning, other in others.items():
-        if other.set_pct is None or found.set_pct is None:
+        if other.set_pct is None or forecast.set_pct is None:
             continue
-        if round(other.set_pct) != round(found.set_pct):
-            yield Warning(
+        if round(other.set_pct) != round(forecast.set_pct):
+            yield ForecastWarning(
                 "ambiguous_blanks",
                 "Blank cells in this table could mean fallen or not measured. With --blank"
                 f" {meaning} the predicted fruit set is {other.set_pct:.0f}% instead of"
-                f" {found.set_pct:.0f}%.",
+                f" {forecast.set_pct:.0f}%.",
             )
 
 
-def typo_warnings(typos: Sequence[Typo], cells: Mapping[SizeKey, str]) -> Iterator[Warning]:
+def typo_warnings(typos: Sequence[Typo], cells: Mapping[SizeKey, str]) -> Iterator[ForecastWarning]:
     """Yield a warning that names the cell of each size that was excluded as mistyped."""
     for typo in typos:
-        yield Warning("suspected_typo", f"{describe_typo(typo, cells)} It was excluded.")
+        yield ForecastWarning("suspected_typo", f"{describe_typo(typo, cells)} It was excluded.")
 
 
-def suspect_tree_warning(tree: str) -> Warning:
+def suspect_tree_warning(tree: str) -> ForecastWarning:
     """Return the warning for a tree that `find_suspect_trees` found."""
-    return Warning(
+    return ForecastWarning(
         "suspect_tree",
         f"The fruitlets of tree {tree} grew much faster than all others, or not at all. Was the"
         " caliper zeroed, or were sizes copied from another visit?",

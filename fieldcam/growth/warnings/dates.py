@@ -4,9 +4,9 @@ from collections.abc import Iterator, Sequence, Set
 from datetime import date, timedelta
 from itertools import pairwise
 
-from fieldcam.growth.warnings.warning import Warning
+from fieldcam.growth.warnings.warning import ForecastWarning
 from fieldcam.values import SprayRecord
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 EARLIEST_YEAR = 1990
 """An earlier year comes from a typo or a two-digit year."""
@@ -16,32 +16,36 @@ MAX_SEASON = timedelta(days=150)
 """A longer gap between visits means that they are in different seasons."""
 
 
-def doubtful_dates(days: Sequence[date], today: date | None = None) -> Iterator[Warning]:
+def warn_implausible_dates(
+    days: Sequence[date], today: date | None = None
+) -> Iterator[ForecastWarning]:
     """Yield warnings about implausible dates, given in ascending order."""
     later = [] if today is None else [day for day in days if day > today]
     if later:
-        yield Warning(
+        yield ForecastWarning(
             "future_dates",
-            f"{_listed(later)} {'is' if len(later) == 1 else 'are'} in the future (this"
+            f"{_format_dates(later)} {'is' if len(later) == 1 else 'are'} in the future (this"
             f" computer's date is {today}). Is the year right?",
         )
     early = [day for day in days if day.year < EARLIEST_YEAR]
     if early:
         text = (
-            f"{_listed(early)} {'is' if len(early) == 1 else 'are'} far in the past. Is the"
+            f"{_format_dates(early)} {'is' if len(early) == 1 else 'are'} far in the past. Is the"
             " year right?"
         )
-        yield Warning("odd_year", text)
+        yield ForecastWarning("odd_year", text)
     for before, after in pairwise(days):
         if after - before > MAX_SEASON:
-            text = f"{_gap(before, after)}, but a block covers one season. Is a year wrong?"
-            yield Warning("two_seasons", text)
+            text = f"{_format_gap(before, after)}, but a block covers one season. Is a year wrong?"
+            yield ForecastWarning("two_seasons", text)
         elif after - before > MAX_INTERVAL:
-            text = f"{_gap(before, after)}, but fruitlets drop within weeks. Is a date wrong?"
-            yield Warning("long_interval", text)
+            text = (
+                f"{_format_gap(before, after)}, but fruitlets drop within weeks. Is a date wrong?"
+            )
+            yield ForecastWarning("long_interval", text)
 
 
-def other_year(days: Set[date], others: Set[date]) -> str:
+def format_year_hint(days: Set[date], others: Set[date]) -> str:
     """Return a hint if two sets of dates match only when the year is ignored, or else ""."""
     if days & others:
         return ""
@@ -51,17 +55,17 @@ def other_year(days: Set[date], others: Set[date]) -> str:
         return ""
     years = sorted({day.year for day in others})
     return (
-        f"Except for the year, {_listed(shared)} would match the photos ({years[-1]}). Is"
+        f"Except for the year, {_format_dates(shared)} would match the photos ({years[-1]}). Is"
         " the year right?"
     )
 
 
-def _gap(before: date, after: date) -> str:
-    between = number_of((after - before).days, "day")
+def _format_gap(before: date, after: date) -> str:
+    between = format_count((after - before).days, "day")
     return f"The visits on {before} and {after} are {between} apart"
 
 
-def _listed(days: Sequence[date]) -> str:
+def _format_dates(days: Sequence[date]) -> str:
     return ", ".join(map(str, days))
 
 
@@ -69,7 +73,7 @@ def _lie(days: Sequence[date]) -> str:
     return "lies" if len(days) == 1 else "lie"
 
 
-def last_spray(sprays: Sequence[SprayRecord], until: date) -> SprayRecord | None:
+def find_last_spray(sprays: Sequence[SprayRecord], until: date) -> SprayRecord | None:
     """Return the last spray on or before a day, or None if there was none."""
     past = [spray for spray in sprays if spray.sprayed_on <= until]
     return max(past, key=lambda spray: spray.sprayed_on, default=None)

@@ -4,11 +4,11 @@ from dataclasses import dataclass
 from datetime import date
 
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
-from fieldcam.growth.warnings.doubts import Doubt
+from fieldcam.growth.warnings.doubts import GrowthFlag
 
 
 @dataclass(frozen=True, slots=True)
-class DoubtfulMatch:
+class UncertainMatch:
     """A fruitlet whose match with earlier visits is uncertain."""
 
     tag_id: int
@@ -26,18 +26,22 @@ class DoubtfulMatch:
         return self.certainty, self.tag_id, self.fruitlet
 
 
-def doubtful_matches(found: Forecast) -> tuple[DoubtfulMatch, ...]:
+def find_uncertain_matches(forecast: Forecast) -> tuple[UncertainMatch, ...]:
     """Return a forecast's uncertain matches, least certain first."""
-    doubtful = (_match(each, found) for each in found.fruitlets if Doubt.MATCH in each.doubts)
-    return tuple(sorted(doubtful, key=lambda each: each.rank))
+    matches = (
+        _make_uncertain_match(each, forecast)
+        for each in forecast.fruitlets
+        if GrowthFlag.MATCH in each.flags
+    )
+    return tuple(sorted(matches, key=lambda each: each.rank))
 
 
-def _match(each: FruitletForecast, found: Forecast) -> DoubtfulMatch:
+def _make_uncertain_match(each: FruitletForecast, forecast: Forecast) -> UncertainMatch:
     record = each.fruitlet
     day, seen = min(record.sightings.items(), key=lambda visit: visit[1].confidence)
-    return DoubtfulMatch(
+    return UncertainMatch(
         record.tag_id,
-        found.block.tree_of.get(record.tag_id),
+        forecast.block.tree_of.get(record.tag_id),
         record.fruitlet,
         each.state,
         seen.confidence,

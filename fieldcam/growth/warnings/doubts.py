@@ -4,11 +4,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 from enum import StrEnum
 
-from fieldcam.growth.grown import Growth, Measured, growth_of
+from fieldcam.growth.grown import Growth, Measured, compute_growth
 from fieldcam.growth.noise import NOISE, SizingNoise
 from fieldcam.values import FruitletRecord, Sighting, SizeSource
 
-SURE = 0.9
+MIN_MATCH_CONFIDENCE = 0.9
 """Matches with a lower confidence are flagged and excluded from the reference."""
 MAX_MM_PER_DAY = 2.5
 """A faster rate means that a size is wrong or that two fruitlets were confused."""
@@ -16,7 +16,7 @@ SHRUNK_SD = 3.0
 """Shrinking by this many standard deviations means that a size or the match is wrong."""
 
 
-class Doubt(StrEnum):
+class GrowthFlag(StrEnum):
     """A reason to distrust a fruitlet's growth between two visits."""
 
     MATCH = "doubtful_match"
@@ -27,30 +27,30 @@ class Doubt(StrEnum):
     """The fruitlet shrank by more than the measurement error."""
 
 
-def is_doubtful(seen: Sighting) -> bool:
+def is_uncertain_match(seen: Sighting) -> bool:
     """Return whether a sighting's match with earlier visits is uncertain."""
-    return seen.confidence < SURE
+    return seen.confidence < MIN_MATCH_CONFIDENCE
 
 
-def growth_doubt(growth: Growth, noise: SizingNoise) -> Doubt | None:
+def flag_growth(growth: Growth, noise: SizingNoise) -> GrowthFlag | None:
     """Flag impossible growth. `noise` applies to sizes without their own standard deviation."""
     if growth.rate_mm_per_day > MAX_MM_PER_DAY:
-        return Doubt.GROWTH
+        return GrowthFlag.GROWTH
     if growth.grown_mm >= 0:
         return None
     sd_mm = growth.sd_mm or noise.growth_sd_mm(growth.start_mm, growth.end_mm)
-    return Doubt.SHRUNK if growth.grown_mm < -SHRUNK_SD * sd_mm else None
+    return GrowthFlag.SHRUNK if growth.grown_mm < -SHRUNK_SD * sd_mm else None
 
 
-def may_be_reference(doubts: Iterable[Doubt]) -> bool:
+def is_reference_eligible(flags: Iterable[GrowthFlag]) -> bool:
     """Return whether a fruitlet with these flags may be part of the reference.
 
     Shrinking does not exclude it, because it can never be among the fastest.
     """
-    return all(doubt is Doubt.SHRUNK for doubt in doubts)
+    return all(flag is GrowthFlag.SHRUNK for flag in flags)
 
 
-def doubts_told(
+def describe_flags(
     fruitlet: FruitletRecord, days: Sequence[date], source: SizeSource = SizeSource.CAMERA
 ) -> Iterator[str]:
     """Yield a note for each suspicious size, such as "53% sure on 2026-05-14"."""
@@ -59,19 +59,19 @@ def doubts_told(
     for day, seen in seen_on:
         if seen.diameter_mm is None:
             continue
-        if is_doubtful(seen):
+        if is_uncertain_match(seen):
             yield f"{seen.confidence * 100:.0f}% sure on {day}"
-        growth = growth_of(before, (day, seen))
-        if growth is not None and (told := _told(growth, day, NOISE[source])):
-            yield told
+        growth = compute_growth(before, (day, seen))
+        if growth is not None and (note := _describe_growth_flag(growth, day, NOISE[source])):
+            yield note
         before = day, seen
 
 
-def _told(growth: Growth, day: date, noise: SizingNoise) -> str:
-    match growth_doubt(growth, noise):
-        case Doubt.GROWTH:
+def _describe_growth_flag(growth: Growth, day: date, noise: SizingNoise) -> str:
+    match flag_growth(growth, noise):
+        case GrowthFlag.GROWTH:
             return f"implausible {growth.rate_mm_per_day:.1f} mm/day up to {day}"
-        case Doubt.SHRUNK:
+        case GrowthFlag.SHRUNK:
             return f"implausibly shrank {-growth.grown_mm:.1f} mm by {day}"
         case _:
             return ""

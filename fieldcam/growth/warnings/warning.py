@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Warning:
+class ForecastWarning:
     """A warning with a stable `code` and a `text` for the grower."""
 
     code: str

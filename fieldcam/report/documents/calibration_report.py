@@ -3,15 +3,15 @@
 import numpy as np
 
 from fieldcam.calibration.boards import Board
-from fieldcam.calibration.calibrating import Calibrated, ViewReport
+from fieldcam.calibration.calibrating import CalibrationResult, ViewReport
 from fieldcam.calibration.coverage import Coverage
 from fieldcam.calibration.solving import Lens
-from fieldcam.exchange.documents import Json, each_rounded
+from fieldcam.exchange.documents import Json, round_all
 
 SCHEMA_VERSION = 1
 
 
-def calibration_report(result: Calibrated) -> Json:
+def calibration_report(result: CalibrationResult) -> Json:
     """Return a calibration and its quality measures, rounded to meaningful precision.
 
     `left` and `right` are the raw cameras, and `rectified` is the camera that they form. Residuals
@@ -30,12 +30,12 @@ def calibration_report(result: Calibrated) -> Json:
         },
         "left": _lens_report(result.camera.left),
         "right": _lens_report(result.camera.right),
-        "rotation": each_rounded(np.ravel(result.camera.rotation), 9),
-        "translation_mm": each_rounded(np.ravel(result.camera.translation_mm), 4),
+        "rotation": round_all(np.ravel(result.camera.rotation), 9),
+        "translation_mm": round_all(np.ravel(result.camera.translation_mm), 4),
         "rms_px": round(result.rms_px, 4),
         "rows_px": round(result.rows_px, 4),
         "views": [_view_report(view) for view in result.views],
-        "unseen": [{"name": each.name, "why": each.why} for each in result.unseen],
+        "unseen": [{"name": each.name, "why": each.reason} for each in result.unseen],
         "coverage": _coverage_report(result.coverage),
         "warnings": list(result.warnings),
     }
@@ -54,23 +54,23 @@ def _lens_report(lens: Lens) -> Json:
         "fy_px": round(float(matrix[1, 1]), 3),
         "cx_px": round(float(matrix[0, 2]), 3),
         "cy_px": round(float(matrix[1, 2]), 3),
-        "distortion": each_rounded(np.ravel(lens.distortion), 6),
+        "distortion": round_all(np.ravel(lens.distortion), 6),
         "focal_sigma_px": round(lens.focal_sigma_px, 3),
     }
 
 
 def _view_report(view: ViewReport) -> Json:
-    judged = view.judged
+    fit = view.fit
     return {
-        "name": judged.view.name,
-        "used": not judged.why_dropped,
-        "why_dropped": judged.why_dropped,
-        "corners": len(judged.view.board_mm),
-        "left_rms_px": round(judged.left_rms_px, 4),
-        "right_rms_px": round(judged.right_rms_px, 4),
+        "name": fit.view.name,
+        "used": not fit.drop_reason,
+        "why_dropped": fit.drop_reason,
+        "corners": len(fit.view.board_mm),
+        "left_rms_px": round(fit.left_rms_px, 4),
+        "right_rms_px": round(fit.right_rms_px, 4),
         "rows_px": round(view.rows_px, 4),
-        "range_mm": round(judged.pose.range_mm, 1),
-        "tilt_deg": round(judged.pose.tilt_deg, 1),
+        "range_mm": round(fit.pose.range_mm, 1),
+        "tilt_deg": round(fit.pose.tilt_deg, 1),
     }
 
 
@@ -80,5 +80,5 @@ def _coverage_report(coverage: Coverage) -> Json:
         "right_corners": coverage.right.tolist(),
         "tilts": sorted(tilt.value for tilt in coverage.tilts),
         "range_mm": [round(coverage.nearest_mm, 1), round(coverage.farthest_mm, 1)],
-        "missing": list(coverage.missing_words),
+        "missing": list(coverage.missing_hints),
     }

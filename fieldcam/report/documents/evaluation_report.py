@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import asdict
 
-from fieldcam.exchange.documents import Json, each_rounded, rounded
-from fieldcam.exchange.tables.written import csv_text
+from fieldcam.exchange.documents import Json, round_all, round_optional
+from fieldcam.exchange.tables.written import format_csv
 from fieldcam.growth.evaluation.evaluating import (
     Evaluation,
-    FollowingScore,
-    ReadingsScore,
-    Seconds,
+    ResultSetScore,
+    Timing,
+    TrackingScore,
     aapd,
 )
 from fieldcam.growth.evaluation.sizing import (
@@ -35,17 +35,17 @@ def evaluation_report(found: Evaluation) -> Json:
         "block": found.block,
         "simulated": found.simulated,
         "notes": list(found.notes),
-        "refused": list(found.refused),
+        "refused": list(found.withheld),
         "calipers": _forecast(found.persist_pct),
-        "readings": [_readings(each, found.persist_pct) for each in found.readings],
-        "seconds_per_cluster": {what: _seconds(each) for what, each in found.seconds.items()},
+        "readings": [_result_set(each, found.persist_pct) for each in found.result_sets],
+        "seconds_per_cluster": {what: _timing(each) for what, each in found.seconds.items()},
     }
 
 
 def evaluation_csv(found: Evaluation) -> str:
     """Return the same statistics as CSV, one per row, omitting unknown ones."""
     rows = _csv_rows(evaluation_report(found))
-    return csv_text([CSV_COLUMNS, *([found.block, *row] for row in rows if row[-1] is not None)])
+    return format_csv([CSV_COLUMNS, *([found.block, *row] for row in rows if row[-1] is not None)])
 
 
 CsvRow = tuple[str, str, str, str, float | int | None]
@@ -78,13 +78,13 @@ def _measures(source: str, day: str, association: str, figures: Json) -> Iterato
             yield (source, day, association, measure, value)
 
 
-def _readings(found: ReadingsScore, truth_pct: float | None) -> Json:
+def _result_set(found: ResultSetScore, truth_pct: float | None) -> Json:
     days = {day.isoformat(): _sizing(score) for day, score in found.by_day.items()}
     return {
         "name": found.name,
         "sizes": days | {ALL_DAYS: _sizing(found.all_days)},
-        "known_association": _judged(found.known_persist_pct, truth_pct),
-        "end_to_end": [_following(each, truth_pct) for each in found.following],
+        "known_association": _scored_forecast(found.known_persist_pct, truth_pct),
+        "end_to_end": [_tracking(each, truth_pct) for each in found.tracking],
         "pairs": [_pair(pair) for pair in found.pairs],
         "only_by_camera": [_name(pair) for pair in only_by_camera(found.pairs)],
         "only_by_calipers": [_name(pair) for pair in only_by_calipers(found.pairs)],
@@ -98,52 +98,55 @@ def _sizing(score: SizingScore) -> Json:
     return {
         "measured": score.measured,
         "sized": score.sized,
-        "sized_pct": rounded(score.sized_pct, 2),
+        "sized_pct": round_optional(score.sized_pct, 2),
         "outliers": score.outliers,
-        "mae_mm": rounded(score.mae_mm, 4),
-        "mape_pct": rounded(score.mape_pct, 3),
-        "r2": rounded(score.r2, 4),
-        "bias_mm": rounded(None if agreed is None else agreed.stated_bias_mm, 4),
-        "limits95_mm": None if limits is None else each_rounded(limits, 4),
+        "mae_mm": round_optional(score.mae_mm, 4),
+        "mape_pct": round_optional(score.mape_pct, 3),
+        "r2": round_optional(score.r2, 4),
+        "bias_mm": round_optional(None if agreed is None else agreed.reportable_bias_mm, 4),
+        "limits95_mm": None if limits is None else round_all(limits, 4),
     }
 
 
-def _following(run: FollowingScore, truth_pct: float | None) -> Json:
+def _tracking(run: TrackingScore, truth_pct: float | None) -> Json:
     matches, fates = run.association, run.fates
-    shares = {
-        "precision_pct": rounded(matches.precision_pct, 2),
-        "recall_pct": rounded(matches.recall_pct, 2),
+    rates = {
+        "precision_pct": round_optional(matches.precision_pct, 2),
+        "recall_pct": round_optional(matches.recall_pct, 2),
     }
     return {
         "method": run.method.value,
-        "association": asdict(matches) | shares,
-        "fates": asdict(fates) | {"right_pct": rounded(fates.right_pct, 2)},
-        **_judged(run.persist_pct, truth_pct),
+        "association": asdict(matches) | rates,
+        "fates": asdict(fates) | {"right_pct": round_optional(fates.right_pct, 2)},
+        **_scored_forecast(run.persist_pct, truth_pct),
     }
 
 
-def _judged(persist_pct: float | None, truth_pct: float | None) -> Json:
-    return _forecast(persist_pct) | {"aapd_pct": rounded(aapd(persist_pct, truth_pct), 2)}
+def _scored_forecast(persist_pct: float | None, truth_pct: float | None) -> Json:
+    return _forecast(persist_pct) | {"aapd_pct": round_optional(aapd(persist_pct, truth_pct), 2)}
 
 
 def _forecast(persist_pct: float | None) -> Json:
     abscise_pct = None if persist_pct is None else 100.0 - persist_pct
-    return {"persist_pct": rounded(persist_pct, 2), "abscise_pct": rounded(abscise_pct, 2)}
+    return {
+        "persist_pct": round_optional(persist_pct, 2),
+        "abscise_pct": round_optional(abscise_pct, 2),
+    }
 
 
-def _seconds(found: Seconds) -> Json:
+def _timing(found: Timing) -> Json:
     return {
         "clusters": found.n,
         "mean_s": round(found.mean_s, 2),
         "median_s": round(found.median_s, 2),
-        "times_faster_than_calipers": rounded(found.times_faster, 1),
+        "times_faster_than_calipers": round_optional(found.times_faster, 1),
     }
 
 
 def _pair(pair: SizePair) -> Json:
     return _name(pair) | {
-        "camera_mm": rounded(pair.camera_mm, 3),
-        "calipers_mm": rounded(pair.calipers_mm, 3),
+        "camera_mm": round_optional(pair.camera_mm, 3),
+        "calipers_mm": round_optional(pair.calipers_mm, 3),
         "outlier": pair.outlier,
     }
 

@@ -20,16 +20,16 @@ from fieldcam.errors import FieldcamError
 from fieldcam.session.aim.preview_file import PreviewFile
 from fieldcam.session.calibrating import CameraCalibration
 from fieldcam.values import TagPose
-from fieldcam.values.cue import Cue, cue_of
+from fieldcam.values.cue import Cue, compute_cue
 from fieldcam.values.events import Listener, Previewed
 
-BUSY = "The analysis is busy."
+BUSY_MESSAGE = "The analysis is busy."
 
 
-class Looker(Protocol):
+class PreviewDetector(Protocol):
     """A service that detects tags in previews."""
 
-    def look(
+    def find_tags(
         self, image: Path, shrunk: int, calibration: Path | None
     ) -> Future[tuple[TagPose, ...]]: ...
 
@@ -40,34 +40,34 @@ class Aiming:
     def __init__(
         self,
         file: PreviewFile,
-        looker: Looker,
-        tell: Listener,
+        detector: PreviewDetector,
+        notify: Listener,
         calibration: CameraCalibration | None = None,
     ) -> None:
         """Pass `calibration` with each preview if the detector does not know the camera."""
-        self._file, self._looker, self._tell = file, looker, tell
+        self._file, self._detector, self._notify = file, detector, notify
         self._calibration = calibration
         self._lock, self._live = threading.Lock(), False
-        self._asked: Future[tuple[TagPose, ...]] | None = None
+        self._pending: Future[tuple[TagPose, ...]] | None = None
         self._last: Cue | None = None
-        self.due: int | None = None
+        self.expected_tag: int | None = None
         """The expected tag, which the walk sets."""
 
     def show(self, preview: Preview) -> None:
         """Publish a preview once its cue is computed, or at once if no cue is possible."""
         self._live = True
-        if self._asked is not None and not self._asked.done():
-            self._told(preview, self._blind(preview, BUSY))
+        if self._pending is not None and not self._pending.done():
+            self._publish(preview, self._make_empty_cue(preview, BUSY_MESSAGE))
             return
         try:
-            image = self._file.keep_image(preview.left)
+            image = self._file.write_image(preview.left)
         except OSError as error:
-            sentence = f"Cannot write the preview: {error.strerror}."
-            self._told(preview, self._blind(preview, sentence))
+            message = f"Cannot write the preview: {error.strerror}."
+            self._publish(preview, self._make_empty_cue(preview, message))
             return
         calibration = None if self._calibration is None else self._calibration.file
-        self._asked = self._looker.look(image, preview.shrunk, calibration)
-        self._asked.add_done_callback(partial(self._looked, preview))
+        self._pending = self._detector.find_tags(image, preview.downsample, calibration)
+        self._pending.add_done_callback(partial(self._handle_detection, preview))
 
     def stop(self) -> None:
         """Stop publishing and remove the preview files."""
@@ -75,23 +75,23 @@ class Aiming:
             self._live, self._last = False, None
             self._file.remove()
 
-    def _looked(self, preview: Preview, done: Future[tuple[TagPose, ...]]) -> None:
+    def _handle_detection(self, preview: Preview, done: Future[tuple[TagPose, ...]]) -> None:
         try:
-            cue = cue_of(self.due, done.result(), self._last, preview.flash_ready)
+            cue = compute_cue(self.expected_tag, done.result(), self._last, preview.flash_ready)
         except CancelledError:
-            cue = self._blind(preview, BUSY)
+            cue = self._make_empty_cue(preview, BUSY_MESSAGE)
         except FieldcamError as error:
-            cue = self._blind(preview, str(error))
+            cue = self._make_empty_cue(preview, str(error))
         self._last = cue
-        self._told(preview, cue)
+        self._publish(preview, cue)
 
-    def _told(self, preview: Preview, cue: Cue) -> None:
+    def _publish(self, preview: Preview, cue: Cue) -> None:
         with self._lock, suppress(OSError):
             if not self._live:
                 return  # Aiming stopped before detection finished.
             # A write error affects only other processes. The listener is notified anyway.
-            self._file.keep_cue(cue)
-        self._tell(Previewed(preview.left, cue))
+            self._file.write_cue(cue)
+        self._notify(Previewed(preview.left, cue))
 
-    def _blind(self, preview: Preview, problem: str) -> Cue:
-        return Cue(self.due, flash_ready=preview.flash_ready, problem=problem)
+    def _make_empty_cue(self, preview: Preview, problem: str) -> Cue:
+        return Cue(self.expected_tag, flash_ready=preview.flash_ready, problem=problem)

@@ -3,131 +3,144 @@
 from collections.abc import Iterator, Mapping
 from itertools import count
 
-from fieldcam.session.deciding.here import read_picture
-from fieldcam.session.doubt import Doubtful, NotNow
+from fieldcam.session.deciding.here import require_result
+from fieldcam.session.doubt import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.viewing import WalkView
-from fieldcam.store.queries.calipers import caliper_sizes, named_fruitlets, names_in
-from fieldcam.store.queries.history import captured_in
-from fieldcam.store.rows.fruit import AssociationWord, CaliperIdentity, CaliperSize
+from fieldcam.store.queries.calipers import (
+    get_fruit_names,
+    list_caliper_sizes,
+    list_named_fruitlets,
+)
+from fieldcam.store.queries.history import find_capture_of_result
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
 from fieldcam.store.rows.judgements import FruitletMark
 from fieldcam.store.rows.row import Row
-from fieldcam.values import EntryId, FruitletSeen, MarkKind, MatchWord, ReadingSummary, fruit_name
+from fieldcam.values import (
+    EntryId,
+    FruitletSummary,
+    MarkKind,
+    MatchAnnotation,
+    ResultSummary,
+    normalize_fruit_name,
+)
 from fieldcam.values.commands import NameFruit
 from fieldcam.values.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_MM = 100.0
 """No apple is this large in its first weeks."""
 MAX_NAME_CHARS = 20
-FAR_MM = 3.0
-FAR_SHARE = 1 / 3
+MAX_DIFFERENCE_MM = 3.0
+MAX_DIFFERENCE_FRACTION = 1 / 3
 """A caliper size needs confirmation if it differs from the camera's by more than both."""
 
 
-def name_fruit(view: WalkView, said: NameFruit, insist: bool) -> str:
+def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
     """Name a fruitlet and optionally record its caliper size, confirming likely mistakes."""
-    if said.diameter_mm is not None:
-        _check_size(said.diameter_mm)
-    record, reading = read_picture(view, said.capture)
-    living = {seen.id: seen for seen in reading.target if seen.living}
-    if said.fruitlet not in living:
-        raise NotNow("Select a fruitlet in the list first.")
+    if requested.diameter_mm is not None:
+        _check_size(requested.diameter_mm)
+    record, result = require_result(view, requested.capture)
+    living = {seen.id: seen for seen in result.target if seen.living}
+    if requested.fruitlet not in living:
+        raise CommandRefusedError("Select a fruitlet in the list first.")
     if record.tag_id is None or record.day is None:
-        raise NotNow("This photo's tag is not known yet.")
-    names = names_in(view.store.database, reading.id)
-    typed = fruit_name(" ".join(said.fruit.split()))
-    name = typed or names.get(said.fruitlet) or _next_number(view, record.tag_id)
+        raise CommandRefusedError("This photo's tag is not known yet.")
+    names = get_fruit_names(view.store.database, result.id)
+    typed = normalize_fruit_name(" ".join(requested.fruit.split()))
+    name = typed or names.get(requested.fruitlet) or _find_free_name(view, record.tag_id)
     if len(name) > MAX_NAME_CHARS or not name.isprintable():
-        raise NotNow(f"A fruit name can have at most {MAX_NAME_CHARS} characters.")
+        raise CommandRefusedError(f"A fruit name can have at most {MAX_NAME_CHARS} characters.")
     of_living = {each: names[each] for each in living if each in names}
-    doubts = [
-        *_doubts_on_name(reading, of_living, said.fruitlet, name),
-        *_doubts_on_size(reading, living[said.fruitlet], said.diameter_mm),
+    warnings = [
+        *_iter_name_warnings(result, of_living, requested.fruitlet, name),
+        *_iter_size_warnings(result, living[requested.fruitlet], requested.diameter_mm),
     ]
-    if doubts and not insist:
-        raise Doubtful(" ".join(doubts))
-    written: list[Row] = [CaliperIdentity(reading.id, said.fruitlet, name)]
+    if warnings and not confirmed:
+        raise ConfirmationRequiredError(" ".join(warnings))
+    written: list[Row] = [CaliperIdentity(result.id, requested.fruitlet, name)]
     measured = ""
-    if said.diameter_mm is not None:
-        block, day = view.route().block, record.day
-        written.append(CaliperSize(block, record.tag_id, day, name, said.diameter_mm))
-        measured = f", {said.diameter_mm:.2f} mm by caliper"
+    if requested.diameter_mm is not None:
+        block, day = view.get_route().block, record.day
+        written.append(CaliperSize(block, record.tag_id, day, name, requested.diameter_mm))
+        measured = f", {requested.diameter_mm:.2f} mm by caliper"
     view.store.append(*written)
-    return f"Fruitlet {reading.letter(said.fruitlet)} is named {name}{measured}."
+    return f"Fruitlet {result.letter(requested.fruitlet)} is named {name}{measured}."
 
 
-def match_fruit(view: WalkView, word: MatchWord) -> str:
+def match_fruit(view: WalkView, annotation: MatchAnnotation) -> str:
     """Record a manual match, provided that both results are still current."""
-    row = AssociationWord.of(word)
+    row = ManualMatch.from_annotation(annotation)
     if row.one_result == row.other_result:
-        raise NotNow("A match needs two different photos.")
-    _check_read(view, row.one_result, row.one_fruitlet)
-    _check_read(view, row.other_result, row.other_fruitlet)
+        raise CommandRefusedError("A match needs two different photos.")
+    _check_current(view, row.one_result, row.one_fruitlet)
+    _check_current(view, row.other_result, row.other_fruitlet)
     view.store.append(row)
-    return "Matched by hand." if word.other is not None else "Unmatched by hand."
+    return "Matched by hand." if annotation.other is not None else "Unmatched by hand."
 
 
-def crown_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
+def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
     """Mark one of the target's living fruitlets as the king fruit."""
-    _, reading = read_picture(view, capture)
-    if not any(f.id == fruitlet and f.in_target and f.living for f in reading.fruitlets):
-        raise NotNow("Select a fruitlet in the list first.")
-    view.store.append(FruitletMark.on_fruitlet(MarkKind.KING, reading.id, fruitlet))
-    return f"Fruitlet {reading.letter(fruitlet)} is the king."
+    _, result = require_result(view, capture)
+    if not any(f.id == fruitlet and f.in_target and f.living for f in result.fruitlets):
+        raise CommandRefusedError("Select a fruitlet in the list first.")
+    view.store.append(FruitletMark.on_fruitlet(MarkKind.KING, result.id, fruitlet))
+    return f"Fruitlet {result.letter(fruitlet)} is the king."
 
 
-def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, insist: bool) -> str:
+def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed: bool) -> str:
     """Add a fruitlet measured by caliper, asking first if its diameter is implausible."""
-    _, reading = read_picture(view, capture)
+    _, result = require_result(view, capture)
     _check_size(diameter_mm)
-    if not insist and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
-        raise Doubtful(f"{warning} Continue?")
+    if not confirmed and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
+        raise ConfirmationRequiredError(f"{warning} Continue?")
     view.store.append(
-        FruitletMark(MarkKind.ADDED_BY_HAND, result=reading.id, diameter_mm=diameter_mm)
+        FruitletMark(MarkKind.ADDED_BY_HAND, result=result.id, diameter_mm=diameter_mm)
     )
     return f"Added by hand: {diameter_mm:.2f} mm."
 
 
 def _check_size(diameter_mm: float) -> None:
     if not 0 < diameter_mm <= MAX_MM:
-        raise NotNow(f"The diameter must be between 0 and {MAX_MM:g} mm.")
+        raise CommandRefusedError(f"The diameter must be between 0 and {MAX_MM:g} mm.")
 
 
-def _check_read(view: WalkView, reading: EntryId, fruitlet: int | None) -> None:
+def _check_current(view: WalkView, result: EntryId, fruitlet: int | None) -> None:
     """Refuse a match whose result was replaced by a newer analysis."""
-    _, now = read_picture(view, captured_in(view.store.database, reading) or "")
+    _, now = require_result(view, find_capture_of_result(view.store.database, result) or "")
     ids = [None, *(seen.id for seen in now.fruitlets)]
-    if now.id != reading or fruitlet not in ids:
-        raise NotNow("The photo has been analyzed again. Check it again.")
+    if now.id != result or fruitlet not in ids:
+        raise CommandRefusedError("The photo has been analyzed again. Check it again.")
 
 
-def _next_number(view: WalkView, tag_id: int) -> str:
-    database, block = view.store.database, view.route().block
-    used = {size.fruit for size in caliper_sizes(database, block) if size.tag_id == tag_id}
-    used |= {seen.fruit for seen in named_fruitlets(database, block) if seen.tag_id == tag_id}
+def _find_free_name(view: WalkView, tag_id: int) -> str:
+    database, block = view.store.database, view.get_route().block
+    used = {size.fruit for size in list_caliper_sizes(database, block) if size.tag_id == tag_id}
+    used |= {seen.fruit for seen in list_named_fruitlets(database, block) if seen.tag_id == tag_id}
     return next(name for n in count(1) if (name := str(n)) not in used)
 
 
-def _doubts_on_name(
-    reading: ReadingSummary, names: Mapping[int, str], fruitlet: int, name: str
+def _iter_name_warnings(
+    result: ResultSummary, names: Mapping[int, str], fruitlet: int, name: str
 ) -> Iterator[str]:
     """Yield warnings about name conflicts. `names` are those of the living fruitlets."""
-    here = reading.letter(fruitlet)
+    letter = result.letter(fruitlet)
     if names.get(fruitlet, name) != name:
-        yield f"{here} is already named {names[fruitlet]}. Rename it to {name}?"
-    others = (n for n, said in names.items() if said == name and n != fruitlet)
-    if there := next(map(reading.letter, others), ""):
-        yield f"{there} is already named {name}. Move the name to {here}?"
+        yield f"{letter} is already named {names[fruitlet]}. Rename it to {name}?"
+    others = (n for n, requested in names.items() if requested == name and n != fruitlet)
+    if other_letter := next(map(result.letter, others), ""):
+        yield f"{other_letter} is already named {name}. Move the name to {letter}?"
 
 
-def _doubts_on_size(
-    reading: ReadingSummary, seen: FruitletSeen, calipers_mm: float | None
+def _iter_size_warnings(
+    result: ResultSummary, seen: FruitletSummary, calipers_mm: float | None
 ) -> Iterator[str]:
     camera_mm = seen.diameter_mm
     if calipers_mm is None:
         return
-    if camera_mm is not None and abs(calipers_mm - camera_mm) > max(FAR_MM, FAR_SHARE * camera_mm):
+    if camera_mm is not None and abs(calipers_mm - camera_mm) > max(
+        MAX_DIFFERENCE_MM, MAX_DIFFERENCE_FRACTION * camera_mm
+    ):
         yield (
-            f"The camera measured {camera_mm:.2f} mm for {reading.letter(seen.id)}. Is the"
+            f"The camera measured {camera_mm:.2f} mm for {result.letter(seen.id)}. Is the"
             f" caliper size really {calipers_mm:.2f} mm?"
         )
     elif warning := FRUITLET_DIAMETER_MM.format_warning(calipers_mm):

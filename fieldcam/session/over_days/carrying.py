@@ -8,103 +8,111 @@ from dataclasses import dataclass, field, replace
 
 from sqlite_utils import Database
 
-from fieldcam.session.over_days.counterparts import same_cluster, same_fruitlets
-from fieldcam.store.queries.reading_words import readings_named, words_on
-from fieldcam.store.readings import stored_reading
-from fieldcam.store.rows.fruit import AssociationWord
+from fieldcam.session.over_days.counterparts import find_matching_cluster, match_by_overlap
+from fieldcam.store.queries.reading_words import get_referenced_results, iter_result_annotations
+from fieldcam.store.readings import fetch_result
+from fieldcam.store.rows.fruit import ManualMatch
 from fieldcam.store.rows.judgements import FruitletMark, TargetCorrection
-from fieldcam.store.rows.row import Row, columns
-from fieldcam.values import ClusterReading, EntryId
+from fieldcam.store.rows.row import Row, to_columns
+from fieldcam.values import AnalysisResult, EntryId
 
 
 @dataclass(frozen=True, slots=True)
-class Carried:
+class TransferredAnnotations:
     """Annotations transferred to new results."""
 
-    words: tuple[Row, ...] = ()
+    rows: tuple[Row, ...] = ()
     """The rows to write, excluding those that the new results already have."""
-    left: tuple[EntryId, ...] = ()
+    unmatched: tuple[EntryId, ...] = ()
     """The old results with an annotation on a fruitlet that the new result lacks."""
 
 
-def carried_words(database: Database, moves: Mapping[EntryId, EntryId]) -> Carried:
+def transfer_annotations(
+    database: Database, moves: Mapping[EntryId, EntryId]
+) -> TransferredAnnotations:
     """Transfer the active annotations of the keys of `moves` to the results that replace them.
 
     Raises:
         CorruptResultError: If a result cannot be loaded.
     """
-    known = Counter(words_on(database, moves.values()))
-    carrier = _Carrier(database, moves)
+    known = Counter(iter_result_annotations(database, moves.values()))
+    mapper = _AnnotationMapper(database, moves)
     found, left = [], []
-    for word in words_on(database, moves):
-        moved = carrier.moved(word)
+    for annotation in iter_result_annotations(database, moves):
+        moved = mapper.transfer(annotation)
         if moved is None:
-            left += [reading for reading in readings_named(word) if reading in moves]
+            left += [
+                result_id for result_id in get_referenced_results(annotation) if result_id in moves
+            ]
         elif known[moved]:
             known[moved] -= 1
         else:
             found.append(moved)
-    return Carried(tuple(found), tuple(dict.fromkeys(left)))
+    return TransferredAnnotations(tuple(found), tuple(dict.fromkeys(left)))
 
 
 @dataclass(frozen=True, slots=True)
-class _Carrier:
+class _AnnotationMapper:
     """A mapper of annotations to new results, which compares two results only when needed."""
 
     database: Database
     moves: Mapping[EntryId, EntryId]
-    _compared: dict[EntryId, _Compared] = field(default_factory=dict)
+    _compared: dict[EntryId, _ResultPair] = field(default_factory=dict)
 
-    def moved(self, word: Row) -> Row | None:
+    def transfer(self, annotation: Row) -> Row | None:
         """Return the transferred annotation, or None if the new result lacks its subject."""
         try:
-            return self._moved(word)
+            return self._transfer(annotation)
         except KeyError:
             return None
 
-    def _moved(self, word: Row) -> Row:
-        match word:
-            case TargetCorrection(reading, cluster):
-                return TargetCorrection(self.moves[reading], self._of(reading).cluster(cluster))
-            case AssociationWord(one, one_fruitlet, other, other_fruitlet):
-                return AssociationWord(
-                    *self._place(one, one_fruitlet),
-                    self.moves.get(other, other),
-                    None if other_fruitlet is None else self._place(other, other_fruitlet)[1],
+    def _transfer(self, annotation: Row) -> Row:
+        match annotation:
+            case TargetCorrection(result_id, cluster):
+                return TargetCorrection(
+                    self.moves[result_id], self._compare(result_id).map_cluster(cluster)
                 )
-            case FruitletMark(result=str(reading), fruitlet=None):
-                return replace(word, result=self.moves[reading])
+            case ManualMatch(one, one_fruitlet, other, other_fruitlet):
+                return ManualMatch(
+                    *self._map_fruitlet(one, one_fruitlet),
+                    self.moves.get(other, other),
+                    None
+                    if other_fruitlet is None
+                    else self._map_fruitlet(other, other_fruitlet)[1],
+                )
+            case FruitletMark(result=str(result_id), fruitlet=None):
+                return replace(annotation, result=self.moves[result_id])
             case _:
-                said = columns(word)
-                reading, fruitlet = self._place(said["result"], said["fruitlet"])
-                return replace(word, **{"result": reading, "fruitlet": fruitlet})
+                values = to_columns(annotation)
+                result_id, fruitlet = self._map_fruitlet(values["result"], values["fruitlet"])
+                return replace(annotation, **{"result": result_id, "fruitlet": fruitlet})
 
-    def _place(self, reading: EntryId, fruitlet: int) -> tuple[EntryId, int]:
+    def _map_fruitlet(self, result_id: EntryId, fruitlet: int) -> tuple[EntryId, int]:
         """Map a fruitlet to the new result, or return it unchanged if its result stays."""
-        if reading not in self.moves:
-            return reading, fruitlet
-        return self.moves[reading], self._of(reading).same[fruitlet]
+        if result_id not in self.moves:
+            return result_id, fruitlet
+        return self.moves[result_id], self._compare(result_id).id_map[fruitlet]
 
-    def _of(self, reading: EntryId) -> _Compared:
-        if reading not in self._compared:
-            before = stored_reading(self.database, reading)
-            after = stored_reading(self.database, self.moves[reading])
-            self._compared[reading] = _Compared(before, after, same_fruitlets(before, after))
-        return self._compared[reading]
+    def _compare(self, result_id: EntryId) -> _ResultPair:
+        if result_id not in self._compared:
+            before = fetch_result(self.database, result_id)
+            after = fetch_result(self.database, self.moves[result_id])
+            self._compared[result_id] = _ResultPair(before, after, match_by_overlap(before, after))
+        return self._compared[result_id]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class _Compared:
+class _ResultPair:
     """Two results of the same capture."""
 
-    before: ClusterReading
-    after: ClusterReading
-    same: Mapping[int, int]
+    before: AnalysisResult
+    after: AnalysisResult
+    id_map: Mapping[int, int]
     """The fruitlet IDs in `after` by those in `before`."""
 
-    def cluster(self, before: int) -> int:
+    def map_cluster(self, before: int) -> int:
         """Return the matching cluster in `after`, raising KeyError if there is none."""
-        found = same_cluster(self.before, self.after, self.same, before)
+        found = find_matching_cluster(self.before, self.after, self.id_map, before)
         if found is None:
             raise KeyError(before)
         return found

@@ -5,24 +5,24 @@ from dataclasses import dataclass, field
 
 from sqlite_utils import Database
 
-from fieldcam.growth.agreement import Agreement, agreement
-from fieldcam.session.over_days.days import ClusterDay, cluster_days
-from fieldcam.session.viewing import shown_picture
+from fieldcam.growth.agreement import Agreement, compute_agreement
+from fieldcam.session.over_days.days import ClusterDay, load_cluster_days
+from fieldcam.session.viewing import build_displayed_capture
 from fieldcam.store.queries.calipers import (
     NamedFruitlet,
-    caliper_sizes,
-    measured_twice,
-    named_fruitlets,
+    list_caliper_sizes,
+    list_named_fruitlets,
+    pair_measurements,
 )
-from fieldcam.store.queries.history import photographed_tags, said
-from fieldcam.store.readings import stored_reading
+from fieldcam.store.queries.history import list_annotations, list_captured_tags
+from fieldcam.store.readings import fetch_result
 from fieldcam.store.rows.fruit import CaliperSize
-from fieldcam.values import CaptureRecord, EntryId, StandingWord
-from fieldcam.values.state import Shown, WalkState
+from fieldcam.values import ActiveAnnotation, CaptureRecord, EntryId
+from fieldcam.values.state import DisplayedCapture, WalkState
 
 
 @dataclass(frozen=True, slots=True)
-class Called:
+class FruitName:
     """A fruitlet's name and caliper size."""
 
     fruit: str
@@ -38,76 +38,76 @@ class ClusterHistory:
     tags: tuple[int, ...] = ()
     """All tags of the block."""
     days: tuple[ClusterDay, ...] = ()
-    words: tuple[StandingWord, ...] = ()
-    shown: Shown | None = None
-    names: Mapping[int, Called] = field(default_factory=dict)
+    annotations: tuple[ActiveAnnotation, ...] = ()
+    shown: DisplayedCapture | None = None
+    names: Mapping[int, FruitName] = field(default_factory=dict)
     """The named fruitlets in the displayed capture, by ID."""
     agreement: Agreement | None = None
     """The agreement of camera and calipers over the whole block."""
 
     @property
-    def pictures(self) -> tuple[CaptureRecord, ...]:
+    def captures(self) -> tuple[CaptureRecord, ...]:
         """All captures of the cluster in date order."""
-        return tuple(picture for day in self.days for picture in day.pictures)
+        return tuple(capture for day in self.days for capture in day.captures)
 
 
-def history_of(
-    database: Database, state: WalkState, asked: int | None, picture: EntryId | None
+def load_history(
+    database: Database, state: WalkState, requested: int | None, capture: EntryId | None
 ) -> ClusterHistory:
     """Load the history for the requested tag and capture. See `choose_tag` for the default."""
-    block, tags = state.route.block, block_tags(database, state)
-    tag_id = tag_to_show(asked, state, tags)
+    block, tags = state.route.block, list_block_tags(database, state)
+    tag_id = choose_tag(requested, state, tags)
     if tag_id is None:
         return ClusterHistory()
-    days = cluster_days(database, block, tag_id)
-    shown = _shown(database, days, picture)
-    sizes, named = caliper_sizes(database, block), named_fruitlets(database, block)
-    reading = None if shown is None else shown.record.result
-    pairs = measured_twice(sizes, named)
+    days = load_cluster_days(database, block, tag_id)
+    shown = _load_displayed(database, days, capture)
+    sizes, named = list_caliper_sizes(database, block), list_named_fruitlets(database, block)
+    result = None if shown is None else shown.record.result
+    pairs = pair_measurements(sizes, named)
     return ClusterHistory(
         tag_id,
         tags,
         days,
-        said(database, block, tag_id),
+        list_annotations(database, block, tag_id),
         shown,
-        {} if reading is None else _called(reading.id, sizes, named),
-        agreement([p.camera_mm for p in pairs], [p.calipers_mm for p in pairs]),
+        {} if result is None else _collect_names(result.id, sizes, named),
+        compute_agreement([p.camera_mm for p in pairs], [p.calipers_mm for p in pairs]),
     )
 
 
-def block_tags(database: Database, state: WalkState) -> tuple[int, ...]:
+def list_block_tags(database: Database, state: WalkState) -> tuple[int, ...]:
     """Return the route's tags in order, followed by the other tags that have captures."""
     route = [stop.tag_id for stop in state.route.stops]
-    return tuple(dict.fromkeys([*route, *photographed_tags(database, state.route.block)]))
+    return tuple(dict.fromkeys([*route, *list_captured_tags(database, state.route.block)]))
 
 
-def tag_to_show(asked: int | None, state: WalkState, tags: tuple[int, ...]) -> int | None:
+def choose_tag(requested: int | None, state: WalkState, tags: tuple[int, ...]) -> int | None:
     """Return the requested tag, else the current one, else the last one on the route."""
     stops = state.route.stops
-    if asked is not None or state.tag_id is not None:
-        return state.tag_id if asked is None else asked
+    if requested is not None or state.tag_id is not None:
+        return state.tag_id if requested is None else requested
     return stops[-1].tag_id if stops else next(iter(tags), None)
 
 
-def _shown(
+def _load_displayed(
     database: Database, days: tuple[ClusterDay, ...], chosen: EntryId | None
-) -> Shown | None:
+) -> DisplayedCapture | None:
     """Load the chosen capture, or else the last one, with its full result."""
-    pictures = [picture for day in days for picture in day.pictures]
-    if not pictures:
+    captures = [capture for day in days for capture in day.captures]
+    if not captures:
         return None
-    record = next((picture for picture in pictures if picture.id == chosen), pictures[-1])
-    reading = None if record.result is None else stored_reading(database, record.result.id)
-    return shown_picture(database, record, reading)
+    record = next((capture for capture in captures if capture.id == chosen), captures[-1])
+    result = None if record.result is None else fetch_result(database, record.result.id)
+    return build_displayed_capture(database, record, result)
 
 
-def _called(
-    reading: EntryId, sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
-) -> dict[int, Called]:
+def _collect_names(
+    result: EntryId, sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
+) -> dict[int, FruitName]:
     """Return the names and caliper sizes of one result's fruitlets, by ID."""
     measured = {(size.tag_id, size.day, size.fruit): size.diameter_mm for size in sizes}
     return {
-        seen.fruitlet: Called(seen.fruit, measured.get((seen.tag_id, seen.day, seen.fruit)))
+        seen.fruitlet: FruitName(seen.fruit, measured.get((seen.tag_id, seen.day, seen.fruit)))
         for seen in named
-        if seen.result == reading
+        if seen.result == result
     }

@@ -8,18 +8,18 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam.errors import CalibrationInvalid, ImageUnreadable, StorageError
+from fieldcam.errors import CalibrationError, ImageReadError, StorageError
 from fieldcam.growth.from_tracks import TrackedCluster
-from fieldcam.report.thumbnails import cluster_thumbnail
-from fieldcam.session.over_days.block_growth import KnownCluster
-from fieldcam.session.over_days.left_images import rectified_left
-from fieldcam.store.queries.counted import CountedPicture
-from fieldcam.store.readings import stored_reading
-from fieldcam.values import ClusterReading, Fruitlet
+from fieldcam.report.thumbnails import render_thumbnail
+from fieldcam.session.over_days.block_growth import CachedCluster
+from fieldcam.session.over_days.left_images import load_rectified_left
+from fieldcam.store.queries.counted import AcceptedCapture
+from fieldcam.store.readings import fetch_result
+from fieldcam.values import AnalysisResult, Fruitlet
 
 
-def cluster_pictures(
-    database: Database, clusters: Iterable[tuple[KnownCluster, TrackedCluster]], until: date
+def render_thumbnails(
+    database: Database, clusters: Iterable[tuple[CachedCluster, TrackedCluster]], until: date
 ) -> dict[int, bytes]:
     """Return a JPEG by tag of each cluster's last capture up to a day, with track numbers.
 
@@ -27,35 +27,40 @@ def cluster_pictures(
     """
     found = {}
     for known, tracked in clusters:
-        picture = _last_picture(known, until)
-        if picture is not None and (data := _drawn(database, picture, tracked)) is not None:
+        capture = _find_last_capture(known, until)
+        if (
+            capture is not None
+            and (data := _render_thumbnail(database, capture, tracked)) is not None
+        ):
             found[tracked.tag_id] = data
     return found
 
 
-def _last_picture(known: KnownCluster, until: date) -> CountedPicture | None:
+def _find_last_capture(known: CachedCluster, until: date) -> AcceptedCapture | None:
     """Return the capture with the most fruitlets on the last visit up to `until`."""
-    visits = [visit for visit in known.rows.visits if visit.day <= until and visit.pictures]
-    return max(visits[-1].pictures, key=lambda picture: picture.living) if visits else None
+    visits = [visit for visit in known.rows.visits if visit.day <= until and visit.captures]
+    return max(visits[-1].captures, key=lambda capture: capture.living) if visits else None
 
 
-def _drawn(database: Database, picture: CountedPicture, tracked: TrackedCluster) -> bytes | None:
-    reading = stored_reading(database, picture.result)
+def _render_thumbnail(
+    database: Database, capture: AcceptedCapture, tracked: TrackedCluster
+) -> bytes | None:
+    result = fetch_result(database, capture.result)
     try:
-        left = rectified_left(database, picture.capture, reading.calibration)
-    except (StorageError, ImageUnreadable, CalibrationInvalid):
+        left = load_rectified_left(database, capture.capture, result.calibration)
+    except (StorageError, ImageReadError, CalibrationError):
         return None
-    return cluster_thumbnail(left, _numbered(reading, picture, tracked))
+    return render_thumbnail(left, _number_fruitlets(result, capture, tracked))
 
 
-def _numbered(
-    reading: ClusterReading, picture: CountedPicture, tracked: TrackedCluster
+def _number_fruitlets(
+    result: AnalysisResult, capture: AcceptedCapture, tracked: TrackedCluster
 ) -> dict[str, Fruitlet]:
     numbers = {
-        place.fruitlet: str(track.number)
+        ref.fruitlet: str(track.number)
         for track in tracked.tracks
         for visit in track.visits.values()
-        for place in visit.places
-        if place.reading == picture.result
+        for ref in visit.refs
+        if ref.reading == capture.result
     }
-    return {numbers[f.id]: f for f in reading.fruitlets if f.id in numbers}
+    return {numbers[f.id]: f for f in result.fruitlets if f.id in numbers}

@@ -2,13 +2,13 @@
 
 from collections.abc import Mapping
 
-from fieldcam.values import ClusterReading
+from fieldcam.values import AnalysisResult
 
 MIN_IOU = 0.3
 """The mask overlap at which an annotation is transferred."""
 
 
-def same_fruitlets(before: ClusterReading, after: ClusterReading) -> dict[int, int]:
+def match_by_overlap(before: AnalysisResult, after: AnalysisResult) -> dict[int, int]:
     """Map fruitlet IDs between two results of one capture by mask overlap, omitting unmatched."""
     found = {}
     for fruitlet in before.fruitlets:
@@ -18,11 +18,11 @@ def same_fruitlets(before: ClusterReading, after: ClusterReading) -> dict[int, i
     return found
 
 
-def same_cluster(
-    before: ClusterReading, after: ClusterReading, same: Mapping[int, int], cluster: int
+def find_matching_cluster(
+    before: AnalysisResult, after: AnalysisResult, id_map: Mapping[int, int], cluster: int
 ) -> int | None:
     """Return the cluster in `after` that has the most fruitlets of a cluster in `before`."""
     own = (f.id for f in before.fruitlets if f.cluster == cluster)
-    wanted = {same[k] for k in own if k in same}
+    wanted = {id_map[k] for k in own if k in id_map}
     clusters = [f.cluster for f in after.fruitlets if f.id in wanted and f.cluster is not None]
     return max(set(clusters), key=clusters.count, default=None)

@@ -13,15 +13,19 @@ from sqlite_utils import Database
 
 from fieldcam.session.over_days.growing import (
     ClusterRows,
-    block_rows,
-    cluster_rows,
-    tracks_of,
-    visits_read,
+    compute_tracks,
+    load_block_rows,
+    load_cluster_rows,
+    load_visits,
 )
-from fieldcam.store.queries.blocks import visits
-from fieldcam.store.queries.durations import visit_times
-from fieldcam.store.queries.history import cluster_history, cluster_marks, visit_captures
-from fieldcam.store.queries.walks import retaken_captures, walk_route
+from fieldcam.store.queries.blocks import list_visits
+from fieldcam.store.queries.durations import compute_visit_times
+from fieldcam.store.queries.history import (
+    list_cluster_captures,
+    list_cluster_marks,
+    list_visit_captures,
+)
+from fieldcam.store.queries.walks import find_retaken_captures, load_route
 from fieldcam.values import (
     Action,
     CaptureRecord,
@@ -33,7 +37,7 @@ from fieldcam.values import (
     VisitTimes,
 )
 
-MAX_KNOWN = 1000
+MAX_CACHED = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +46,7 @@ class ClusterDay:
 
     visit: EntryId
     day: date
-    pictures: tuple[CaptureRecord, ...]
+    captures: tuple[CaptureRecord, ...]
     """All captures in order, including retakes, second views and discarded ones."""
     marks: tuple[ClusterMark, ...]
     """The marks on fruitlets that no capture of this day shows."""
@@ -68,106 +72,106 @@ class BlockDay:
     """Captures that were rejected or replaced by a later one."""
     skipped: int
     """The number of skipped clusters."""
-    unread: int
+    unanalyzed: int
     """The number of captures without a result."""
     times: VisitTimes
 
 
-def cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterDay, ...]:
+def load_cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterDay, ...]:
     """Return the visits on which a cluster has captures or marks, in date order."""
-    pictures: dict[EntryId | None, list[CaptureRecord]] = {}
-    for record in cluster_history(database, block, tag_id):
-        pictures.setdefault(record.visit, []).append(record)
-    marks = cluster_marks(database, block, tag_id)
-    rows = cluster_rows(database, block, tag_id)
+    captures: dict[EntryId | None, list[CaptureRecord]] = {}
+    for record in list_cluster_captures(database, block, tag_id):
+        captures.setdefault(record.visit, []).append(record)
+    marks = list_cluster_marks(database, block, tag_id)
+    rows = load_cluster_rows(database, block, tag_id)
     found = []
-    for visit in visits(database, block):
+    for visit in list_visits(database, block):
         here = tuple(mark for mark in marks if mark.visit == visit.id)
-        if visit.id in pictures or here:
-            taken = tuple(pictures.get(visit.id, ()))
-            counted = _counted(rows, visit.day, taken)
-            shown = _shown(database, rows, visit.day, counted)
+        if visit.id in captures or here:
+            taken = tuple(captures.get(visit.id, ()))
+            counted = _select_counted(rows, visit.day, taken)
+            shown = _collect_sizes(database, rows, visit.day, counted)
             found.append(ClusterDay(visit.id, visit.day, taken, here, counted, *shown))
     return tuple(found)
 
 
-def block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
+def load_block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
     """Return a block's visits that have captures, in date order."""
-    rows = {each.tag_id: each for each in block_rows(database, block)}
-    taken = (visit for visit in visits(database, block) if visit.captures)
-    return tuple(_block_day(database, visit.id, visit.day, rows) for visit in taken)
+    rows = {each.tag_id: each for each in load_block_rows(database, block)}
+    taken = (visit for visit in list_visits(database, block) if visit.captures)
+    return tuple(_build_block_day(database, visit.id, visit.day, rows) for visit in taken)
 
 
-def _block_day(
+def _build_block_day(
     database: Database, visit: EntryId, day: date, rows: Mapping[int, ClusterRows]
 ) -> BlockDay:
-    pictures = visit_captures(database, visit)
-    by_tag = groupby(sorted(pictures, key=_tag), key=_tag)
+    captures = list_visit_captures(database, visit)
+    by_tag = groupby(sorted(captures, key=_get_sort_tag), key=_get_sort_tag)
     sizes: list[float] = []
     for tag_id, taken in by_tag:
         if tag_id in rows:
-            counted = _counted(rows[tag_id], day, tuple(taken))
-            sizes += _shown(database, rows[tag_id], day, counted)[1]
-    states = [stop.state for stop in walk_route(database, visit).stops]
+            counted = _select_counted(rows[tag_id], day, tuple(taken))
+            sizes += _collect_sizes(database, rows[tag_id], day, counted)[1]
+    states = [stop.state for stop in load_route(database, visit).stops]
     return BlockDay(
         visit=visit,
         day=day,
         sizes_mm=tuple(sorted(sizes)),
-        accepted=len({p.tag_id for p in pictures if p.action is Action.ACCEPT} - {None}),
-        retaken=len(retaken_captures(database, visit)),
+        accepted=len({p.tag_id for p in captures if p.action is Action.ACCEPT} - {None}),
+        retaken=len(find_retaken_captures(database, visit)),
         skipped=states.count(ClusterState.SKIPPED),
-        unread=sum(p.result is None and p.action is not Action.DISCARD for p in pictures),
-        times=visit_times(database, visit),
+        unanalyzed=sum(p.result is None and p.action is not Action.DISCARD for p in captures),
+        times=compute_visit_times(database, visit),
     )
 
 
-def _counted(
-    rows: ClusterRows, day: date, pictures: Sequence[CaptureRecord]
+def _select_counted(
+    rows: ClusterRows, day: date, captures: Sequence[CaptureRecord]
 ) -> tuple[CaptureRecord, ...]:
     """Return those of one visit's captures that are used for growth on that day."""
     ids = {
-        picture.capture for visit in rows.visits if visit.day == day for picture in visit.pictures
+        capture.capture for visit in rows.visits if visit.day == day for capture in visit.captures
     }
-    return tuple(picture for picture in pictures if picture.id in ids)
+    return tuple(capture for capture in captures if capture.id in ids)
 
 
-def _shown(
+def _collect_sizes(
     database: Database, rows: ClusterRows, day: date, counted: Sequence[CaptureRecord]
 ) -> tuple[int, tuple[float, ...]]:
     """Return the number and sizes of the living fruitlets as the growth model sees them."""
-    readings = [picture.result for picture in counted if picture.result is not None]
-    if len(readings) < 2:
-        living = sum(reading.living for reading in readings)
-        return living, tuple(size for reading in readings for size in reading.sizes_mm)
-    by_hand = max((reading.by_hand_mm for reading in readings), key=len)
-    sizes = _followed(database, rows)[day]
+    results = [capture.result for capture in counted if capture.result is not None]
+    if len(results) < 2:
+        living = sum(result.living for result in results)
+        return living, tuple(size for result in results for size in result.sizes_mm)
+    by_hand = max((result.by_hand_mm for result in results), key=len)
+    sizes = _track_sizes(database, rows)[day]
     sized = [size for size in (*sizes, *by_hand) if size is not None]
     return len(sizes) + len(by_hand), tuple(sorted(sized))
 
 
-_known: dict[ClusterRows, Mapping[date, Sequence[float | None]]] = {}
+_size_cache: dict[ClusterRows, Mapping[date, Sequence[float | None]]] = {}
 """A cache, since rows are immutable and tracking is slow."""
 
 
-def _followed(database: Database, rows: ClusterRows) -> Mapping[date, Sequence[float | None]]:
+def _track_sizes(database: Database, rows: ClusterRows) -> Mapping[date, Sequence[float | None]]:
     """Return the diameter, or None, of each living fruitlet by day."""
-    if rows not in _known:
-        if len(_known) >= MAX_KNOWN:
-            _known.clear()
-        tracks = tracks_of(rows, visits_read(database, rows))
-        _known[rows] = {
-            visit.day: _living(
+    if rows not in _size_cache:
+        if len(_size_cache) >= MAX_CACHED:
+            _size_cache.clear()
+        tracks = compute_tracks(rows, load_visits(database, rows))
+        _size_cache[rows] = {
+            visit.day: _get_living_sizes(
                 track.visits[visit.day].sighting for track in tracks if visit.day in track.visits
             )
             for visit in rows.visits
         }
-    return _known[rows]
+    return _size_cache[rows]
 
 
-def _living(sightings: Iterable[Sighting]) -> list[float | None]:
+def _get_living_sizes(sightings: Iterable[Sighting]) -> list[float | None]:
     here = (Presence.SIZED, Presence.SEEN)
     return [each.diameter_mm for each in sightings if each.presence in here]
 
 
-def _tag(record: CaptureRecord) -> int:
+def _get_sort_tag(record: CaptureRecord) -> int:
     return -1 if record.tag_id is None else record.tag_id

@@ -5,106 +5,108 @@ from dataclasses import replace
 
 from sqlite_utils import Database
 
-from fieldcam.codec.forms import ReadingForm
-from fieldcam.codec.readings import parse_reading
+from fieldcam.codec.forms import ResultSchema
+from fieldcam.codec.readings import parse_result
 from fieldcam.exchange.block_tables import BlockRows, TableRow
-from fieldcam.images.colour import ColourRatio
-from fieldcam.store.queries.blocks import tree_of_tags, visits
-from fieldcam.store.queries.calipers import caliper_sizes, names_in
+from fieldcam.images.colour import ColorRatio
+from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
+from fieldcam.store.queries.calipers import get_fruit_names, list_caliper_sizes
 from fieldcam.store.queries.history import (
-    capture_rows,
-    cluster_marks,
-    other_notes,
-    said,
-    visit_captures,
+    list_annotations,
+    list_capture_rows,
+    list_cluster_marks,
+    list_other_notes,
+    list_visit_captures,
 )
-from fieldcam.store.readings import stored_reading
-from fieldcam.store.seals import sealed_document
+from fieldcam.store.readings import fetch_result
+from fieldcam.store.seals import fetch_verified_document
 from fieldcam.values import (
     Action,
     BlockSummary,
     CaptureRecord,
-    CheckedPicture,
     EntryId,
     MarkKind,
+    ReviewedCapture,
 )
 
 
-def captures_of(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
+def list_block_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
     """Return all captures of a block in date order."""
-    found = (visit_captures(database, visit.id) for visit in visits(database, block))
+    found = (list_visit_captures(database, visit.id) for visit in list_visits(database, block))
     return tuple(record for records in found for record in records)
 
 
-def accepted_of(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
+def list_accepted_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
     """Return a block's accepted captures that have a result."""
     return tuple(
         record
-        for record in captures_of(database, block)
+        for record in list_block_captures(database, block)
         if record.action is Action.ACCEPT and record.result is not None
     )
 
 
-def checked_picture(database: Database, record: CaptureRecord) -> CheckedPicture:
+def load_reviewed_capture(database: Database, record: CaptureRecord) -> ReviewedCapture:
     """Load an accepted capture with masks, clouds and disparity, or raise CorruptResultError."""
     assert record.result is not None  # Only captures with a result are passed.
-    reading = stored_reading(database, record.result.id)
+    result = fetch_result(database, record.result.id)
     seen = {each.id: each for each in record.result.fruitlets}
     fruitlets = tuple(
         replace(each, in_target=seen[each.id].in_target)
-        for each in reading.fruitlets
+        for each in result.fruitlets
         if MarkKind.NOT_A_FRUITLET not in seen[each.id].marks
     )
-    names = names_in(database, record.result.id)
-    return CheckedPicture(record, replace(reading, fruitlets=fruitlets), names)
+    names = get_fruit_names(database, record.result.id)
+    return ReviewedCapture(record, replace(result, fruitlets=fruitlets), names)
 
 
-Colours = Callable[[EntryId, ReadingForm], Mapping[int, ColourRatio]]
+ColorLookup = Callable[[EntryId, ResultSchema], Mapping[int, ColorRatio]]
 """A function that returns the colors of a capture's fruitlets."""
 
 
-def table_rows(
+def iter_fruitlet_rows(
     database: Database,
     block: BlockSummary,
     records: Sequence[CaptureRecord],
-    colours: Colours,
+    colors: ColorLookup,
 ) -> Iterator[TableRow]:
     """Yield a table row for each fruitlet in these captures and each unseen one."""
-    told = _rows_of(database, block)
+    builder = _make_row_builder(database, block)
     for record in records:
         if record.result is None:
-            yield from told.of_picture(record)
+            yield from builder.fruitlet_rows(record)
         else:
-            form = parse_reading(sealed_document(database, record.result.id)).form
-            names = names_in(database, record.result.id)
-            yield from told.of_picture(record, form, names, colours(record.id, form))
-    days = {visit.id: visit.day for visit in visits(database, block.id)}
-    for tag_id in told.tags(records):
-        for mark in cluster_marks(database, block.id, tag_id):
-            yield from told.of_mark(tag_id, days[mark.visit], mark)
+            parsed = parse_result(fetch_verified_document(database, record.result.id)).parsed
+            names = get_fruit_names(database, record.result.id)
+            yield from builder.fruitlet_rows(record, parsed, names, colors(record.id, parsed))
+    days = {visit.id: visit.day for visit in list_visits(database, block.id)}
+    for tag_id in builder.tags(records):
+        for mark in list_cluster_marks(database, block.id, tag_id):
+            yield from builder.mark_rows(tag_id, days[mark.visit], mark)
 
 
-def word_rows(
+def iter_annotation_rows(
     database: Database, block: BlockSummary, records: Sequence[CaptureRecord]
 ) -> Iterator[TableRow]:
     """Yield a table row for each active annotation on a block's clusters, captures and visits."""
-    told = _rows_of(database, block)
-    for tag_id in told.tags(records):
-        for word in said(database, block.id, tag_id):
-            yield told.of_word(tag_id, word)
-    for note in other_notes(database, block.id):
-        yield told.of_word(None, note)
+    builder = _make_row_builder(database, block)
+    for tag_id in builder.tags(records):
+        for annotation in list_annotations(database, block.id, tag_id):
+            yield builder.annotation_row(tag_id, annotation)
+    for note in list_other_notes(database, block.id):
+        yield builder.annotation_row(None, note)
 
 
-def picture_rows(database: Database, block: BlockSummary) -> Iterator[TableRow]:
+def iter_capture_rows(database: Database, block: BlockSummary) -> Iterator[TableRow]:
     """Return a table row for each capture of a block."""
-    return map(_rows_of(database, block).of_capture, capture_rows(database, block.id))
+    return map(
+        _make_row_builder(database, block).capture_row, list_capture_rows(database, block.id)
+    )
 
 
-def _rows_of(database: Database, block: BlockSummary) -> BlockRows:
-    sizes = caliper_sizes(database, block.id)
+def _make_row_builder(database: Database, block: BlockSummary) -> BlockRows:
+    sizes = list_caliper_sizes(database, block.id)
     return BlockRows(
         block,
-        tree_of_tags(database, block.id),
+        get_tree_by_tag(database, block.id),
         {(size.tag_id, size.day, size.fruit): size.diameter_mm for size in sizes},
     )

@@ -7,25 +7,25 @@ from itertools import combinations, pairwise, product
 from sqlite_utils import Database
 
 from fieldcam.growth.places import Track
-from fieldcam.session.over_days.cluster_history import block_tags, tag_to_show
+from fieldcam.session.over_days.cluster_history import choose_tag, list_block_tags
 from fieldcam.session.over_days.growing import (
     ClusterRows,
-    rows_with_undecided,
-    tracks_of,
-    undecided,
-    visits_read,
+    compute_tracks,
+    list_undecided,
+    load_rows_with_undecided,
+    load_visits,
 )
-from fieldcam.session.viewing import left_to_tell, shown_picture
-from fieldcam.store.queries.history import capture_record
-from fieldcam.values import Answer, EntryId, Place
-from fieldcam.values.state import Shown, WalkState
+from fieldcam.session.viewing import build_displayed_capture, count_unexplained
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.values import Answer, EntryId, FruitletRef
+from fieldcam.values.state import DisplayedCapture, WalkState
 
-Pair = tuple[Shown, Shown]
+Pair = tuple[DisplayedCapture, DisplayedCapture]
 """The earlier and the later capture."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class FollowedPictures:
+class ClusterComparison:
     """A cluster's captures and the tracks of its fruitlets."""
 
     tags: tuple[int, ...]
@@ -35,52 +35,53 @@ class FollowedPictures:
     groups: tuple[tuple[Pair, ...], ...]
     """The pairs of captures for each two consecutive visits."""
     tracks: tuple[Track, ...]
-    left: Mapping[EntryId, int]
+    unexplained: Mapping[EntryId, int]
     """The number of unexplained missing fruitlets in each undecided capture."""
 
-    def told(self, pair: Pair) -> Mapping[Place, Answer]:
+    def get_answers(self, pair: Pair) -> Mapping[FruitletRef, Answer]:
         """Return the answers about missing fruitlets on the pair's later day."""
         day = pair[1].record.day
-        return dict(next((visit.told for visit in self.rows.visits if visit.day == day), ()))
+        return dict(next((visit.answers for visit in self.rows.visits if visit.day == day), ()))
 
 
-def followed_pictures(
-    database: Database, state: WalkState, asked: int | None, before: FollowedPictures | None
-) -> FollowedPictures | None:
+def load_comparison(
+    database: Database, state: WalkState, requested: int | None, before: ClusterComparison | None
+) -> ClusterComparison | None:
     """Load and track a cluster, reusing `before` if current. Return None without a cluster."""
-    tags = block_tags(database, state)
-    tag_id = tag_to_show(asked, state, tags)
+    tags = list_block_tags(database, state)
+    tag_id = choose_tag(requested, state, tags)
     if tag_id is None:
         return None
-    rows = rows_with_undecided(database, state.route.block, tag_id)
+    rows = load_rows_with_undecided(database, state.route.block, tag_id)
     block = state.route.block
-    left = {
-        each.id: left_to_tell(database, block, each) for each in undecided(database, block, tag_id)
+    unexplained = {
+        each.id: count_unexplained(database, block, each)
+        for each in list_undecided(database, block, tag_id)
     }
     if before is not None and before.rows == rows:
-        return replace(before, tags=tags, left=left)
-    visits = visits_read(database, rows)
-    whole = {view.id: view.reading for visit in visits for view in visit.views}
+        return replace(before, tags=tags, unexplained=unexplained)
+    visits = load_visits(database, rows)
+    results = {view.id: view.result for visit in visits for view in visit.views}
     days = []
     for visit in rows.visits:
-        records = [capture_record(database, picture.capture) for picture in visit.pictures]
+        records = [find_capture_record(database, capture.capture) for capture in visit.captures]
         days.append(
             [
-                shown_picture(database, record, whole[record.result.id])
+                build_displayed_capture(database, record, results[record.result.id])
                 for record in records
-                if record is not None and record.result is not None and record.result.id in whole
+                if record is not None and record.result is not None and record.result.id in results
             ]
         )
-    return FollowedPictures(
+    return ClusterComparison(
         tags,
         rows,
-        pairs_of([day for day in days if day]),
-        tracks_of(rows, visits),
-        left,
+        pair_captures([day for day in days if day]),
+        compute_tracks(rows, visits),
+        unexplained,
     )
 
 
-def pairs_of(days: Sequence[Sequence[Shown]]) -> tuple[tuple[Pair, ...], ...]:
+def pair_captures(days: Sequence[Sequence[DisplayedCapture]]) -> tuple[tuple[Pair, ...], ...]:
     """Pair the captures of each two consecutive visits, first across days and then within.
 
     `days` holds the captures of each visit that has any, in date order.

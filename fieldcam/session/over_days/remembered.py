@@ -18,72 +18,76 @@ import fieldcam.growth
 from fieldcam.disk.durable import write_durably
 from fieldcam.errors import StorageError
 from fieldcam.session.over_days.block_growth import (
-    Grown,
-    KnownCluster,
-    grown_block,
-    known_clusters,
+    CachedCluster,
+    ForecastOutcome,
+    forecast_block,
+    track_clusters,
 )
-from fieldcam.session.over_days.growing import cluster_rows
-from fieldcam.user_folders import UserFolder, user_folder
+from fieldcam.session.over_days.growing import load_cluster_rows
+from fieldcam.user_folders import UserFolder, get_user_folder
 from fieldcam.values import EntryId
 
 
-def grown_again(
+def forecast_block_cached(
     database: Database,
     block: EntryId,
-    before: Mapping[int, KnownCluster],
+    before: Mapping[int, CachedCluster],
     today: date | None,
-    heard: Callable[[KnownCluster, int, int], bool],
-) -> Grown:
+    on_progress: Callable[[CachedCluster, int, int], bool],
+) -> ForecastOutcome:
     """Run `forecast_block` with the on-disk cache, and update the cache."""
-    known = {**before, **remembered(block)}
-    new: dict[int, KnownCluster] = {}
+    known = {**before, **load_cache(block)}
+    new: dict[int, CachedCluster] = {}
 
-    def hear(cluster: KnownCluster, done: int, clusters: int) -> bool:
+    def collect(cluster: CachedCluster, done: int, clusters: int) -> bool:
         new[cluster.rows.tag_id] = cluster
-        return heard(cluster, done, clusters)
+        return on_progress(cluster, done, clusters)
 
-    grown = grown_block(database, block, known, today, hear)
+    outcome = forecast_block(database, block, known, today, collect)
     if new:
-        remember(block, {**known, **new}.values())
-    return grown
+        save_cache(block, {**known, **new}.values())
+    return outcome
 
 
-def follow_and_remember(database: Database, block: EntryId, tag_id: int) -> None:
+def precompute_cluster(database: Database, block: EntryId, tag_id: int) -> None:
     """Track one cluster in advance and add it to the cache."""
-    known = remembered(block)
-    rows = cluster_rows(database, block, tag_id)
-    for cluster in known_clusters(database, [rows], known):
+    known = load_cache(block)
+    rows = load_cluster_rows(database, block, tag_id)
+    for cluster in track_clusters(database, [rows], known):
         if cluster is not known.get(tag_id):
-            remember(block, {**known, tag_id: cluster}.values())
+            save_cache(block, {**known, tag_id: cluster}.values())
 
 
-def remembered(block: EntryId) -> Mapping[int, KnownCluster]:
+def load_cache(block: EntryId) -> Mapping[int, CachedCluster]:
     """Load a block's cached clusters by tag. A cache from other code is not used."""
-    file = _file(block)
+    file = _get_cache_path(block)
     try:
         content = b"" if file is None else file.read_bytes()
-        known = msgspec.json.decode(content, type=tuple[KnownCluster, ...])
+        known = msgspec.json.decode(content, type=tuple[CachedCluster, ...])
     except (OSError, msgspec.DecodeError):
         return {}
     return {each.rows.tag_id: each for each in known}
 
 
-def remember(block: EntryId, known: Iterable[KnownCluster]) -> None:
+def save_cache(block: EntryId, known: Iterable[CachedCluster]) -> None:
     """Replace a block's cache, ignoring write errors, which only cost time."""
-    if (file := _file(block)) is not None:
+    if (file := _get_cache_path(block)) is not None:
         with suppress(StorageError):
             write_durably(file, msgspec.json.encode(tuple(known)))
 
 
-def _file(block: EntryId) -> Path | None:
+def _get_cache_path(block: EntryId) -> Path | None:
     """Return a block's cache file for this version of the code, or None without a cache folder."""
-    base = user_folder(UserFolder.CACHE)
-    return None if base is None else base / "fieldcam" / "growth" / _sources() / f"{block}.json"
+    base = get_user_folder(UserFolder.CACHE)
+    return (
+        None
+        if base is None
+        else base / "fieldcam" / "growth" / _hash_growth_source() / f"{block}.json"
+    )
 
 
 @cache
-def _sources() -> str:
+def _hash_growth_source() -> str:
     """Hash the source of the growth package, which changes even between releases."""
     (folder,) = fieldcam.growth.__path__
     found = sha256()

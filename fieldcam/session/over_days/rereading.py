@@ -8,18 +8,18 @@ from dataclasses import replace
 
 from sqlite_utils import Database
 
-from fieldcam.analysis.work import DirectAnalyst
-from fieldcam.errors import ImageUnreadable, StorageError
+from fieldcam.analysis.work import CaptureAnalyzer
+from fieldcam.errors import ImageReadError, StorageError
 from fieldcam.growth.evaluation.named import NamedCluster
 from fieldcam.growth.places import View
-from fieldcam.session.over_days.counterparts import same_cluster, same_fruitlets
-from fieldcam.store.queries.lookups import row_of
-from fieldcam.store.queries.resuming import saved_capture
-from fieldcam.values import ClusterReading, Place, Settings
+from fieldcam.session.over_days.counterparts import find_matching_cluster, match_by_overlap
+from fieldcam.store.queries.lookups import get_row
+from fieldcam.store.queries.resuming import find_saved_capture
+from fieldcam.values import AnalysisResult, FruitletRef, Settings
 from fieldcam.vision.pipeline import Pipeline
 
 
-def read_again(
+def reanalyze_clusters(
     database: Database, clusters: Iterable[NamedCluster], pipeline: Pipeline, settings: Settings
 ) -> Iterator[NamedCluster]:
     """Yield the clusters with new results, transferring names and marks by mask overlap.
@@ -27,46 +27,50 @@ def read_again(
     Manual matches are not transferred. Captures with missing or corrupted files are omitted.
     """
     for cluster in clusters:
-        names: dict[Place, str] = {}
+        names: dict[FruitletRef, str] = {}
         visits = []
         for visit in cluster.visits:
             views = []
             for view in visit.views:
-                if (again := _read(database, view, pipeline, settings)) is not None:
-                    same = same_fruitlets(view.reading, again)
-                    names |= _moved(cluster.names, view.id, same)
-                    views.append(_with(view, again, same))
+                if (again := _reanalyze(database, view, pipeline, settings)) is not None:
+                    id_map = match_by_overlap(view.result, again)
+                    names |= _transfer_names(cluster.names, view.id, id_map)
+                    views.append(_transfer_view(view, again, id_map))
             visits.append(replace(visit, views=tuple(views)))
         yield NamedCluster(cluster.tag_id, tuple(visits), names)
 
 
-def _read(
+def _reanalyze(
     database: Database, view: View, pipeline: Pipeline, settings: Settings
-) -> ClusterReading | None:
-    saved = saved_capture(database, row_of(database, "result", view.id)["capture"])
+) -> AnalysisResult | None:
+    saved = find_saved_capture(database, get_row(database, "result", view.id)["capture"])
     if saved is None:
         return None
-    analyst = DirectAnalyst(pipeline, view.reading.calibration, settings)
+    analyst = CaptureAnalyzer(pipeline, view.result.calibration, settings)
     try:
-        return analyst.analyse(saved, view.reading.expectation)
-    except (StorageError, ImageUnreadable):
+        return analyst.analyze(saved, view.result.expectation)
+    except (StorageError, ImageReadError):
         return None
 
 
-def _moved(names: Mapping[Place, str], reading: str, same: Mapping[int, int]) -> dict[Place, str]:
+def _transfer_names(
+    names: Mapping[FruitletRef, str], result: str, id_map: Mapping[int, int]
+) -> dict[FruitletRef, str]:
     return {
-        Place(reading, same[place.fruitlet]): name
-        for place, name in names.items()
-        if place.reading == reading and place.fruitlet in same
+        FruitletRef(result, id_map[ref.fruitlet]): name
+        for ref, name in names.items()
+        if ref.reading == result and ref.fruitlet in id_map
     }
 
 
-def _with(view: View, reading: ClusterReading, same: Mapping[int, int]) -> View:
+def _transfer_view(view: View, result: AnalysisResult, id_map: Mapping[int, int]) -> View:
     """Build a view of the new result, transferring marks and any corrected target."""
     return View(
         view.id,
-        reading,
-        frozenset(same[k] for k in view.struck_out if k in same),
-        frozenset(same[k] for k in view.fallen if k in same),
-        None if view.cluster is None else same_cluster(view.reading, reading, same, view.cluster),
+        result,
+        frozenset(id_map[k] for k in view.struck_out if k in id_map),
+        frozenset(id_map[k] for k in view.fallen if k in id_map),
+        None
+        if view.cluster is None
+        else find_matching_cluster(view.result, result, id_map, view.cluster),
     )

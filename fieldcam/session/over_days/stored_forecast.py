@@ -4,28 +4,28 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
 
-from fieldcam.errors import BadInput
-from fieldcam.growth.by_sizes.outlook import SizeOutlook
-from fieldcam.growth.outlook import Outlook
+from fieldcam.errors import InputError
+from fieldcam.growth.by_sizes.outlook import UntaggedReport
+from fieldcam.growth.outlook import GrowthReport
 from fieldcam.growth.places import Association
 from fieldcam.growth.size_rule import SizeRule
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.growth.warnings.warning import Warning
+from fieldcam.growth.warnings.warning import ForecastWarning
 from fieldcam.session.over_days.block_growth import (
     COMPARED,
-    KnownCluster,
-    block_outlook,
-    known_clusters,
-    untagged_outlook,
+    CachedCluster,
+    build_block_report,
+    build_untagged_report,
+    track_clusters,
 )
-from fieldcam.session.over_days.growing import block_rows
-from fieldcam.session.over_days.tree_map import tree_map
-from fieldcam.store.queries.blocks import is_without_tags
+from fieldcam.session.over_days.growing import load_block_rows
+from fieldcam.session.over_days.tree_map import forecast_trees
+from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.read_only import ReadOnlyStore
-from fieldcam.store.seals import damage_sentence
+from fieldcam.store.seals import format_corrupt_results
 from fieldcam.values import DataKind, EntryId
 
-Progress = Callable[[Iterable[KnownCluster], int], Iterable[KnownCluster]]
+Progress = Callable[[Iterable[CachedCluster], int], Iterable[CachedCluster]]
 """Passes the clusters through while showing progress; the second argument is their number."""
 
 
@@ -33,7 +33,7 @@ Progress = Callable[[Iterable[KnownCluster], int], Iterable[KnownCluster]]
 class BlockForecast:
     """A growth report, with everything else that its text, JSON and HTML forms show."""
 
-    report: Outlook | SizeOutlook
+    report: GrowthReport | UntaggedReport
     notes: tuple[str, ...]
     """The assumptions that were made, one sentence each."""
     simulated: bool = False
@@ -64,33 +64,37 @@ def forecast_stored_block(
         progress: Shows the progress of tracking, which takes nearly all the time.
 
     Raises:
-        BadInput: If there is no forecast for these visits, or if `method` or `size_rule` is given
+        InputError: If there is no forecast for these visits, or if `method` or `size_rule` is given
             for an untagged block.
     """
     database, simulated = store.database, store.folder.kind is DataKind.SIMULATED
     today = None if simulated else date.today()
     notes = ("The captures are simulated.",) if simulated else ()
-    if is_without_tags(database, block):
+    if is_untagged_block(database, block):
         if method is not None or size_rule is not None:
-            raise BadInput(
+            raise InputError(
                 "This block has no tags, so its fruitlets are not tracked.",
                 "Leave out --associate and --same-day.",
             )
-        return BlockForecast(untagged_outlook(database, block, between, today), notes, simulated)
+        return BlockForecast(
+            build_untagged_report(database, block, between, today), notes, simulated
+        )
     method = method or Association.GEOMETRY
-    rows, methods = block_rows(database, block), tuple(dict.fromkeys((method, *COMPARED)))
-    tracking = known_clusters(database, rows, {}, methods, size_rule)
+    rows, methods = load_block_rows(database, block), tuple(dict.fromkeys((method, *COMPARED)))
+    tracking = track_clusters(database, rows, {}, methods, size_rule)
     clusters = tuple(tracking if progress is None else progress(tracking, len(rows)))
-    report = block_outlook(database, block, clusters, method, between, today)
-    if store.damaged:
+    report = build_block_report(database, block, clusters, method, between, today)
+    if store.corrupt:
         remedy = "Run `fieldcam recover` to analyze their captures again."
-        warning = Warning("damaged_readings", f"{damage_sentence(store.damaged)} {remedy}")
+        warning = ForecastWarning(
+            "damaged_readings", f"{format_corrupt_results(store.corrupt)} {remedy}"
+        )
         report = replace(report, warnings=(warning, *report.warnings))
     thumbnails = None
     if with_thumbnails:
-        from fieldcam.session.over_days.cluster_pictures import cluster_pictures  # Loads OpenCV.
+        from fieldcam.session.over_days.cluster_pictures import render_thumbnails  # Loads OpenCV.
 
         tracked = ((each, each.tracked[method]) for each in clusters)
-        thumbnails = cluster_pictures(database, tracked, report.found.end.days[-1])
-    trees = tree_map(database, block, report.found, today)
+        thumbnails = render_thumbnails(database, tracked, report.forecast.end.days[-1])
+    trees = forecast_trees(database, block, report.forecast, today)
     return BlockForecast(report, notes, simulated, trees, thumbnails)

@@ -5,20 +5,25 @@ from functools import partial
 
 from sqlite_utils import Database
 
-from fieldcam.session.doubt import ConfirmationRequired
-from fieldcam.store.queries.blocks import cluster_entries, removed_trees, tree_settings, trees
-from fieldcam.store.queries.history import photographed_tags
+from fieldcam.session.doubt import SetupConfirmationError
+from fieldcam.store.queries.blocks import (
+    get_cluster_entries,
+    get_removed_trees,
+    get_tree_settings,
+    get_trees,
+)
+from fieldcam.store.queries.history import list_captured_tags
 from fieldcam.store.rows.judgements import Undo
 from fieldcam.store.rows.orchard import BlockSetting, Cluster, Route, Tree
 from fieldcam.store.rows.row import Draft, new_id
 from fieldcam.store.store import Store
 from fieldcam.values import EntryId, PlannedRoute
-from fieldcam.words import normalize_name, number_of
+from fieldcam.words import format_count, normalize_name
 
 MAX_LISTED_TREES = 6
 
 
-def keep_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool = False) -> str:
+def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool = False) -> str:
     """Store a route and remove the block's trees and tags that are not on it.
 
     Tags that have captures stay in the block, and so do their trees. The bloom count and girth of a
@@ -37,21 +42,21 @@ def keep_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: boo
     Raises:
         SetupConfirmationError: If such trees would be removed and `confirmed` is false.
     """
-    return store.together(_write_route, store, block, route, confirmed)
+    return store.transact(_write_route, store, block, route, confirmed)
 
 
 def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool) -> str:
     database = store.database
     label_of_tag = {stop.tag_id: stop.tree for stop in route.stops}
     labels = dict.fromkeys(label_of_tag.values())
-    existing = {tree: normalize_name(label) for tree, label in trees(database, block).items()}
+    existing = {tree: normalize_name(label) for tree, label in get_trees(database, block).items()}
     tree_ids = {label: tree for tree, label in existing.items()}
     new = {label: new_id() for label in labels if label not in tree_ids}
     tree_ids |= new
 
-    clusters = cluster_entries(database, block)
+    clusters = get_cluster_entries(database, block)
     tree_of_tag = {cluster.tag_id: cluster.tree for cluster in clusters.values()}
-    kept_tags = set(photographed_tags(database, block)) - label_of_tag.keys()
+    kept_tags = set(list_captured_tags(database, block)) - label_of_tag.keys()
     kept_trees = {tree_of_tag.get(tag_id) for tag_id in kept_tags}
     removed = {
         tree: label
@@ -62,20 +67,21 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
     effects = _describe_effect_on_settings(database, removed, predecessors)
     if effects and not confirmed:
         warning = f"This route replaces {_format_trees(removed.values())}."
-        raise ConfirmationRequired(
-            " ".join([warning, *effects]), partial(keep_route, store, block, route, confirmed=True)
+        raise SetupConfirmationError(
+            " ".join([warning, *effects]),
+            partial(import_route, store, block, route, confirmed=True),
         )
 
     # A tree that an earlier route removed gets its values back when a route names it again.
     sources = {
-        normalize_name(label): tree for tree, label in removed_trees(database, block).items()
+        normalize_name(label): tree for tree, label in get_removed_trees(database, block).items()
     }
     sources |= predecessors
     copied = [
         BlockSetting(block, setting, value, tree)
         for label, tree in new.items()
         if label in sources
-        for setting, value in tree_settings(database, sources[label]).items()
+        for setting, value in get_tree_settings(database, sources[label]).items()
     ]
     block_tags = kept_tags | label_of_tag.keys()
     dropped = [entry for entry, cluster in clusters.items() if cluster.tag_id not in block_tags]
@@ -88,12 +94,12 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
         Route(block, tuple(label_of_tag)),
     )
 
-    size = f"{number_of(len(label_of_tag), 'tag')} in {number_of(len(labels), 'tree')}"
+    size = f"{format_count(len(label_of_tag), 'tag')} in {format_count(len(labels), 'tree')}"
     summary = [f"The route has {size}.", *route.notes]
     if removed:
         summary += [f"Removed {_format_trees(removed.values())}.", *effects]
     if kept_tags:
-        summary.append(f"Kept {number_of(len(kept_tags), 'photographed tag')} not on the route.")
+        summary.append(f"Kept {format_count(len(kept_tags), 'photographed tag')} not on the route.")
     return " ".join(summary)
 
 
@@ -130,17 +136,17 @@ def _describe_effect_on_settings(
     database: Database, removed: Mapping[EntryId, str], predecessors: Mapping[str, EntryId]
 ) -> list[str]:
     successors = {tree: label for label, tree in predecessors.items()}
-    measured = [tree for tree in removed if tree_settings(database, tree)]
+    measured = [tree for tree in removed if get_tree_settings(database, tree)]
     moved = [f"{removed[tree]} to {successors[tree]}" for tree in measured if tree in successors]
     unused = [removed[tree] for tree in measured if tree not in successors]
-    sentences = []
+    messages = []
     if moved:
-        sentences.append(f"Bloom counts and girths move from {_format_trees(moved)}.")
+        messages.append(f"Bloom counts and girths move from {_format_trees(moved)}.")
     if unused:
-        sentences.append(
+        messages.append(
             f"The bloom counts and girths of {_format_trees(unused)} are no longer used."
         )
-    return sentences
+    return messages
 
 
 def _format_trees(labels: Iterable[str]) -> str:

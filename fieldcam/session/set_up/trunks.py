@@ -3,17 +3,17 @@
 import math
 import re
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 
 UNITS_MM = {"mm": 1.0, "cm": 10.0, "in": 25.4, "inch": 25.4, "inches": 25.4, '"': 25.4}
 GIRTHS_MM = (20.0, 3_000.0)
 """The plausible range, from a first-year whip to the oldest standard trees."""
-_WRITTEN = re.compile(
+_GIRTH_PATTERN = re.compile(
     r"(?P<across>d|diameter|ø)?\s*"
     r"(?P<number>\d+(?:[.,]\d+)?)\s*(?P<unit>[a-z\"]*)",
     re.ASCII | re.IGNORECASE,
 )
-_HOW = "Enter the girth with its unit, such as 12.6 cm, or the diameter, such as d 4 cm."
+_GIRTH_HINT = "Enter the girth with its unit, such as 12.6 cm, or the diameter, such as d 4 cm."
 USUAL_PER_CM2 = {"Gala": 6, "McIntosh": 6, "Empire": 6, "Honeycrisp": 4, "Fuji": 4}
 """The typical fruit per cm2 TCSA for trees in their second to seventh leaf.
 
@@ -23,36 +23,36 @@ MAX_PER_CM2 = 30
 """Five times the typical load. More is a typo or a number for the whole tree."""
 
 
-def girth_mm(text: str) -> float:
+def parse_girth_mm(text: str) -> float:
     """Parse a trunk girth or diameter into a girth in mm. The unit is required.
 
     Raises:
         InputError: If the text is invalid or the size is implausible.
     """
-    written = _WRITTEN.fullmatch(text.strip())
-    if written is None:
-        raise BadInput(f"{text.strip() or 'An empty value'} is not a trunk size. {_HOW}")
-    if not written["unit"]:
-        raise BadInput(f"{text.strip()} needs a unit: mm, cm or in. {_HOW}")
-    if (unit := UNITS_MM.get(written["unit"].lower())) is None:
-        raise BadInput(f"{written['unit']} is not a valid unit. Use mm, cm or in. {_HOW}")
-    size_mm = float(written["number"].replace(",", ".")) * unit
-    around = size_mm * math.pi if written["across"] else size_mm
-    if not GIRTHS_MM[0] <= around <= GIRTHS_MM[1]:
-        raise BadInput(f"A girth of {around / 10:.1f} cm is implausible. {_HOW}")
-    return around
+    parsed = _GIRTH_PATTERN.fullmatch(text.strip())
+    if parsed is None:
+        raise InputError(f"{text.strip() or 'An empty value'} is not a trunk size. {_GIRTH_HINT}")
+    if not parsed["unit"]:
+        raise InputError(f"{text.strip()} needs a unit: mm, cm or in. {_GIRTH_HINT}")
+    if (unit := UNITS_MM.get(parsed["unit"].lower())) is None:
+        raise InputError(f"{parsed['unit']} is not a valid unit. Use mm, cm or in. {_GIRTH_HINT}")
+    size_mm = float(parsed["number"].replace(",", ".")) * unit
+    girth = size_mm * math.pi if parsed["across"] else size_mm
+    if not GIRTHS_MM[0] <= girth <= GIRTHS_MM[1]:
+        raise InputError(f"A girth of {girth / 10:.1f} cm is implausible. {_GIRTH_HINT}")
+    return girth
 
 
-def checked_load(per_cm2: float) -> float:
+def check_load(per_cm2: float) -> float:
     """Return a target per cm2 TCSA, raising InputError if it is implausibly high."""
     if per_cm2 > MAX_PER_CM2:
-        raise BadInput(
+        raise InputError(
             f"{per_cm2:g} fruit/cm² TCSA is implausibly high. Is that the number for a whole tree?"
         )
     return per_cm2
 
 
-def usual_load(variety: str) -> str:
+def format_typical_load(variety: str) -> str:
     """Return a hint with the variety's typical load, or an empty string if none is published."""
     known = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
     if known is None:

@@ -14,12 +14,12 @@ from typing import get_origin, get_type_hints
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import rows
-from fieldcam.store.migrations import version_of
-from fieldcam.store.rows.kinds import KIND_OF
-from fieldcam.store.views import views
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.migrations import get_schema_version
+from fieldcam.store.rows.kinds import KIND_BY_TABLE
+from fieldcam.store.views import build_views
 
-LONG = ("document",)
+LARGE_COLUMNS = ("document",)
 """A result's masks, clouds and disparity take about 100 KB and are sent only on request."""
 _TYPES = {"TEXT": 'text COLLATE "C"', "INTEGER": "bigint", "REAL": "double precision"}
 
@@ -43,11 +43,11 @@ class MirrorTable:
     @property
     def names(self) -> tuple[str, ...]:
         """The names of the columns that are always sent."""
-        return tuple(column.name for column in self.columns if column.name not in LONG)
+        return tuple(column.name for column in self.columns if column.name not in LARGE_COLUMNS)
 
 
 @dataclass(frozen=True, slots=True)
-class MirrorForm:
+class MirrorSchema:
     """The schema of a mirror."""
 
     version: int
@@ -64,23 +64,25 @@ class MirrorForm:
         return sha256(repr(self).encode()).hexdigest()[:16]
 
 
-def form_of(database: Database) -> MirrorForm:
+def derive_schema(database: Database) -> MirrorSchema:
     """Derive the mirror's schema from an up-to-date database."""
-    tables = tuple(_table(database, name) for name in (*KIND_OF, "entry"))
+    tables = tuple(_derive_table(database, name) for name in (*KIND_BY_TABLE, "entry"))
     wanted = {table.name for table in tables}
-    found = rows(database, "SELECT tbl_name, sql FROM sqlite_schema WHERE type = 'index'")
+    found = fetch_rows(database, "SELECT tbl_name, sql FROM sqlite_schema WHERE type = 'index'")
     indexes = (
         row["sql"].replace("CREATE INDEX", "CREATE INDEX IF NOT EXISTS")
         for row in found
         if row["sql"] and row["tbl_name"] in wanted
     )
-    return MirrorForm(version_of(database), tables, tuple(sorted(indexes)), dict(_views(tables)))
+    return MirrorSchema(
+        get_schema_version(database), tables, tuple(sorted(indexes)), dict(_derive_views(tables))
+    )
 
 
-def _table(database: Database, name: str) -> MirrorTable:
-    hints = get_type_hints(KIND_OF[name]) if name in KIND_OF else {}
+def _derive_table(database: Database, name: str) -> MirrorTable:
+    hints = get_type_hints(KIND_BY_TABLE[name]) if name in KIND_BY_TABLE else {}
     json = {column for column, hint in hints.items() if get_origin(hint) in (tuple, dict)}
-    found = rows(database, f"SELECT * FROM pragma_table_info('{name}')")
+    found = fetch_rows(database, f"SELECT * FROM pragma_table_info('{name}')")
     return MirrorTable(
         name,
         tuple(
@@ -94,23 +96,26 @@ def _table(database: Database, name: str) -> MirrorTable:
     )
 
 
-def _views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
+def _derive_views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
     required = {
         f"current_{table.name}": {column.name for column in table.columns if column.required}
         for table in tables
     }
-    for name, made in views().items():
-        yield name, _OWN.get(name) or _translated(made, required.get(name, set()))
+    for name, statement in build_views().items():
+        yield (
+            name,
+            _POSTGRES_VIEWS.get(name) or _translate_view(statement, required.get(name, set())),
+        )
 
 
-def _translated(made: str, required: set[str]) -> str:
+def _translate_view(statement: str, required: set[str]) -> str:
     """Translate SQLite's null-safe IS, using `=` for NOT NULL columns so that indexes apply."""
 
-    def same(found: re.Match[str]) -> str:
+    def rewrite(found: re.Match[str]) -> str:
         one, column, other = found.groups()
         return f"{one}.{column} {'=' if column in required else 'IS NOT DISTINCT FROM'} {other}"
 
-    return re.sub(r"\b(\w+)\.(\w+) IS (\w+\.\w+)", same, made)
+    return re.sub(r"\b(\w+)\.(\w+) IS (\w+\.\w+)", rewrite, statement)
 
 
 _FRUITLET = """
@@ -146,5 +151,5 @@ CROSS JOIN LATERAL (
     FROM jsonb_array_elements(result.sizes) AS value
 ) AS size
 """
-_OWN = {"current_fruitlet": _FRUITLET.strip()}
+_POSTGRES_VIEWS = {"current_fruitlet": _FRUITLET.strip()}
 """The views that read JSON, which need PostgreSQL's own syntax."""

@@ -17,10 +17,10 @@ from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict
 from sqlite_utils import Database
 
-from fieldcam.errors import BadInput, RemoteError, RemoteUnreachable
+from fieldcam.errors import InputError, RemoteError, RemoteUnreachableError
 from fieldcam.store import upgrade
-from fieldcam.store.connection import database_path, storage_errors
-from fieldcam.store.mirror.form import MirrorForm, MirrorTable, form_of
+from fieldcam.store.connection import get_database_path, translate_sqlite_errors
+from fieldcam.store.mirror.form import MirrorSchema, MirrorTable, derive_schema
 from fieldcam.values import DataKind
 
 SCHEMA = "fieldcam"
@@ -35,7 +35,7 @@ Connection = psycopg.Connection[tuple[Any, ...]]
 
 
 @dataclass(frozen=True, slots=True)
-class Mirrored:
+class MirrorResult:
     """The outcome of a mirror run."""
 
     rows: int
@@ -44,18 +44,18 @@ class Mirrored:
     """The number of rows added by this run."""
 
 
-def place_of(address: str) -> str:
+def describe_server(address: str) -> str:
     """Return a label for the server, raising InputError if the address has a password."""
     try:
         parts = conninfo_to_dict(address)
     except psycopg.ProgrammingError:
         # The original error quotes the address, which may contain a password.
-        raise BadInput(
+        raise InputError(
             "This is not a valid PostgreSQL address.",
             "Example: postgresql://reader@office/orchard.",
         ) from None
     if any("password" in name and value for name, value in parts.items()):
-        raise BadInput(
+        raise InputError(
             "The address contains a password, which every user of this machine can see in"
             " the process list.",
             _WITHOUT_PASSWORD,
@@ -63,7 +63,9 @@ def place_of(address: str) -> str:
     return f"PostgreSQL at {parts.get('host') or 'this machine'}"
 
 
-def mirror(source: Database, kind: DataKind, address: str, *, documents: bool = False) -> Mirrored:
+def update_mirror(
+    source: Database, kind: DataKind, address: str, *, documents: bool = False
+) -> MirrorResult:
     """Copy the rows that PostgreSQL does not have yet.
 
     Args:
@@ -76,81 +78,81 @@ def mirror(source: Database, kind: DataKind, address: str, *, documents: bool = 
         InputError: If the address is invalid or contains a password.
         RemoteError: If PostgreSQL is unreachable or refuses.
     """
-    with _connected(address) as connection, connection.transaction():
-        form = form_of(source)
+    with _connect(address) as connection, connection.transaction():
+        schema = derive_schema(source)
         connection.execute("SELECT pg_advisory_xact_lock(hashtext(%s))", [SCHEMA])
-        changed = _prepare(connection, form, kind)
-        new = _bring(connection, source, form, _known(connection))
+        changed = _prepare(connection, schema, kind)
+        new = _copy_rows(connection, source, schema, _get_mirrored_seqs(connection))
         if documents:
-            _bring_documents(connection, source)
+            _copy_documents(connection, source)
         if changed:
             # Building indexes afterward is faster than updating them during the load.
-            _finish(connection, form, kind)
-        (count,) = _one(connection, "SELECT count(*) FROM entry")
-    return Mirrored(count, new)
+            _finish(connection, schema, kind)
+        (count,) = _fetch_one(connection, "SELECT count(*) FROM entry")
+    return MirrorResult(count, new)
 
 
 @contextmanager
-def _connected(address: str) -> Iterator[Connection]:
+def _connect(address: str) -> Iterator[Connection]:
     """Open a connection, keeping the address out of error messages."""
-    where = place_of(address)
+    where = describe_server(address)
     try:
         connection = psycopg.connect(
             address, connect_timeout=CONNECT_S, application_name="fieldcam", autocommit=True
         )
     except psycopg.OperationalError as error:
-        reason = _reason(error)
+        reason = _extract_reason(error)
         if "password" in reason:
             raise RemoteError(
                 f"{where} refused the connection: {reason}", _WITH_PASSWORD
             ) from error
         if "FATAL" in str(error):
             raise RemoteError(f"{where} refused the connection: {reason}") from error
-        raise RemoteUnreachable(f"Cannot reach {where}: {reason}") from error
+        raise RemoteUnreachableError(f"Cannot reach {where}: {reason}") from error
     try:
         with connection:
             yield connection
     except psycopg.OperationalError as error:
         hint = "No changes were saved. Run the command again."
-        raise RemoteUnreachable(
-            f"Lost the connection to {where}: {_reason(error)}", hint
+        raise RemoteUnreachableError(
+            f"Lost the connection to {where}: {_extract_reason(error)}", hint
         ) from error
     except psycopg.Error as error:
-        raise RemoteError(f"{where} refused the request: {_reason(error)}") from error
+        raise RemoteError(f"{where} refused the request: {_extract_reason(error)}") from error
 
 
-def _reason(error: psycopg.Error) -> str:
+def _extract_reason(error: psycopg.Error) -> str:
     """Return the server's or library's message without the connection details."""
-    said = error.diag.message_primary or str(error).strip().splitlines()[0]
-    return f"{_BEFORE_REASON.sub('', said).rstrip('.')}."
+    text = error.diag.message_primary or str(error).strip().splitlines()[0]
+    return f"{_BEFORE_REASON.sub('', text).rstrip('.')}."
 
 
-def _prepare(connection: Connection, form: MirrorForm, kind: DataKind) -> bool:
+def _prepare(connection: Connection, schema: MirrorSchema, kind: DataKind) -> bool:
     """Create or upgrade the tables, and return whether the schema changed."""
     name = sql.Identifier(SCHEMA)
     connection.execute(sql.SQL("CREATE SCHEMA IF NOT EXISTS {}").format(name))
     connection.execute(sql.SQL("SET LOCAL search_path TO {}").format(name))
-    (said,) = _one(
+    (text,) = _fetch_one(
         connection, "SELECT obj_description(to_regnamespace(%s), 'pg_namespace')", SCHEMA
     )
-    version, its_kind, digest = (said or f"0 {kind} -").split()
-    if its_kind != kind:
-        raise BadInput(
-            f"This mirror holds {its_kind} captures and cannot store {kind} ones.",
+    version, mirror_kind, digest = (text or f"0 {kind} -").split()
+    if mirror_kind != kind:
+        raise InputError(
+            f"This mirror holds {mirror_kind} captures and cannot store {kind} ones.",
             "Choose another PostgreSQL database.",
         )
-    if int(version) > form.version:
+    if int(version) > schema.version:
         raise RemoteError(
             "The mirror was created by a newer fieldcam.", "Update fieldcam on this machine."
         )
-    if digest == form.digest:
+    if digest == schema.digest:
         return False
     if 0 < int(version) <= upgrade.OLD_SCHEMA_VERSION:
         _upgrade(connection)
-    for view in reversed(form.views):
+    for view in reversed(schema.views):
         connection.execute(sql.SQL("DROP VIEW IF EXISTS {}").format(sql.Identifier(view)))
-    for table in form.tables:
-        _make(connection, table)
+    for table in schema.tables:
+        _create_table(connection, table)
     return True
 
 
@@ -170,16 +172,16 @@ def _upgrade(connection: Connection) -> None:
         connection.execute(statement.encode())
 
 
-def _finish(connection: Connection, form: MirrorForm, kind: DataKind) -> None:
+def _finish(connection: Connection, schema: MirrorSchema, kind: DataKind) -> None:
     """Create the indexes and views, and record the schema version."""
-    for each in (*form.indexes, *form.views.values()):
+    for each in (*schema.indexes, *schema.views.values()):
         connection.execute(each.encode())
-    said = sql.Literal(f"{form.version} {kind} {form.digest}")
+    text = sql.Literal(f"{schema.version} {kind} {schema.digest}")
     name = sql.Identifier(SCHEMA)
-    connection.execute(sql.SQL("COMMENT ON SCHEMA {} IS {}").format(name, said))
+    connection.execute(sql.SQL("COMMENT ON SCHEMA {} IS {}").format(name, text))
 
 
-def _make(connection: Connection, table: MirrorTable) -> None:
+def _create_table(connection: Connection, table: MirrorTable) -> None:
     """Create a table if necessary and add its missing columns."""
     name = sql.Identifier(table.name)
     connection.execute(
@@ -193,24 +195,24 @@ def _make(connection: Connection, table: MirrorTable) -> None:
         )
 
 
-def _known(connection: Connection) -> dict[str, int]:
+def _get_mirrored_seqs(connection: Connection) -> dict[str, int]:
     """Return the last mirrored sequence number of each device that has no gaps."""
     found = connection.execute("SELECT device, count(*), max(seq) FROM entry GROUP BY device")
     return {device: last for device, count, last in found if count == last}
 
 
-def _bring(
-    connection: Connection, source: Database, form: MirrorForm, known: Mapping[str, int]
+def _copy_rows(
+    connection: Connection, source: Database, schema: MirrorSchema, known: Mapping[str, int]
 ) -> int:
     """Send all rows that may be new, and return how many were."""
     new = 0
     with _snapshot(source):
-        for table in form.tables:  # The last table, `entry`, has one row per row of the others.
-            new = _send(connection, table, _later(source, table, known))
+        for table in schema.tables:  # The last table, `entry`, has one row per row of the others.
+            new = _copy_table(connection, table, _iter_new_rows(source, table, known))
     return new
 
 
-def _bring_documents(connection: Connection, source: Database) -> None:
+def _copy_documents(connection: Connection, source: Database) -> None:
     """Send the documents of all mirrored results that lack one."""
     lacking = {key for (key,) in connection.execute("SELECT id FROM result WHERE document IS NULL")}
     connection.execute("CREATE TEMPORARY TABLE incoming_document (id text, document text)")
@@ -221,7 +223,7 @@ def _bring_documents(connection: Connection, source: Database) -> None:
     ):
         for key, document in source.execute("SELECT id, document FROM result"):
             if key in lacking:
-                copy.write_row((key, _sendable(document)))
+                copy.write_row((key, _replace_nul(document)))
     connection.execute(
         "UPDATE result SET document = incoming.document FROM incoming_document AS incoming"
         " WHERE incoming.id = result.id"
@@ -232,7 +234,7 @@ def _bring_documents(connection: Connection, source: Database) -> None:
 @contextmanager
 def _snapshot(source: Database) -> Iterator[None]:
     """Read all tables from one consistent snapshot."""
-    with storage_errors(database_path(source)):
+    with translate_sqlite_errors(get_database_path(source)):
         source.execute("BEGIN")
         try:
             yield
@@ -240,7 +242,7 @@ def _snapshot(source: Database) -> Iterator[None]:
             source.execute("ROLLBACK")
 
 
-def _later(
+def _iter_new_rows(
     source: Database, table: MirrorTable, known: Mapping[str, int]
 ) -> Iterator[tuple[Any, ...]]:
     """Yield the rows after each device's last mirrored sequence number."""
@@ -253,7 +255,9 @@ def _later(
     )
 
 
-def _send(connection: Connection, table: MirrorTable, found: Iterator[tuple[Any, ...]]) -> int:
+def _copy_table(
+    connection: Connection, table: MirrorTable, found: Iterator[tuple[Any, ...]]
+) -> int:
     first = next(found, None)
     if first is None:
         return 0
@@ -265,7 +269,7 @@ def _send(connection: Connection, table: MirrorTable, found: Iterator[tuple[Any,
     with connection.cursor() as cursor:
         with cursor.copy(sql.SQL("COPY {} ({}) FROM STDIN").format(incoming, columns)) as copy:
             for row in chain([first], found):
-                copy.write_row(tuple(map(_sendable, row)))
+                copy.write_row(tuple(map(_replace_nul, row)))
         cursor.execute(
             sql.SQL("INSERT INTO {} ({}) SELECT {} FROM {} ON CONFLICT (id) DO NOTHING").format(
                 name, columns, columns, incoming
@@ -277,12 +281,14 @@ def _send(connection: Connection, table: MirrorTable, found: Iterator[tuple[Any,
     return new
 
 
-def _sendable(value: object) -> object:
+def _replace_nul(value: object) -> object:
     """Replace NUL characters, which PostgreSQL text cannot hold."""
     return value.replace("\0", "\N{REPLACEMENT CHARACTER}") if isinstance(value, str) else value
 
 
-def _one(connection: Connection, query: LiteralString, *parameters: object) -> tuple[Any, ...]:
+def _fetch_one(
+    connection: Connection, query: LiteralString, *parameters: object
+) -> tuple[Any, ...]:
     found = connection.execute(query, parameters).fetchone()
     assert found is not None  # Scalar queries always return a row.
     return found

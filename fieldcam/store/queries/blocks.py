@@ -7,8 +7,8 @@ from itertools import combinations
 
 from sqlite_utils import Database
 
-from fieldcam.errors import BadInput, StorageError
-from fieldcam.store.connection import rows, rows_as
+from fieldcam.errors import InputError, StorageError
+from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.store.rows.row import from_columns
 from fieldcam.values import (
@@ -33,20 +33,21 @@ SAME_BLOCK = " AND ".join(
 """SQL condition for a block with the given name, orchard, variety and season."""
 
 
-def blocks(database: Database) -> tuple[BlockSummary, ...]:
+def list_blocks(database: Database) -> tuple[BlockSummary, ...]:
     """Return all blocks by name, with distinguishing details appended to duplicate names."""
-    return _told_apart(_stored_blocks(database))
+    return _disambiguate(_fetch_blocks(database))
 
 
-def _told_apart(known: Sequence[BlockSummary]) -> tuple[BlockSummary, ...]:
+def _disambiguate(known: Sequence[BlockSummary]) -> tuple[BlockSummary, ...]:
     return tuple(
-        replace(block, name=", ".join((block.name, *_own_facts(block, known)))) for block in known
+        replace(block, name=", ".join((block.name, *_find_distinguishing_details(block, known))))
+        for block in known
     )
 
 
-def _stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
+def _fetch_blocks(database: Database) -> tuple[BlockSummary, ...]:
     """Return the blocks with normalized names, which version 0.1.0 stored as typed."""
-    stored = rows_as(
+    stored = fetch_as(
         database,
         BlockSummary,
         "SELECT block.*,"
@@ -67,19 +68,19 @@ def _stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
     )
 
 
-def block_named(database: Database, name: str) -> BlockSummary | None:
+def find_block(database: Database, name: str) -> BlockSummary | None:
     """Find a block by name, optionally followed by details, as in "Hollow, Gala, 2026".
 
     Raises:
         InputError: If several blocks match.
     """
-    name, known = normalize_name(name), _stored_blocks(database)
-    fitting = {block.id for block in known if block.name == name}
-    fitting = fitting or {block.id for block in known if name in _fuller_names(block)}
-    found = [block for block in _told_apart(known) if block.id in fitting]
+    name, known = normalize_name(name), _fetch_blocks(database)
+    matching = {block.id for block in known if block.name == name}
+    matching = matching or {block.id for block in known if name in _list_qualified_names(block)}
+    found = [block for block in _disambiguate(known) if block.id in matching]
     if len(found) > 1:
         which = " or ".join(f'"{block.name}"' for block in found)
-        raise BadInput(f'{len(found)} blocks are named "{name}". Specify {which}.')
+        raise InputError(f'{len(found)} blocks are named "{name}". Specify {which}.')
     return found[0] if found else None
 
 
@@ -87,52 +88,52 @@ def choose_block(database: Database, name: str | None, min_visits: int = 0) -> B
     """Return the block with a name, or else the newest one, preferring those with enough visits.
 
     Raises:
-        BadInput: If there is no such block, or several have the name.
+        InputError: If there is no such block, or several have the name.
     """
-    by_id = {block.id: block for block in blocks(database)}
+    by_id = {block.id: block for block in list_blocks(database)}
     if name is None:
-        newest = [by_id[key] for key in newest_blocks(database) if key in by_id]
+        newest = [by_id[key] for key in list_recent_blocks(database) if key in by_id]
         visited = (
             block
             for block in newest
-            if sum(visit.accepted > 0 for visit in visits(database, block.id)) >= min_visits
+            if sum(visit.accepted > 0 for visit in list_visits(database, block.id)) >= min_visits
         )
         chosen = next(visited, next(iter(newest), None))
     else:
-        chosen = block_named(database, name)
+        chosen = find_block(database, name)
     if chosen is None:
         names = ", ".join(f'"{each.name}"' for each in by_id.values()) or "none"
         which = "" if name is None else f' "{name}"'
-        raise BadInput(f"There is no block{which} in the data folder.", f"Blocks: {names}.")
+        raise InputError(f"There is no block{which} in the data folder.", f"Blocks: {names}.")
     return chosen
 
 
-def block_name(database: Database, key: EntryId) -> str:
+def get_block_name(database: Database, key: EntryId) -> str:
     """Return a block's name as shown by `list_blocks`."""
-    for block in blocks(database):
+    for block in list_blocks(database):
         if block.id == key:
             return block.name
     raise StorageError(f"There is no block {key} in the database.")
 
 
-def _own_facts(block: BlockSummary, known: Sequence[BlockSummary]) -> list[str]:
-    namesakes = [_facts(other) for other in known if other.name == block.name]
-    facts = _facts(block)
-    own = [
-        fact
-        for fact, all_of_them in zip(facts, zip(*namesakes, strict=True), strict=True)
-        if len(set(all_of_them)) > 1
+def _find_distinguishing_details(block: BlockSummary, known: Sequence[BlockSummary]) -> list[str]:
+    namesakes = [_get_details(other) for other in known if other.name == block.name]
+    details = _get_details(block)
+    distinct = [
+        detail
+        for detail, values in zip(details, zip(*namesakes, strict=True), strict=True)
+        if len(set(values)) > 1
     ]
-    return [*own, block.id] if namesakes.count(facts) > 1 else own
+    return [*distinct, block.id] if namesakes.count(details) > 1 else distinct
 
 
-def _fuller_names(block: BlockSummary) -> set[str]:
-    facts = (*_facts(block), block.id)
-    chosen = (some for count in range(1, 5) for some in combinations(facts, count))
+def _list_qualified_names(block: BlockSummary) -> set[str]:
+    details = (*_get_details(block), block.id)
+    chosen = (some for count in range(1, 5) for some in combinations(details, count))
     return {", ".join((block.name, *some)) for some in chosen}
 
 
-def _facts(block: BlockSummary) -> tuple[str, str, str]:
+def _get_details(block: BlockSummary) -> tuple[str, str, str]:
     return (
         block.orchard or "unknown orchard",
         block.variety or "unknown variety",
@@ -140,9 +141,9 @@ def _facts(block: BlockSummary) -> tuple[str, str, str]:
     )
 
 
-def newest_blocks(database: Database) -> tuple[EntryId, ...]:
+def list_recent_blocks(database: Database) -> tuple[EntryId, ...]:
     """Return all block IDs, most recently created or visited first. Imports count too."""
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT coalesce(visit.block, active_entry.id) AS block"
         " FROM active_entry LEFT JOIN current_visit AS visit ON visit.id = active_entry.id"
@@ -151,9 +152,9 @@ def newest_blocks(database: Database) -> tuple[EntryId, ...]:
     return tuple(row["block"] for row in found)
 
 
-def visits(database: Database, block: EntryId) -> tuple[VisitSummary, ...]:
+def list_visits(database: Database, block: EntryId) -> tuple[VisitSummary, ...]:
     """Return a block's visits in date order."""
-    return rows_as(
+    return fetch_as(
         database,
         VisitSummary,
         "SELECT visit.id, visit.day, count(capture.id) AS captures,"
@@ -165,9 +166,9 @@ def visits(database: Database, block: EntryId) -> tuple[VisitSummary, ...]:
     )
 
 
-def day_corrections(database: Database, block: EntryId) -> dict[EntryId, DayCorrection]:
+def get_day_corrections(database: Database, block: EntryId) -> dict[EntryId, DayCorrection]:
     """Return the current date correction of each corrected visit."""
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT visit.id, visit.day, operator.name AS operator, item.reason"
         " FROM visit JOIN current_visit_correction AS own ON own.visit = visit.id"
@@ -183,11 +184,11 @@ def day_corrections(database: Database, block: EntryId) -> dict[EntryId, DayCorr
     }
 
 
-def settings(
+def get_settings(
     database: Database, block: EntryId, tree: EntryId | None = None
 ) -> dict[Setting, float]:
     """Return the block's settings, overridden by the tree's. Zero values count as unset."""
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT name, value FROM current_block_setting WHERE block = ? AND (tree IS NULL OR"
         " tree = ?) AND value <> 0 ORDER BY tree IS NOT NULL",
@@ -197,62 +198,62 @@ def settings(
     return {Setting(row["name"]): row["value"] for row in found}
 
 
-def tag_size_mm(database: Database, block: EntryId) -> float:
+def get_tag_size_mm(database: Database, block: EntryId) -> float:
     """Return the side length of the black square on the block's tags."""
-    return settings(database, block).get(Setting.TAG_SIZE_MM, TAG_SIZE_MM)
+    return get_settings(database, block).get(Setting.TAG_SIZE_MM, TAG_SIZE_MM)
 
 
-def is_without_tags(database: Database, block: EntryId) -> bool:
+def is_untagged_block(database: Database, block: EntryId) -> bool:
     """Return whether the block has no tags."""
-    return bool(settings(database, block).get(Setting.WITHOUT_TAGS))
+    return bool(get_settings(database, block).get(Setting.WITHOUT_TAGS))
 
 
-def sprays(database: Database, block: EntryId) -> tuple[SprayRecord, ...]:
+def list_sprays(database: Database, block: EntryId) -> tuple[SprayRecord, ...]:
     """Return a block's sprays in date order."""
     sql = "SELECT * FROM current_spray WHERE block = ? ORDER BY sprayed_on, logical_time"
-    return rows_as(database, SprayRecord, sql, block)
+    return fetch_as(database, SprayRecord, sql, block)
 
 
-def trees(database: Database, block: EntryId) -> dict[EntryId, str]:
+def get_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
     """Return the labels of a block's trees by ID, in order of creation."""
     sql = "SELECT id, label FROM current_tree WHERE block = ? ORDER BY logical_time"
-    return {row["id"]: row["label"] for row in rows(database, sql, block)}
+    return {row["id"]: row["label"] for row in fetch_rows(database, sql, block)}
 
 
-def removed_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
+def get_removed_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
     """Return the labels of the block's trees that were removed or undone, oldest first."""
     sql = (
         "SELECT id, label FROM tree JOIN entry USING (id) WHERE block = ?1"
         " AND id NOT IN (SELECT id FROM current_tree WHERE block = ?1) ORDER BY logical_time"
     )
-    return {row["id"]: row["label"] for row in rows(database, sql, block)}
+    return {row["id"]: row["label"] for row in fetch_rows(database, sql, block)}
 
 
-def tree_settings(database: Database, tree: EntryId) -> dict[Setting, float]:
+def get_tree_settings(database: Database, tree: EntryId) -> dict[Setting, float]:
     """Return the values entered for this tree itself, without the block's defaults."""
     sql = "SELECT name, value FROM current_block_setting WHERE tree = ? AND value <> 0"
-    return {Setting(row["name"]): row["value"] for row in rows(database, sql, tree)}
+    return {Setting(row["name"]): row["value"] for row in fetch_rows(database, sql, tree)}
 
 
-def cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster]:
+def get_cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster]:
     """Return all tag assignments that were not undone, oldest first; a tag's last one counts."""
     sql = (
         "SELECT cluster.* FROM cluster JOIN active_entry USING (id) WHERE block = ?"
         " ORDER BY logical_time, at_utc, id"
     )
-    return {row["id"]: from_columns(Cluster, row) for row in rows(database, sql, block)}
+    return {row["id"]: from_columns(Cluster, row) for row in fetch_rows(database, sql, block)}
 
 
-def tree_of_tags(database: Database, block: EntryId) -> dict[int, str]:
+def get_tree_by_tag(database: Database, block: EntryId) -> dict[int, str]:
     """Return the tree label of each tag whose tree is known."""
     sql = (
         "SELECT cluster.tag_id, tree.label FROM current_cluster AS cluster"
         " JOIN tree ON tree.id = cluster.tree WHERE cluster.block = ?"
     )
-    return {row["tag_id"]: row["label"] for row in rows(database, sql, block)}
+    return {row["tag_id"]: row["label"] for row in fetch_rows(database, sql, block)}
 
 
-def positions_of_trees(database: Database, block: EntryId) -> dict[str, list[Position]]:
+def get_tree_positions(database: Database, block: EntryId) -> dict[str, list[Position]]:
     """Return the GPS positions of a block's accepted captures by tree label.
 
     Other captures are excluded because they may show the wrong cluster.
@@ -267,6 +268,6 @@ def positions_of_trees(database: Database, block: EntryId) -> dict[str, list[Pos
         " GROUP BY position.capture ORDER BY capture.logical_time"
     )
     found: dict[str, list[Position]] = {}
-    for row in rows(database, sql, block):
+    for row in fetch_rows(database, sql, block):
         found.setdefault(row["label"], []).append(from_columns(Position, row))
     return found

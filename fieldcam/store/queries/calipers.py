@@ -9,7 +9,7 @@ from typing import Any
 from sqlite_utils import Database
 
 from fieldcam.growth.size_rule import SizeRule
-from fieldcam.store.connection import rows, rows_as
+from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.rows.fruit import CaliperSize
 from fieldcam.store.rows.row import from_columns
 from fieldcam.values import EntryId
@@ -32,7 +32,7 @@ class NamedFruitlet:
 
 
 @dataclass(frozen=True, slots=True)
-class MeasuredTwice:
+class PairedMeasurement:
     """The caliper and camera diameters of one fruit on one day."""
 
     tag_id: int
@@ -42,15 +42,15 @@ class MeasuredTwice:
     camera_mm: float
 
 
-def caliper_sizes(database: Database, block: EntryId) -> tuple[CaliperSize, ...]:
+def list_caliper_sizes(database: Database, block: EntryId) -> tuple[CaliperSize, ...]:
     """Return the current caliper size of each fruit and day, ordered by cluster and day."""
     sql = "SELECT * FROM current_caliper_size WHERE block = ? ORDER BY tag_id, day, fruit"
-    return rows_as(database, CaliperSize, sql, block)
+    return fetch_as(database, CaliperSize, sql, block)
 
 
-def typed_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, CaliperSize]:
+def get_entered_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, CaliperSize]:
     """Return the sizes entered for a visit's clusters under this date, by row ID."""
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT size.* FROM current_caliper_size AS size JOIN visit ON visit.block = size.block"
         " WHERE visit.id = ? AND size.day = ? AND size.source IS NULL"
@@ -61,12 +61,12 @@ def typed_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, 
     return {row["id"]: from_columns(CaliperSize, row) for row in found}
 
 
-def named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, ...]:
+def list_named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, ...]:
     """Return the named fruitlets of accepted or undecided captures, by cluster and day.
 
     Detections marked as not being fruitlets are excluded.
     """
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT capture.tag_id, visit.day, capture.id AS capture, result.id AS result,"
         " own.fruitlet, own.fruit, result.sizes FROM current_fruitlet_name AS own"
@@ -82,18 +82,18 @@ def named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, 
         " ORDER BY capture.tag_id, visit.day, capture.logical_time, own.fruit",
         block,
     )
-    return tuple(_named(row) for row in found)
+    return tuple(_to_named_fruitlet(row) for row in found)
 
 
-def names_in(database: Database, reading: EntryId) -> dict[int, str]:
+def get_fruit_names(database: Database, result_id: EntryId) -> dict[int, str]:
     """Return the names of a result's fruitlets by fruitlet ID."""
     sql = "SELECT fruitlet, fruit FROM current_fruitlet_name WHERE result = ?"
-    return {row["fruitlet"]: row["fruit"] for row in rows(database, sql, reading)}
+    return {row["fruitlet"]: row["fruit"] for row in fetch_rows(database, sql, result_id)}
 
 
-def measured_twice(
+def pair_measurements(
     sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
-) -> tuple[MeasuredTwice, ...]:
+) -> tuple[PairedMeasurement, ...]:
     """Pair caliper and camera sizes by name, using the more precise of several views."""
     camera: dict[tuple[int, date, str], list[NamedFruitlet]] = {}
     for seen in named:
@@ -101,14 +101,14 @@ def measured_twice(
     found = []
     for size in sizes:
         views = camera.get((size.tag_id, size.day, size.fruit), [])
-        counts = SizeRule.BETTER_KNOWN.chosen(views)
-        if counts is not None and counts.diameter_mm is not None:
-            both = size.diameter_mm, counts.diameter_mm
-            found.append(MeasuredTwice(size.tag_id, size.day, size.fruit, *both))
+        best = SizeRule.BETTER_KNOWN.choose(views)
+        if best is not None and best.diameter_mm is not None:
+            both = size.diameter_mm, best.diameter_mm
+            found.append(PairedMeasurement(size.tag_id, size.day, size.fruit, *both))
     return tuple(found)
 
 
-def _named(row: dict[str, Any]) -> NamedFruitlet:
+def _to_named_fruitlet(row: dict[str, Any]) -> NamedFruitlet:
     sizes = {size["id"]: size for size in json.loads(row["sizes"])}
     size = sizes.get(row["fruitlet"], {})
     known = {"diameter_mm": size.get("diameter_mm"), "sd_mm": size.get("sd_mm")}

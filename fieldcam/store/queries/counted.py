@@ -8,11 +8,11 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import rows, rows_as
-from fieldcam.store.queries.blocks import visits
-from fieldcam.store.rows.fruit import AssociationWord, MissingWord
+from fieldcam.store.connection import fetch_as, fetch_rows
+from fieldcam.store.queries.blocks import list_visits
+from fieldcam.store.rows.fruit import ManualMatch, MissingFruitlet
 from fieldcam.store.rows.row import from_columns
-from fieldcam.values import Answer, EntryId, MarkKind, MatchWord, Place
+from fieldcam.values import Answer, EntryId, FruitletRef, MarkKind, MatchAnnotation
 
 MAX_VIEWS = 2
 """The number of captures per cluster and visit that are used."""
@@ -34,7 +34,7 @@ _ADDED = (
 
 
 @dataclass(frozen=True, slots=True)
-class CountedPicture:
+class AcceptedCapture:
     """An accepted, analyzed capture."""
 
     capture: EntryId
@@ -51,12 +51,12 @@ class CountedPicture:
 
 
 @dataclass(frozen=True, slots=True)
-class CountedVisit:
+class StoredVisit:
     """A cluster on a visit with an accepted capture or a mark."""
 
     tag_id: int
     day: date
-    pictures: tuple[CountedPicture, ...]
+    captures: tuple[AcceptedCapture, ...]
     """Up to two captures with the largest segmented target area, in capture order.
 
     See "Robot Experiment" in the paper.
@@ -65,45 +65,47 @@ class CountedVisit:
     """The number fallen since the previous visit, excluding those marked in a capture."""
     hidden: int
     """The number present but not visible in any capture, including those added by hand."""
-    told: tuple[tuple[Place, Answer], ...] = ()
+    answers: tuple[tuple[FruitletRef, Answer], ...] = ()
     """The fallen and hidden fruitlets that were identified in an earlier capture."""
 
 
-def counted_visits(
+def list_cluster_visits(
     database: Database, block: EntryId, tag_id: int | None = None
-) -> tuple[CountedVisit, ...]:
+) -> tuple[StoredVisit, ...]:
     """Return the visits of one cluster or all clusters, ordered by tag and day."""
-    pictures: dict[tuple[int, str], list[CountedPicture]] = {}
+    captures: dict[tuple[int, str], list[AcceptedCapture]] = {}
     added: dict[EntryId, int] = {}
-    for row in _accepted(database, block, tag_id):
+    for row in _fetch_accepted(database, block, tag_id):
         key = row["tag_id"], row["day"]
-        pictures.setdefault(key, []).append(from_columns(CountedPicture, row))
+        captures.setdefault(key, []).append(from_columns(AcceptedCapture, row))
         added[row["result"]] = row["added"]
-    marks = _cluster_marks(database, block, tag_id)
-    told = _told(database, block, tag_id)
+    marks = _count_cluster_marks(database, block, tag_id)
+    answers = _fetch_missing_answers(database, block, tag_id)
     return tuple(
-        _visit(*key, pictures.get(key, []), marks.get(key, {}), added, told.get(key, []))
-        for key in sorted({*pictures, *marks})
+        _build_stored_visit(
+            *key, captures.get(key, []), marks.get(key, {}), added, answers.get(key, [])
+        )
+        for key in sorted({*captures, *marks})
     )
 
 
-def missing_words(
+def list_missing_annotations(
     database: Database, visit: EntryId, tag_id: int | None = None
-) -> tuple[MissingWord, ...]:
+) -> tuple[MissingFruitlet, ...]:
     """Return a visit's active annotations of missing fruitlets, oldest first."""
     sql = (
         "SELECT * FROM current_missing_fruitlet WHERE visit = ? AND coalesce(tag_id = ?, 1) ORDER"
         " BY logical_time"
     )
-    return rows_as(database, MissingWord, sql, visit, tag_id)
+    return fetch_as(database, MissingFruitlet, sql, visit, tag_id)
 
 
-def unread_clusters(database: Database, block: EntryId) -> dict[date, int]:
+def count_unanalyzed_clusters(database: Database, block: EntryId) -> dict[date, int]:
     """Count the clusters with unanalyzed captures for each day, in date order.
 
     Each capture with an unknown tag counts as one cluster.
     """
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT visit.day, count(DISTINCT coalesce(capture.tag_id, capture.id)) AS clusters"
         " FROM current_capture AS capture JOIN current_visit AS visit ON visit.id = capture.visit"
@@ -115,12 +117,12 @@ def unread_clusters(database: Database, block: EntryId) -> dict[date, int]:
     return {date.fromisoformat(row["day"]): row["clusters"] for row in found}
 
 
-def undecided_clusters(database: Database, block: EntryId) -> dict[date, int]:
+def count_undecided_clusters(database: Database, block: EntryId) -> dict[date, int]:
     """Count the clusters with undecided but no accepted captures for each day, in date order.
 
     Only analyzed captures are considered. Each one without a tag counts as one cluster.
     """
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT day, count(*) AS clusters FROM ("
         " SELECT visit.day AS day FROM current_capture AS capture"
@@ -134,35 +136,37 @@ def undecided_clusters(database: Database, block: EntryId) -> dict[date, int]:
     return {date.fromisoformat(row["day"]): row["clusters"] for row in found}
 
 
-def match_words(database: Database, readings: Iterable[EntryId]) -> tuple[MatchWord, ...]:
+def list_match_annotations(
+    database: Database, results: Iterable[EntryId]
+) -> tuple[MatchAnnotation, ...]:
     """Return the active match annotations between these results, oldest first."""
     sql = (
         "WITH here AS (SELECT value FROM json_each(?))"
         " SELECT * FROM current_fruitlet_match"
         " WHERE one_result IN here AND other_result IN here ORDER BY logical_time, id"
     )
-    found = rows_as(database, AssociationWord, sql, json.dumps(sorted(readings)))
-    return tuple(row.word for row in found)
+    found = fetch_as(database, ManualMatch, sql, json.dumps(sorted(results)))
+    return tuple(row.annotation for row in found)
 
 
-def words_by_name(database: Database, readings: Sequence[EntryId]) -> tuple[MatchWord, ...]:
+def match_by_name(database: Database, results: Sequence[EntryId]) -> tuple[MatchAnnotation, ...]:
     """Return the matches implied by equal fruit names in a time-ordered list of results."""
     sql = (
         "WITH here AS (SELECT key AS place, value FROM json_each(?))"
         " SELECT result, fruitlet, fruit FROM current_fruitlet_name"
         " JOIN here ON here.value = result ORDER BY place"
     )
-    last: dict[str, Place] = {}
+    last: dict[str, FruitletRef] = {}
     found = []
-    for row in rows(database, sql, json.dumps(readings)):
-        place = Place(row["result"], row["fruitlet"])
+    for row in fetch_rows(database, sql, json.dumps(results)):
+        ref = FruitletRef(row["result"], row["fruitlet"])
         if row["fruit"] in last:
-            found.append(MatchWord(last[row["fruit"]], place))
-        last[row["fruit"]] = place
+            found.append(MatchAnnotation(last[row["fruit"]], ref))
+        last[row["fruit"]] = ref
     return tuple(found)
 
 
-def _accepted(database: Database, block: EntryId, tag_id: int | None) -> list[dict[str, Any]]:
+def _fetch_accepted(database: Database, block: EntryId, tag_id: int | None) -> list[dict[str, Any]]:
     only = ""
     which: tuple[int, ...] = ()
     if tag_id is not None:
@@ -182,10 +186,10 @@ def _accepted(database: Database, block: EntryId, tag_id: int | None) -> list[di
         f" AND capture.result IS NOT NULL AND capture.tag_id IS NOT NULL{only}"
         " ORDER BY visit.day, capture.logical_time"
     )
-    return rows(database, sql, block, *which)
+    return fetch_rows(database, sql, block, *which)
 
 
-def _cluster_marks(
+def _count_cluster_marks(
     database: Database, block: EntryId, tag_id: int | None
 ) -> dict[tuple[int, str], dict[str, int]]:
     """Count the fruitlets marked on a whole cluster, by tag, day and kind of mark."""
@@ -196,42 +200,42 @@ def _cluster_marks(
         " GROUP BY mark.tag_id, visit.day, mark.mark"
     )
     found: dict[tuple[int, str], dict[str, int]] = {}
-    for row in rows(database, sql, block, tag_id):
+    for row in fetch_rows(database, sql, block, tag_id):
         found.setdefault((row["tag_id"], row["day"]), {})[row["mark"]] = row["fruitlets"]
     return found
 
 
-def _told(
+def _fetch_missing_answers(
     database: Database, block: EntryId, tag_id: int | None
-) -> dict[tuple[int, str], list[tuple[Place, Answer]]]:
+) -> dict[tuple[int, str], list[tuple[FruitletRef, Answer]]]:
     """Return the answers about missing fruitlets by tag and day."""
-    found: dict[tuple[int, str], list[tuple[Place, Answer]]] = {}
-    for visit in visits(database, block):
-        for word in missing_words(database, visit.id, tag_id):
-            told = Place(word.result, word.fruitlet), word.answer
-            found.setdefault((word.tag_id, visit.day.isoformat()), []).append(told)
+    found: dict[tuple[int, str], list[tuple[FruitletRef, Answer]]] = {}
+    for visit in list_visits(database, block):
+        for annotation in list_missing_annotations(database, visit.id, tag_id):
+            answers = FruitletRef(annotation.result, annotation.fruitlet), annotation.answer
+            found.setdefault((annotation.tag_id, visit.day.isoformat()), []).append(answers)
     return found
 
 
-def _visit(
+def _build_stored_visit(
     tag_id: int,
     day: str,
-    pictures: Sequence[CountedPicture],
+    captures: Sequence[AcceptedCapture],
     marks: Mapping[str, int],
     added: Mapping[EntryId, int],
-    told: Sequence[tuple[Place, Answer]],
-) -> CountedVisit:
+    answers: Sequence[tuple[FruitletRef, Answer]],
+) -> StoredVisit:
     """Build a cluster visit. `added` is the number of fruitlets added by hand per result."""
     # Later captures win ties.
-    most_first = sorted(reversed(pictures), key=lambda p: (-p.area_px, -p.living))
+    most_first = sorted(reversed(captures), key=lambda p: (-p.area_px, -p.living))
     best = most_first[:MAX_VIEWS]
-    kept = tuple(picture for picture in pictures if picture in best)
-    by_hand = max((added[picture.result] for picture in kept), default=0)
-    return CountedVisit(
+    kept = tuple(capture for capture in captures if capture in best)
+    by_hand = max((added[capture.result] for capture in kept), default=0)
+    return StoredVisit(
         tag_id,
         date.fromisoformat(day),
         kept,
         fallen=marks.get(MarkKind.FALLEN, 0),
         hidden=marks.get(MarkKind.HIDDEN, 0) + by_hand,
-        told=tuple(told),
+        answers=tuple(answers),
     )

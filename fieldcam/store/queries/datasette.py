@@ -6,7 +6,7 @@ from importlib.resources import files
 import yaml
 
 
-def metadata(database: str) -> str:
+def build_metadata(database: str) -> str:
     """Return the metadata JSON for a database, named by its file name without the suffix."""
     text = (files("fieldcam.store.queries") / "datasette.yml").read_text(encoding="utf-8")
     shown = yaml.safe_load(text)

@@ -6,13 +6,13 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import rows, rows_as
-from fieldcam.store.logged_rows import LoggedRow
+from fieldcam.store.connection import fetch_as, fetch_rows
+from fieldcam.store.logged_rows import LogRow
 from fieldcam.values import EntryId
 
 
 @dataclass(frozen=True, slots=True)
-class StoredPicture:
+class StoredCapture:
     """A capture's device, sequence number and files."""
 
     id: EntryId
@@ -53,53 +53,53 @@ class DeviceRows:
     """The time of the last row, by the device's own clock."""
 
 
-def this_device(database: Database) -> EntryId:
+def get_local_device(database: Database) -> EntryId:
     """Return the ID of the device that writes to this database."""
-    found = rows(database, "SELECT device FROM local_device ORDER BY rowid DESC LIMIT 1")
+    found = fetch_rows(database, "SELECT device FROM local_device ORDER BY rowid DESC LIMIT 1")
     return str(found[0]["device"])
 
 
-def device_names(database: Database) -> dict[EntryId, str]:
+def get_device_names(database: Database) -> dict[EntryId, str]:
     """Return the names that the office has given to devices."""
-    found = rows(database, "SELECT device, name FROM current_device_name")
+    found = fetch_rows(database, "SELECT device, name FROM current_device_name")
     return {row["device"]: row["name"] for row in found}
 
 
-def device_rows(database: Database, device: EntryId) -> DeviceRows:
+def summarize_device(database: Database, device: EntryId) -> DeviceRows:
     """Summarize a device's rows, regardless of how they arrived."""
     sql = (
         "SELECT count(*) FILTER (WHERE kind = 'capture') AS pictures, max(at_utc) AS last_at"
         " FROM entry WHERE device = ?"
     )
-    return rows_as(database, DeviceRows, sql, device)[0]
+    return fetch_as(database, DeviceRows, sql, device)[0]
 
 
-def taken_logs(database: Database) -> frozenset[str]:
+def get_ingested_logs(database: Database) -> frozenset[str]:
     """Return the paths of the log files that were ingested."""
-    return frozenset(row["path"] for row in rows(database, "SELECT path FROM ingested_log"))
+    return frozenset(row["path"] for row in fetch_rows(database, "SELECT path FROM ingested_log"))
 
 
-def last_numbers(database: Database) -> dict[EntryId, int]:
+def get_last_seqs(database: Database) -> dict[EntryId, int]:
     """Return the highest sequence number of each device."""
-    found = rows(database, "SELECT device, max(seq) AS last FROM entry GROUP BY device")
+    found = fetch_rows(database, "SELECT device, max(seq) AS last FROM entry GROUP BY device")
     return {row["device"]: row["last"] for row in found}
 
 
-def rows_between(
-    database: Database, device: EntryId, after: int, last: int, most: int, readings: int
-) -> list[LoggedRow]:
+def fetch_log_rows(
+    database: Database, device: EntryId, after: int, last: int, most: int, max_results: int
+) -> list[LogRow]:
     """Return a device's rows with `after` < seq <= `last`, oldest first.
 
     At most `most` rows are returned, and at most `max_results` of them are results, which are
     large.
     """
-    columns = ", ".join(name for name in LoggedRow.__struct_fields__ if name != "row")
+    columns = ", ".join(name for name in LogRow.__struct_fields__ if name != "row")
     sql = (
         f"SELECT {columns} FROM entry WHERE device = ?1 AND seq > ?2 AND seq <= min(?3, coalesce(("
         " SELECT seq - 1 FROM entry WHERE device = ?1 AND seq > ?2 AND kind = 'result'"
         " ORDER BY seq LIMIT 1 OFFSET ?5), ?3)) ORDER BY seq LIMIT ?4"
     )
-    entries = rows(database, sql, device, after, last, most, readings)
+    entries = fetch_rows(database, sql, device, after, last, most, max_results)
     end = entries[-1]["seq"] if entries else after
     of_kind: dict[EntryId, dict[str, Any]] = {}
     for kind in {entry["kind"] for entry in entries}:
@@ -107,21 +107,21 @@ def rows_between(
             f"SELECT * FROM {kind} WHERE id IN"
             " (SELECT id FROM entry WHERE device = ? AND seq > ? AND seq <= ? AND kind = ?)"
         )
-        for row in rows(database, sql, device, after, end, kind):
+        for row in fetch_rows(database, sql, device, after, end, kind):
             of_kind[row.pop("id")] = row
-    return [LoggedRow(**entry, row=of_kind[entry["id"]]) for entry in entries]
+    return [LogRow(**entry, row=of_kind[entry["id"]]) for entry in entries]
 
 
-def stored_pictures(database: Database) -> tuple[StoredPicture, ...]:
+def list_stored_captures(database: Database) -> tuple[StoredCapture, ...]:
     """Return all captures in journal order."""
     sql = (
         "SELECT id, device, seq, left_file, right_file, left_bytes, right_bytes"
         " FROM capture JOIN entry USING (id) ORDER BY logical_time"
     )
-    return rows_as(database, StoredPicture, sql)
+    return fetch_as(database, StoredCapture, sql)
 
 
-def stored_objects(database: Database) -> tuple[StoredObject, ...]:
+def list_stored_objects(database: Database) -> tuple[StoredObject, ...]:
     """Return all referenced object files, once per referencing row."""
     sql = (
         "SELECT left_file AS name, left_bytes AS bytes, device, seq"
@@ -129,4 +129,4 @@ def stored_objects(database: Database) -> tuple[StoredObject, ...]:
         " UNION ALL SELECT right_file, right_bytes, device, seq FROM capture JOIN entry USING (id)"
         " UNION ALL SELECT file, bytes, device, seq FROM object_file JOIN entry USING (id)"
     )
-    return rows_as(database, StoredObject, sql)
+    return fetch_as(database, StoredObject, sql)

@@ -5,15 +5,15 @@ from typing import Any
 from sqlite_utils import Database
 
 from fieldcam.store.clock import Moment, seconds_between
-from fieldcam.store.connection import rows
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.row import from_columns
 from fieldcam.values import ClusterTime, EntryId, VisitTimes, is_pause
 
 
-def visit_times(database: Database, visit: EntryId) -> VisitTimes:
+def compute_visit_times(database: Database, visit: EntryId) -> VisitTimes:
     """Compute the time per cluster of a visit from its shutter and decision timestamps."""
-    accepted = _accepted(database, visit)
-    first_shutter = _first_shutters(database, visit)
+    accepted = _get_accept_times(database, visit)
+    first_shutter = _get_first_shutter_times(database, visit)
     clusters = []
     before: Moment | None = None
     for tag_id, moment in accepted.items():
@@ -30,9 +30,9 @@ def visit_times(database: Database, visit: EntryId) -> VisitTimes:
     return VisitTimes(tuple(clusters), duration)
 
 
-def _accepted(database: Database, visit: EntryId) -> dict[int, Moment]:
+def _get_accept_times(database: Database, visit: EntryId) -> dict[int, Moment]:
     """Return the time of each cluster's first acceptance, in that order."""
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT capture.tag_id, entry.* FROM current_capture AS capture"
         " JOIN entry ON entry.id = capture.decision"
@@ -40,12 +40,12 @@ def _accepted(database: Database, visit: EntryId) -> dict[int, Moment]:
         " ORDER BY entry.logical_time",
         visit,
     )
-    return _first_of_each_tag(found)
+    return _take_first_per_tag(found)
 
 
-def _first_shutters(database: Database, visit: EntryId) -> dict[int, Moment]:
+def _get_first_shutter_times(database: Database, visit: EntryId) -> dict[int, Moment]:
     """Return each cluster's first shutter time, falling back to the time of saving."""
-    found = rows(
+    found = fetch_rows(
         database,
         "SELECT capture.tag_id, entry.* FROM current_capture AS capture"
         " LEFT JOIN event ON event.capture = capture.id AND event.event = 'shutter'"
@@ -53,10 +53,10 @@ def _first_shutters(database: Database, visit: EntryId) -> dict[int, Moment]:
         " WHERE capture.visit = ? AND capture.tag_id IS NOT NULL ORDER BY entry.logical_time",
         visit,
     )
-    return _first_of_each_tag(found)
+    return _take_first_per_tag(found)
 
 
-def _first_of_each_tag(found: list[dict[str, Any]]) -> dict[int, Moment]:
+def _take_first_per_tag(found: list[dict[str, Any]]) -> dict[int, Moment]:
     first: dict[int, Moment] = {}
     for row in found:
         at = from_columns(Moment, {**row, "utc": row["at_utc"]})

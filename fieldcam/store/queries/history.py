@@ -7,20 +7,20 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import rows, rows_as
+from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.rows.judgements import Note
-from fieldcam.store.rows.kinds import WORDS
+from fieldcam.store.rows.kinds import ANNOTATION_KINDS
 from fieldcam.store.rows.row import from_columns
 from fieldcam.values import (
+    ActiveAnnotation,
     CaptureRecord,
     ClusterMark,
     EntryId,
-    FruitletSeen,
+    FruitletSummary,
     MarkKind,
     Position,
-    ReadingSummary,
-    StandingWord,
-    letter_of,
+    ResultSummary,
+    index_to_letters,
 )
 
 _FAILURE = (
@@ -43,29 +43,33 @@ _CAPTURES = (
 )
 
 
-def cluster_history(database: Database, block: EntryId, tag_id: int) -> tuple[CaptureRecord, ...]:
+def list_cluster_captures(
+    database: Database, block: EntryId, tag_id: int
+) -> tuple[CaptureRecord, ...]:
     """Return all captures of a cluster in date order."""
     sql = (
         f"{_CAPTURES} WHERE visit.block = ? AND capture.tag_id = ?"
         " AND capture.id IN (SELECT capture FROM tag_candidate WHERE tag_id = ?)"
         " ORDER BY day, logical_time"
     )
-    return tuple(_record(database, row) for row in rows(database, sql, block, tag_id, tag_id))
+    return tuple(
+        _build_record(database, row) for row in fetch_rows(database, sql, block, tag_id, tag_id)
+    )
 
 
-def visit_captures(database: Database, visit: EntryId) -> tuple[CaptureRecord, ...]:
+def list_visit_captures(database: Database, visit: EntryId) -> tuple[CaptureRecord, ...]:
     """Return all captures of a visit in capture order."""
     sql = f"{_CAPTURES} WHERE capture.visit = ? ORDER BY logical_time"
-    return tuple(_record(database, row) for row in rows(database, sql, visit))
+    return tuple(_build_record(database, row) for row in fetch_rows(database, sql, visit))
 
 
-def capture_record(database: Database, capture: EntryId) -> CaptureRecord | None:
+def find_capture_record(database: Database, capture: EntryId) -> CaptureRecord | None:
     """Return one capture's record, or None if it does not exist."""
-    found = rows(database, f"{_CAPTURES} WHERE capture.id = ?", capture)
-    return _record(database, found[0]) if found else None
+    found = fetch_rows(database, f"{_CAPTURES} WHERE capture.id = ?", capture)
+    return _build_record(database, found[0]) if found else None
 
 
-def photographed_tags(database: Database, block: EntryId) -> tuple[int, ...]:
+def list_captured_tags(database: Database, block: EntryId) -> tuple[int, ...]:
     """Return the sorted tags of a block's clusters that have captures."""
     sql = (
         "SELECT DISTINCT capture.tag_id FROM current_capture AS capture"
@@ -73,97 +77,101 @@ def photographed_tags(database: Database, block: EntryId) -> tuple[int, ...]:
         " AND capture.tag_id IS NOT NULL AND capture.action IS NOT 'discard'"
         " ORDER BY capture.tag_id"
     )
-    return tuple(row["tag_id"] for row in rows(database, sql, block))
+    return tuple(row["tag_id"] for row in fetch_rows(database, sql, block))
 
 
-def cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterMark, ...]:
+def list_cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterMark, ...]:
     """Return the marks on a cluster as a whole, oldest first."""
     sql = (
         "SELECT mark.* FROM current_fruitlet_mark AS mark JOIN visit ON visit.id = mark.visit"
         " WHERE visit.block = ? AND mark.tag_id = ? ORDER BY mark.logical_time"
     )
-    return rows_as(database, ClusterMark, sql, block, tag_id)
+    return fetch_as(database, ClusterMark, sql, block, tag_id)
 
 
-def captured_in(database: Database, reading: EntryId) -> EntryId | None:
+def find_capture_of_result(database: Database, result: EntryId) -> EntryId | None:
     """Return the ID of the capture that a result belongs to."""
-    found = rows(database, "SELECT capture FROM result WHERE id = ?", reading)
+    found = fetch_rows(database, "SELECT capture FROM result WHERE id = ?", result)
     return found[0]["capture"] if found else None
 
 
-def unseen_fruitlets(database: Database, visit: EntryId) -> dict[MarkKind, int]:
+def count_unseen_fruitlets(database: Database, visit: EntryId) -> dict[MarkKind, int]:
     """Count a visit's fruitlets that no capture shows, by kind of mark."""
     sql = (
         "SELECT mark, sum(count) AS fruitlets FROM current_fruitlet_mark WHERE visit = ? GROUP"
         " BY mark"
     )
-    return {MarkKind(row["mark"]): row["fruitlets"] for row in rows(database, sql, visit)}
+    return {MarkKind(row["mark"]): row["fruitlets"] for row in fetch_rows(database, sql, visit)}
 
 
-def corrected_target(database: Database, reading: EntryId) -> int | None:
+def find_corrected_target(database: Database, result: EntryId) -> int | None:
     """Return the target cluster that the operator chose in a result, or None if unchanged."""
     sql = "SELECT cluster FROM current_target_correction WHERE result = ?"
-    found = rows(database, sql, reading)
+    found = fetch_rows(database, sql, result)
     return found[0]["cluster"] if found else None
 
 
-def notes_on(database: Database, subject: EntryId) -> tuple[str, ...]:
+def list_notes(database: Database, subject: EntryId) -> tuple[str, ...]:
     """Return the notes on a row, oldest first."""
     sql = "SELECT text FROM current_note WHERE subject = ? ORDER BY logical_time"
-    return tuple(row["text"] for row in rows(database, sql, subject))
+    return tuple(row["text"] for row in fetch_rows(database, sql, subject))
 
 
-def _record(database: Database, row: dict[str, Any]) -> CaptureRecord:
-    reading = _summary(database, row) if row["result"] else None
-    notes = notes_on(database, row["id"])
+def _build_record(database: Database, row: dict[str, Any]) -> CaptureRecord:
+    result = _build_summary(database, row) if row["result"] else None
+    notes = list_notes(database, row["id"])
     position = None if row["accuracy_m"] is None else from_columns(Position, row)
-    parts = {"result": reading, "notes": notes, "position": position}
+    parts = {"result": result, "notes": notes, "position": position}
     return from_columns(CaptureRecord, {**row, **parts})
 
 
-def _summary(database: Database, row: dict[str, Any]) -> ReadingSummary:
+def _build_summary(database: Database, row: dict[str, Any]) -> ResultSummary:
     sql = "SELECT * FROM current_fruitlet_mark WHERE result = ? ORDER BY logical_time"
-    marks = rows(database, sql, row["result"])
+    marks = fetch_rows(database, sql, row["result"])
     unseen = (mark for mark in marks if mark["fruitlet"] is None)
     added = (mark for mark in unseen if mark["mark"] == MarkKind.ADDED_BY_HAND)
     parts = {
         "id": row["result"],
-        "fruitlets": _fruitlets(database, row["id"], marks),
+        "fruitlets": _build_fruitlets(database, row["id"], marks),
         "by_hand_mm": tuple(mark["diameter_mm"] for mark in added for _ in range(mark["count"])),
     }
-    return from_columns(ReadingSummary, {**row, **parts})
+    return from_columns(ResultSummary, {**row, **parts})
 
 
-def _fruitlets(
+def _build_fruitlets(
     database: Database, capture: EntryId, marks: Sequence[dict[str, Any]]
-) -> tuple[FruitletSeen, ...]:
+) -> tuple[FruitletSummary, ...]:
     # A cluster has only one king, so the latest mark wins.
     kings = [mark for mark in marks if mark["mark"] == MarkKind.KING]
-    said: dict[int, list[str]] = {}
+    marks_by_id: dict[int, list[str]] = {}
     for mark in marks:
         if mark not in kings[:-1]:
-            said.setdefault(mark["fruitlet"], []).append(mark["mark"])
+            marks_by_id.setdefault(mark["fruitlet"], []).append(mark["mark"])
     return tuple(
-        from_columns(FruitletSeen, {**row, "marks": list(dict.fromkeys(said.get(row["id"], ())))})
-        for row in rows(
+        from_columns(
+            FruitletSummary, {**row, "marks": list(dict.fromkeys(marks_by_id.get(row["id"], ())))}
+        )
+        for row in fetch_rows(
             database, "SELECT fruitlet AS id, * FROM current_fruitlet WHERE capture = ?", capture
         )
     )
 
 
-def said(database: Database, block: EntryId, tag_id: int) -> tuple[StandingWord, ...]:
+def list_annotations(
+    database: Database, block: EntryId, tag_id: int
+) -> tuple[ActiveAnnotation, ...]:
     """Return all active annotations of a cluster, oldest first."""
-    records = cluster_history(database, block, tag_id)
+    records = list_cluster_captures(database, block, tag_id)
     captures = [record.id for record in records]
-    readings = {record.result.id: record.result for record in records if record.result}
+    results = {record.result.id: record.result for record in records if record.result}
 
-    def letter(reading: EntryId, fruitlet: int) -> str:
+    def letter(result: EntryId, fruitlet: int) -> str:
         """Return a fruitlet's letter, derived from its ID if the result was superseded."""
-        known = readings.get(reading)
-        return letter_of(fruitlet) if known is None else known.letter(fruitlet)
+        known = results.get(result)
+        return index_to_letters(fruitlet) if known is None else known.letter(fruitlet)
 
     found = []
-    for kind, subject in WORDS.items():
+    for kind, subject in ANNOTATION_KINDS.items():
         sql = (
             "WITH here (captures, block, tag_id) AS (VALUES (?, ?, ?))"
             f" SELECT item.*, {subject.picture} AS about, active_entry.logical_time,"
@@ -172,13 +180,13 @@ def said(database: Database, block: EntryId, tag_id: int) -> tuple[StandingWord,
             " active_entry.id = item.id LEFT JOIN operator ON operator.id ="
             f" active_entry.operator WHERE {subject.here}"
         )
-        for row in rows(database, sql, json.dumps(captures), block, tag_id):
-            text = from_columns(kind, row).told(letter)
-            found.append((row["logical_time"], _word(database, row, text, kind.table)))
-    return tuple(word for _, word in sorted(found, key=lambda pair: pair[0]))
+        for row in fetch_rows(database, sql, json.dumps(captures), block, tag_id):
+            text = from_columns(kind, row).describe(letter)
+            found.append((row["logical_time"], _build_annotation(database, row, text, kind.table)))
+    return tuple(annotation for _, annotation in sorted(found, key=lambda pair: pair[0]))
 
 
-def other_notes(database: Database, block: EntryId) -> tuple[StandingWord, ...]:
+def list_other_notes(database: Database, block: EntryId) -> tuple[ActiveAnnotation, ...]:
     """Return the notes on a block's visits and on captures of unknown clusters, by day."""
     sql = (
         "SELECT note.text, visit.day, capture.id AS about, active_entry.at_utc,"
@@ -190,12 +198,12 @@ def other_notes(database: Database, block: EntryId) -> tuple[StandingWord, ...]:
         " WHERE visit.block = ? AND capture.tag_id IS NULL ORDER BY visit.day, note.logical_time"
     )
     return tuple(
-        _word(database, row, f"note: {row['text']}", Note.table)
-        for row in rows(database, sql, block)
+        _build_annotation(database, row, f"note: {row['text']}", Note.table)
+        for row in fetch_rows(database, sql, block)
     )
 
 
-def capture_rows(database: Database, block: EntryId) -> list[dict[str, Any]]:
+def list_capture_rows(database: Database, block: EntryId) -> list[dict[str, Any]]:
     """Return the rows of all of a block's captures by day, with their analysis outcomes."""
     sql = (
         "SELECT capture.*, capture.id AS capture, capture.tag_id AS cluster, visit.day AS date,"
@@ -207,28 +215,33 @@ def capture_rows(database: Database, block: EntryId) -> list[dict[str, Any]]:
         " LEFT JOIN result ON result.id = capture.result"
         " WHERE visit.block = ? ORDER BY visit.day, capture.logical_time"
     )
-    return rows(database, sql, block)
+    return fetch_rows(database, sql, block)
 
 
-def _word(database: Database, row: dict[str, Any], text: str, kind: str) -> StandingWord:
+def _build_annotation(
+    database: Database, row: dict[str, Any], text: str, kind: str
+) -> ActiveAnnotation:
     at = datetime.fromisoformat(row["at_utc"])
-    return StandingWord(
+    return ActiveAnnotation(
         at=at.astimezone(timezone(timedelta(minutes=row["utc_offset_min"]))),
         who=row["operator"] or "",
         why=row["reason"] or "",
         capture=row["about"],
         text=text,
         kind=kind,
-        day=_day(database, row),
-        other_capture=row.get("other_result") and captured_in(database, row["other_result"]),
+        day=_find_day(database, row),
+        other_capture=row.get("other_result")
+        and find_capture_of_result(database, row["other_result"]),
     )
 
 
-def _day(database: Database, word: dict[str, Any]) -> date | None:
+def _find_day(database: Database, annotation: dict[str, Any]) -> date | None:
     """Return an annotation's own day, or else that of its visit or capture."""
     sql = (
         "SELECT coalesce(?, (SELECT day FROM current_visit"
         " WHERE id = coalesce(?, (SELECT visit FROM current_capture WHERE id = ?)))) AS day"
     )
-    day = rows(database, sql, word.get("day"), word.get("visit"), word["about"])[0]["day"]
+    day = fetch_rows(
+        database, sql, annotation.get("day"), annotation.get("visit"), annotation["about"]
+    )[0]["day"]
     return None if day is None else date.fromisoformat(day)

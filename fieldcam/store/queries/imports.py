@@ -5,7 +5,7 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import rows, rows_as
+from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.rows.walk import ObjectRole
 from fieldcam.values import EntryId
 
@@ -24,18 +24,18 @@ class KnownPair:
     analysed: bool
 
     @property
-    def stands(self) -> bool:
+    def is_active(self) -> bool:
         """Whether it counts for a cluster, which discarded and recovered captures do not."""
         return self.tag_expected is not None and not self.discarded
 
-    def is_of(self, block: EntryId, day: date, tag_id: int) -> bool:
+    def belongs_to(self, block: EntryId, day: date, tag_id: int) -> bool:
         """Return whether the capture belongs to this cluster and day."""
         return (self.block, self.day, self.tag_expected) == (block, day, tag_id)
 
 
-def known_pairs(database: Database, left: str, right: str) -> tuple[KnownPair, ...]:
+def find_known_pairs(database: Database, left: str, right: str) -> tuple[KnownPair, ...]:
     """Return all captures of these two files, oldest first."""
-    return rows_as(
+    return fetch_as(
         database,
         KnownPair,
         "SELECT capture.id AS capture, visit.block, coalesce(block.name, '') AS block_name,"
@@ -52,22 +52,22 @@ def known_pairs(database: Database, left: str, right: str) -> tuple[KnownPair, .
 def has_calibration(database: Database, file: str) -> bool:
     """Return whether this object file is registered as a calibration."""
     sql = "SELECT 1 FROM object_file WHERE file = ? AND role = ?"
-    return bool(rows(database, sql, file, ObjectRole.CALIBRATION))
+    return bool(fetch_rows(database, sql, file, ObjectRole.CALIBRATION))
 
 
 def has_cluster(database: Database, block: EntryId, tag_id: int) -> bool:
     """Return whether the block has this tag."""
     sql = "SELECT 1 FROM current_cluster WHERE block = ? AND tag_id = ?"
-    return bool(rows(database, sql, block, tag_id))
+    return bool(fetch_rows(database, sql, block, tag_id))
 
 
-def is_untouched(database: Database, visit: EntryId) -> bool:
+def is_visit_empty(database: Database, visit: EntryId) -> bool:
     """Return whether a visit has no captures or events yet."""
     sql = "SELECT 1 FROM capture WHERE visit = ? UNION SELECT 1 FROM event WHERE visit = ?"
-    return not rows(database, sql, visit, visit)
+    return not fetch_rows(database, sql, visit, visit)
 
 
-def failed_alike(database: Database, capture: EntryId, cause: str, message: str) -> bool:
+def has_same_failure(database: Database, capture: EntryId, cause: str, message: str) -> bool:
     """Return whether the same analysis failure is already recorded for a capture."""
     sql = "SELECT 1 FROM analysis_failure WHERE capture = ? AND cause = ? AND message = ?"
-    return bool(rows(database, sql, capture, cause, message))
+    return bool(fetch_rows(database, sql, capture, cause, message))

@@ -7,19 +7,19 @@ from typing import Any
 from sqlite_utils import Database
 
 from fieldcam.errors import StorageError
-from fieldcam.store.connection import connect_read_only, rows
+from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.values import EntryId, Setting
 
 
-def row_of(database: Database, table: str, key: EntryId) -> dict[str, Any]:
+def get_row(database: Database, table: str, key: EntryId) -> dict[str, Any]:
     """Return the row with this ID, raising StorageError if it does not exist."""
-    found = rows(database, f"SELECT * FROM {table} WHERE id = ?", key)
+    found = fetch_rows(database, f"SELECT * FROM {table} WHERE id = ?", key)
     if not found:
         raise StorageError(f"There is no {table} {key} in the database.")
     return found[0]
 
 
-def cards_of(database_path: Path, capture: EntryId) -> float | None:
+def read_tag_size_mm(database_path: Path, capture: EntryId) -> float | None:
     """Return the tag size in mm that is set for a capture's block, or None if unset."""
     sql = (
         "SELECT value FROM current_block_setting AS own JOIN visit ON visit.block = own.block"
@@ -27,11 +27,11 @@ def cards_of(database_path: Path, capture: EntryId) -> float | None:
         " WHERE capture.id = ? AND own.tree IS NULL AND own.name = ?"
     )
     with closing(connect_read_only(database_path)) as database:
-        found = rows(database, sql, capture, Setting.TAG_SIZE_MM)
+        found = fetch_rows(database, sql, capture, Setting.TAG_SIZE_MM)
     return found[0]["value"] if found else None
 
 
-def capture_facts(database_path: Path, key: EntryId) -> dict[str, Any]:
+def read_capture_row(database_path: Path, key: EntryId) -> dict[str, Any]:
     """Fetch a capture's row through a new read-only connection."""
     with closing(connect_read_only(database_path)) as database:
-        return row_of(database, "capture", key)
+        return get_row(database, "capture", key)

@@ -8,13 +8,13 @@ from datetime import date
 from sqlite_utils import Database
 
 from fieldcam import __version__
-from fieldcam.store.connection import rows, rows_as
+from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.rows.row import EntryReason
 from fieldcam.values import EntryId, Settings, cluster_name
 
 
 @dataclass(frozen=True, slots=True)
-class Recipe:
+class AnalysisConfig:
     """An analysis configuration. Results with the same configuration are comparable."""
 
     models: Mapping[str, str]
@@ -25,7 +25,7 @@ class Recipe:
 
 
 @dataclass(frozen=True, slots=True)
-class ReadPicture:
+class CaptureResults:
     """A capture with its current result and a selected one, which may be the same."""
 
     id: EntryId
@@ -46,24 +46,24 @@ class ReadPicture:
         return f"{what}{when}, view {self.view}"
 
 
-def pictures_by(
-    database: Database, recipe: Recipe, block: EntryId | None = None
-) -> tuple[ReadPicture, ...]:
+def list_captures_by_config(
+    database: Database, config: AnalysisConfig, block: EntryId | None = None
+) -> tuple[CaptureResults, ...]:
     """Return captures with their results for a configuration, oldest first.
 
     Discarded captures are excluded. Without `block`, all blocks are included.
     """
-    made = (
+    condition = (
         "result.software_version = ? AND result.method = ? AND result.stereo = ?"
         " AND json_extract(result.models, '$.segmentation') = ?"
         " AND json_extract(result.models, '$.stereo') = ?"
     )
-    settings, models = recipe.settings, recipe.models
-    return _pictures(
+    settings, models = config.settings, config.models
+    return _list_capture_results(
         database,
         block,
-        made,
-        recipe.software_version,
+        condition,
+        config.software_version,
         settings.method,
         settings.stereo,
         models["segmentation"],
@@ -71,23 +71,23 @@ def pictures_by(
     )
 
 
-def pictures_as_first_read(
+def list_captures_as_first_analyzed(
     database: Database, block: EntryId | None = None
-) -> tuple[ReadPicture, ...]:
+) -> tuple[CaptureResults, ...]:
     """Return captures with the results from their walk or import, in any configuration."""
-    return _pictures(database, block, "entry.reason IS NOT ?", EntryReason.COMPARISON)
+    return _list_capture_results(database, block, "entry.reason IS NOT ?", EntryReason.COMPARISON)
 
 
-def _pictures(
-    database: Database, block: EntryId | None, made: str, *parameters: str
-) -> tuple[ReadPicture, ...]:
-    return rows_as(
+def _list_capture_results(
+    database: Database, block: EntryId | None, condition: str, *parameters: str
+) -> tuple[CaptureResults, ...]:
+    return fetch_as(
         database,
-        ReadPicture,
+        CaptureResults,
         "SELECT capture.*, visit.day, ("
         " SELECT result.id FROM result JOIN entry USING (id)"
-        f" WHERE result.capture = capture.id AND {made} ORDER BY entry.logical_time DESC LIMIT 1"
-        ") AS made FROM current_capture AS capture"
+        f" WHERE result.capture = capture.id AND {condition} ORDER BY entry.logical_time DESC"
+        " LIMIT 1) AS made FROM current_capture AS capture"
         " LEFT JOIN current_visit AS visit ON visit.id = capture.visit"
         " WHERE capture.action IS NOT 'discard' AND coalesce(visit.block = ?, ? IS NULL)"
         " ORDER BY capture.logical_time",
@@ -98,7 +98,7 @@ def _pictures(
 
 
 @dataclass(frozen=True, slots=True)
-class ReadingTotals:
+class ResultTotals:
     """Totals over a set of results."""
 
     accept: int
@@ -110,11 +110,11 @@ class ReadingTotals:
     """Their mean diameter."""
 
 
-def totals(database: Database, readings: Iterable[EntryId]) -> ReadingTotals:
+def compute_totals(database: Database, results: Iterable[EntryId]) -> ResultTotals:
     """Compute totals over results, ignoring the operator's annotations."""
-    (found,) = rows_as(
+    (found,) = fetch_as(
         database,
-        ReadingTotals,
+        ResultTotals,
         "WITH here AS (SELECT result.* FROM result"
         " WHERE id IN (SELECT value FROM json_each(?))),"
         " sizes AS (SELECT json_extract(size.value, '$.diameter_mm') AS mm"
@@ -123,18 +123,18 @@ def totals(database: Database, readings: Iterable[EntryId]) -> ReadingTotals:
         " accept, (SELECT count(*) FROM here WHERE status = 'confirm') AS confirm,"
         " (SELECT count(*) FROM here WHERE status = 'retake') AS retake,"
         " count(mm) AS sized, avg(mm) AS mean_mm FROM sizes",
-        json.dumps(list(readings)),
+        json.dumps(list(results)),
     )
     return found
 
 
-def read_otherwise(database: Database, block: EntryId) -> int:
+def count_analyzed_differently(database: Database, block: EntryId) -> int:
     """Count a block's accepted captures that were not analyzed in its most common way.
 
     Networks and methods are compared. Results made without a network, such as the demo season's,
     are ignored.
     """
-    kinds = rows(
+    kinds = fetch_rows(
         database,
         "SELECT count(*) AS pictures FROM current_capture AS capture"
         " JOIN visit ON visit.id = capture.visit JOIN result ON result.id = capture.result"

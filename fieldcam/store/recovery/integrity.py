@@ -11,8 +11,8 @@ from enum import StrEnum
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import damaged, database_path, rows
-from fieldcam.store.elsewhere import images_elsewhere
+from fieldcam.store.connection import fetch_rows, get_database_path, make_corruption_error
+from fieldcam.store.elsewhere import read_offloaded_images
 from fieldcam.store.objects import Objects
 from fieldcam.values import EntryId
 
@@ -58,8 +58,8 @@ def quick_check(database: Database) -> None:
 def full_check(database: Database) -> None:
     """Check all pages, indexes and foreign keys. This is slow on a large database."""
     _pragma_check(database, "integrity_check(1)")
-    if rows(database, "PRAGMA foreign_key_check"):
-        raise damaged(database_path(database))
+    if fetch_rows(database, "PRAGMA foreign_key_check"):
+        raise make_corruption_error(get_database_path(database))
 
 
 def check_files(database: Database, objects: Objects) -> tuple[FileProblem, ...]:
@@ -67,16 +67,16 @@ def check_files(database: Database, objects: Objects) -> tuple[FileProblem, ...]
 
     None of the file checks report offloaded images.
     """
-    files = rows(database, _FILES)
+    files = fetch_rows(database, _FILES)
     newest = {file["id"] for file in files[: 2 * NEWEST]}
-    return with_owners(database, _problems(objects, files, hashed=newest))
+    return add_owner_labels(database, _iter_problems(objects, files, hashed=newest))
 
 
 def rehash(database: Database, objects: Objects) -> tuple[FileProblem, ...]:
     """Verify the hash of every file. Takes about 2 s per 1,000 pairs on a fast disk."""
-    files = rows(database, _FILES)
+    files = fetch_rows(database, _FILES)
     hashed = {file["id"] for file in files}
-    return with_owners(database, _problems(objects, files, hashed))
+    return add_owner_labels(database, _iter_problems(objects, files, hashed))
 
 
 def rehash_old(database: Database, objects: Objects) -> Iterator[FileProblem | None]:
@@ -84,17 +84,17 @@ def rehash_old(database: Database, objects: Objects) -> Iterator[FileProblem | N
 
     Newer files come first, so that recent corruption is found early.
     """
-    for file in rows(database, _FILES)[2 * NEWEST :]:
-        found = with_owners(database, _problems(objects, [file], hashed={file["id"]}))
+    for file in fetch_rows(database, _FILES)[2 * NEWEST :]:
+        found = add_owner_labels(database, _iter_problems(objects, [file], hashed={file["id"]}))
         yield next(iter(found), None)
 
 
-def named_files(database: Database) -> dict[str, EntryId]:
+def get_referenced_files(database: Database) -> dict[str, EntryId]:
     """Return each referenced file's name with the ID of a row that references it."""
-    return {str(file["name"]): str(file["id"]) for file in rows(database, _FILES)}
+    return {str(file["name"]): str(file["id"]) for file in fetch_rows(database, _FILES)}
 
 
-def _problems(
+def _iter_problems(
     objects: Objects, files: Iterable[dict[str, object]], hashed: set[object]
 ) -> Iterator[FileProblem]:
     for file in files:
@@ -102,33 +102,38 @@ def _problems(
         try:
             size = objects.path(name).stat().st_size
         except OSError:
-            if name not in images_elsewhere(objects.folder):
+            if name not in read_offloaded_images(objects.folder):
                 yield FileProblem(entry, name, FileFault.MISSING)
             continue
         if size != file["bytes"] or (entry in hashed and not objects.is_intact(name)):
             yield FileProblem(entry, name, FileFault.CHANGED)
 
 
-def with_owners(database: Database, problems: Iterable[FileProblem]) -> tuple[FileProblem, ...]:
+def add_owner_labels(
+    database: Database, problems: Iterable[FileProblem]
+) -> tuple[FileProblem, ...]:
     """Fill in `belongs_to`, querying the database only if there are problems."""
     found = tuple(problems)
-    known = owners(database) if found else {}
+    known = get_owner_labels(database) if found else {}
     return tuple(replace(each, belongs_to=known.get(each.entry, each.belongs_to)) for each in found)
 
 
-def owners(database: Database) -> dict[EntryId | None, str]:
+def get_owner_labels(database: Database) -> dict[EntryId | None, str]:
     """Return a label for each row that references files."""
     sql = "SELECT id, role FROM object_file"
-    others = {row["id"]: f"a {row['role'].replace('_', ' ')}" for row in rows(database, sql)}
+    others = {row["id"]: f"a {row['role'].replace('_', ' ')}" for row in fetch_rows(database, sql)}
     sql = (
         "SELECT capture.id, capture.tag_id, coalesce(visit.day, capture.taken_at) AS day"
         " FROM current_capture AS capture LEFT JOIN current_visit AS visit ON visit.id ="
         " capture.visit"
     )
-    return others | {row["id"]: _picture(row["tag_id"], row["day"]) for row in rows(database, sql)}
+    return others | {
+        row["id"]: _format_capture_label(row["tag_id"], row["day"])
+        for row in fetch_rows(database, sql)
+    }
 
 
-def _picture(tag_id: int | None, day: str) -> str:
+def _format_capture_label(tag_id: int | None, day: str) -> str:
     what = "a photo" if tag_id is None else f"tag {tag_id}"
     return f"{what} on {datetime.fromisoformat(day):%d %b %Y}"
 
@@ -137,8 +142,8 @@ def _pragma_check(database: Database, pragma: str) -> None:
     # Check only the pages. Row contents are verified by their checksums.
     database.execute("PRAGMA ignore_check_constraints=ON")
     try:
-        answer = rows(database, f"PRAGMA {pragma}")
+        answer = fetch_rows(database, f"PRAGMA {pragma}")
     finally:
         database.execute("PRAGMA ignore_check_constraints=OFF")
     if [list(row.values()) for row in answer] != [["ok"]]:
-        raise damaged(database_path(database))
+        raise make_corruption_error(get_database_path(database))

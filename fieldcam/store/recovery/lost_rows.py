@@ -13,23 +13,23 @@ from pathlib import Path
 
 from sqlite_utils import Database
 
-from fieldcam.errors import ImagesLost, RowsLost, StorageError
-from fieldcam.store.connection import connect_untouched, log_of, rows
-from fieldcam.store.elsewhere import images_elsewhere
-from fieldcam.store.facts import all_facts
-from fieldcam.store.folder import database_in
-from fieldcam.store.objects import CALIBRATION_SUFFIX, FACTS_SUFFIX, Objects
-from fieldcam.store.private_copy import untouched
-from fieldcam.words import number_of
+from fieldcam.errors import MissingImagesError, MissingRowsError, StorageError
+from fieldcam.store.connection import connect_pristine, fetch_rows, get_wal_path
+from fieldcam.store.elsewhere import read_offloaded_images
+from fieldcam.store.facts import iter_sidecars
+from fieldcam.store.folder import find_database
+from fieldcam.store.objects import CALIBRATION_SUFFIX, SIDECAR_SUFFIX, Objects
+from fieldcam.store.private_copy import open_pristine
+from fieldcam.words import format_count
 
-MAX_LEFT = 4
+MAX_ORPHANS = 4
 """The number of orphaned images that crashes can plausibly leave: two pairs."""
-IMAGES_OF = "SELECT left_file AS name FROM capture UNION SELECT right_file FROM capture"
+IMAGE_NAMES_SQL = "SELECT left_file AS name FROM capture UNION SELECT right_file FROM capture"
 
 
 MAX_LOST = 2
 """The number of recent captures that may lack their files without raising an error."""
-_NEWEST = (
+_NEWEST_IMAGES_SQL = (
     "SELECT left_file FROM capture JOIN entry USING (id)"
     " WHERE device IN (SELECT device FROM local_device) ORDER BY logical_time DESC LIMIT 10"
 )
@@ -40,23 +40,23 @@ def check_rows(path: Path) -> None:
 
     If the WAL is present, the database is complete and any orphans come from crashes.
     """
-    objects, file = Objects(path), database_in(path)
+    objects, file = Objects(path), find_database(path)
     check_file(file)
-    images = {found.name for found in objects.names() if _is_image(found)}
-    images |= images_elsewhere(path).keys()
+    images = {found.name for found in objects.iter_paths() if _is_image(found)}
+    images |= read_offloaded_images(path).keys()
     # SQLite cannot open a database with a WAL on a read-only disk. A copy is used later.
-    if not images or (_has_log(file) and not os.access(path, os.W_OK)):
+    if not images or (_has_wal(file) and not os.access(path, os.W_OK)):
         return
-    known = _known(file)
-    if known is not None and _has_log(file):
+    known = _read_referenced_images(file)
+    if known is not None and _has_wal(file):
         return
-    few = 0 if known is None else MAX_LEFT
+    few = 0 if known is None else MAX_ORPHANS
     lost = images if known is None else images - known
     if known is not None and len(lost) > few:
-        lost = _of_pairs(objects, lost)
-    if len(lost) <= few or not _more_intact(objects, lost, few):
+        lost = _filter_paired(objects, lost)
+    if len(lost) <= few or not _has_more_intact(objects, lost, few):
         return
-    raise RowsLost(_seen(path, file, len(lost), len(images)), _HINT)
+    raise MissingRowsError(_format_missing_rows(path, file, len(lost), len(images)), _HINT)
 
 
 def check_images(path: Path) -> None:
@@ -64,16 +64,18 @@ def check_images(path: Path) -> None:
 
     This happens while a folder is being copied and the database arrives first.
     """
-    file, objects = database_in(path), Objects(path)
+    file, objects = find_database(path), Objects(path)
     if not file.is_file():
         return
-    with untouched(file) as database:
-        newest = [objects.path(row["left_file"]) for row in rows(database, _NEWEST)]
-    elsewhere = images_elsewhere(path)
-    lost = sum(not image.exists() and image.name not in elsewhere for image in newest)
+    with open_pristine(file) as database:
+        newest = [
+            objects.path(row["left_file"]) for row in fetch_rows(database, _NEWEST_IMAGES_SQL)
+        ]
+    offloaded = read_offloaded_images(path)
+    lost = sum(not image.exists() and image.name not in offloaded for image in newest)
     if lost > max(MAX_LOST, len(newest) // 2):
-        raise ImagesLost(
-            f"Images are missing for {lost} of the newest {number_of(len(newest), 'photo')}"
+        raise MissingImagesError(
+            f"Images are missing for {lost} of the newest {format_count(len(newest), 'photo')}"
             f" in {path}. Is the folder still being copied?",
             "Wait until the copy is complete. Nothing is written until then.",
         )
@@ -95,68 +97,68 @@ _HINT = (
 )
 
 
-def _seen(path: Path, file: Path, lost: int, images: int) -> str:
-    pictures = number_of((images + 1) // 2, "picture")
-    log = log_of(file).name
+def _format_missing_rows(path: Path, file: Path, lost: int, images: int) -> str:
+    photos = format_count((images + 1) // 2, "picture")
+    log = get_wal_path(file).name
     if not file.is_file():
         return (
-            f"{path} contains {number_of((images + 1) // 2, 'photo')} but no database. Are"
+            f"{path} contains {format_count((images + 1) // 2, 'photo')} but no database. Are"
             f" {file.name} and {log} missing?"
         )
     which = "any" if lost == images else str((lost + 1) // 2)
-    seen = f"{path} contains {pictures}, but {file.name} has no record of {which} of them."
+    seen = f"{path} contains {photos}, but {file.name} has no record of {which} of them."
     return f"{seen} Was there a {log} next to it that was not copied?"
 
 
-def _has_log(file: Path) -> bool:
+def _has_wal(file: Path) -> bool:
     try:
-        return log_of(file).stat().st_size > 0
+        return get_wal_path(file).stat().st_size > 0
     except OSError:
         return False
 
 
 def _is_image(path: Path) -> bool:
-    return path.suffix not in (CALIBRATION_SUFFIX, FACTS_SUFFIX)
+    return path.suffix not in (CALIBRATION_SUFFIX, SIDECAR_SUFFIX)
 
 
-def _of_pairs(objects: Objects, names: set[str]) -> set[str]:
+def _filter_paired(objects: Objects, names: set[str]) -> set[str]:
     """Return the images that a sidecar references or that have the same size as another.
 
     Single images are leftovers from a full disk.
     """
     named = {
         name
-        for facts in all_facts(objects)
-        for name in (facts.capture.left_file, facts.capture.right_file)
+        for sidecar in iter_sidecars(objects)
+        for name in (sidecar.capture.left_file, sidecar.capture.right_file)
     }
-    elsewhere = images_elsewhere(objects.folder).keys()
-    sizes = {name: objects.path(name).stat().st_size for name in names - elsewhere}
+    offloaded = read_offloaded_images(objects.folder).keys()
+    sizes = {name: objects.path(name).stat().st_size for name in names - offloaded}
     alike = Counter(sizes.values())
-    return {n for n in names if n in named or n in elsewhere or alike[sizes[n]] > 1}
+    return {n for n in names if n in named or n in offloaded or alike[sizes[n]] > 1}
 
 
-def _more_intact(objects: Objects, names: set[str], few: int) -> bool:
+def _has_more_intact(objects: Objects, names: set[str], few: int) -> bool:
     """Return whether more than `few` images are intact. Startup ignores corrupted ones."""
-    elsewhere = images_elsewhere(objects.folder)
-    whole = (name for name in sorted(names) if name in elsewhere or objects.is_intact(name))
+    offloaded = read_offloaded_images(objects.folder)
+    whole = (name for name in sorted(names) if name in offloaded or objects.is_intact(name))
     return len(list(islice(whole, few + 1))) > few
 
 
-def _known(file: Path) -> set[str] | None:
+def _read_referenced_images(file: Path) -> set[str] | None:
     """Return the referenced images, or None if the database has no tables."""
     if not file.is_file():
         return None
-    with closing(connect_untouched(file)) as database:
+    with closing(connect_pristine(file)) as database:
         tables = set(database.table_names())
         if "capture" not in tables:
             # Another application's database is rejected later with its own error.
-            return None if not tables else set(_all_images(file))
-        return {row["name"] for row in _named(database)}
+            return None if not tables else set(_iter_all_images(file))
+        return {row["name"] for row in _iter_referenced(database)}
 
 
-def _named(database: Database) -> Iterator[dict[str, str]]:
-    yield from rows(database, f"{IMAGES_OF} UNION SELECT file FROM object_file")
+def _iter_referenced(database: Database) -> Iterator[dict[str, str]]:
+    yield from fetch_rows(database, f"{IMAGE_NAMES_SQL} UNION SELECT file FROM object_file")
 
 
-def _all_images(file: Path) -> Iterator[str]:
-    return (path.name for path in Objects(file.parent).names())
+def _iter_all_images(file: Path) -> Iterator[str]:
+    return (path.name for path in Objects(file.parent).iter_paths())

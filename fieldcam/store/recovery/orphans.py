@@ -10,12 +10,12 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from fieldcam.disk.durable import PARTS
-from fieldcam.store.connection import rows
-from fieldcam.store.objects import CALIBRATION_SUFFIX, FACTS_SUFFIX
+from fieldcam.disk.durable import TEMP_FILE_GLOB
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.objects import CALIBRATION_SUFFIX, SIDECAR_SUFFIX
 from fieldcam.store.rows.row import EntryReason
 from fieldcam.store.rows.walk import Capture, ObjectFile, ObjectRole
-from fieldcam.store.sent_rows import ARRIVING
+from fieldcam.store.sent_rows import STAGING_FOLDER
 from fieldcam.store.store import Store
 from fieldcam.values import DataKind, EntryId, PixelFormat
 
@@ -23,28 +23,28 @@ PAIR_WITHIN_S = 2.0
 """The maximum time between the two files of a pair."""
 
 
-def sweep(folder: Path) -> int:
+def remove_temp_files(folder: Path) -> int:
     """Delete the temporary files of crashed writers, and return how many there were."""
-    left_over = list(folder.glob(f"objects/*/{PARTS}"))
+    left_over = list(folder.glob(f"objects/*/{TEMP_FILE_GLOB}"))
     for path in left_over:
         path.unlink(missing_ok=True)
     return len(left_over)
 
 
-def took_in_files(folder: Path) -> bool:
+def has_pulled_files(folder: Path) -> bool:
     """Return whether files were ever pulled. These arrive in any order, without sidecars."""
-    return (folder / ARRIVING / "objects").is_dir()
+    return (folder / STAGING_FOLDER / "objects").is_dir()
 
 
 def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:
     """Create captures from pairs of orphans, skipping those of unknown pixel format."""
     adopted: list[EntryId] = []
-    for left, right in _pairs(orphans):
-        pixel_format = _pixel_format(store, left)
+    for left, right in _iter_pairs(orphans):
+        pixel_format = _infer_pixel_format(store, left)
         if pixel_format is None:
             continue
         taken = datetime.fromtimestamp(left.stat().st_mtime).astimezone()
-        facts = {
+        metadata = {
             "pixel_format": pixel_format,
             "taken_at": taken.isoformat(),
             "left_timestamp_ns": 0,
@@ -55,12 +55,12 @@ def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:
             "simulated": store.folder.kind is DataKind.SIMULATED,
         }
         adopted += store.append(
-            _capture(store, left.name, right.name, facts), why=EntryReason.ADOPTED
+            _build_capture(store, left.name, right.name, metadata), why=EntryReason.ADOPTED
         )
     return tuple(adopted)
 
 
-def keep_loose(store: Store, orphans: Iterable[Path]) -> tuple[str, ...]:
+def register_loose_files(store: Store, orphans: Iterable[Path]) -> tuple[str, ...]:
     """Register orphans that form no capture, and return the names of the images among them."""
     images = []
     for path in orphans:
@@ -72,42 +72,42 @@ def keep_loose(store: Store, orphans: Iterable[Path]) -> tuple[str, ...]:
     return tuple(images)
 
 
-def orphans(store: Store) -> tuple[Path, ...]:
+def find_orphans(store: Store) -> tuple[Path, ...]:
     """Return the object files that no row references, in the order they were written."""
     sql = (
         "SELECT left_file AS name FROM capture UNION SELECT right_file FROM capture"
         " UNION SELECT file FROM object_file"
     )
-    known = {row["name"] for row in rows(store.database, sql)}
+    known = {row["name"] for row in fetch_rows(store.database, sql)}
     found = (
         path
-        for path in store.objects.names()
-        if path.suffix != FACTS_SUFFIX and path.name not in known
+        for path in store.objects.iter_paths()
+        if path.suffix != SIDECAR_SUFFIX and path.name not in known
     )
     return tuple(sorted(found, key=lambda path: path.stat().st_mtime_ns))
 
 
-def _pairs(orphans: Iterable[Path]) -> Iterator[tuple[Path, Path]]:
+def _iter_pairs(orphans: Iterable[Path]) -> Iterator[tuple[Path, Path]]:
     left = None
     for path in orphans:
-        if left is not None and _belong_together(left, path):
+        if left is not None and _is_pair(left, path):
             yield left, path
             left = None
         else:
             left = path
 
 
-def _belong_together(left: Path, right: Path) -> bool:
+def _is_pair(left: Path, right: Path) -> bool:
     a, b = left.stat(), right.stat()
     near = abs(b.st_mtime_ns - a.st_mtime_ns) <= PAIR_WITHIN_S * 1e9
     return near and a.st_size == b.st_size and left.suffix == right.suffix
 
 
-def _pixel_format(store: Store, left: Path) -> str | None:
+def _infer_pixel_format(store: Store, left: Path) -> str | None:
     """Infer the pixel format. A PGM omits its Bayer pattern, so use the last similar capture's."""
     if left.suffix == ".ppm":
         return PixelFormat.RGB8
-    found = rows(
+    found = fetch_rows(
         store.database,
         "SELECT pixel_format FROM capture JOIN entry USING (id)"
         " WHERE left_bytes = ? AND left_file LIKE '%' || ? ORDER BY logical_time DESC LIMIT 1",
@@ -117,10 +117,10 @@ def _pixel_format(store: Store, left: Path) -> str | None:
     return found[0]["pixel_format"] if found else None
 
 
-def _capture(store: Store, left: str, right: str, facts: dict[str, Any]) -> Capture:
+def _build_capture(store: Store, left: str, right: str, metadata: dict[str, Any]) -> Capture:
     """Build a capture, assigned to the visit with the same uncorrected date if there is one."""
-    day = datetime.fromisoformat(facts["taken_at"]).date()
-    visits = rows(
+    day = datetime.fromisoformat(metadata["taken_at"]).date()
+    visits = fetch_rows(
         store.database,
         "SELECT id FROM visit JOIN entry USING (id) WHERE day = ? ORDER BY logical_time DESC"
         " LIMIT 1",
@@ -135,5 +135,5 @@ def _capture(store: Store, left: str, right: str, facts: dict[str, Any]) -> Capt
         right_file=right,
         left_bytes=store.objects.path(left).stat().st_size,
         right_bytes=store.objects.path(right).stat().st_size,
-        **facts,
+        **metadata,
     )

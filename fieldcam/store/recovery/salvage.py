@@ -16,47 +16,50 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import log_of
+from fieldcam.store.connection import get_wal_path
 from fieldcam.store.journal import insert
 from fieldcam.store.upgrade import find_table_name, upgrade_row
 
-COMMAND = "sqlite3"
-DEADLINE_S = 600.0
-_REPLACED = "\ufffd"
+SQLITE_COMMAND = "sqlite3"
+RECOVER_TIMEOUT_S = 600.0
+_REPLACEMENT_CHAR = "\ufffd"
 """The replacement character for invalid UTF-8."""
-Row = dict[str, Any]
+RawRow = dict[str, Any]
 
 
-def readable_copy(damaged: Path, folder: Path) -> Database:
+def open_readable_copy(corrupt: Path, folder: Path) -> Database:
     """Open a copy of a corrupted database in `folder`, without touching the original.
 
     SQLite's `.recover`, which reads the pages directly, is used if the `sqlite3` command is
     installed.
     """
-    copy = folder / damaged.name
-    for path in (damaged, log_of(damaged)):
+    copy = folder / corrupt.name
+    for path in (corrupt, get_wal_path(corrupt)):
         if path.exists():
             shutil.copyfile(path, folder / path.name)
-    recovered = _recovered(copy, folder / "recovered.db")
+    recovered = _run_sqlite_recover(copy, folder / "recovered.db")
     connection = sqlite3.connect(recovered or copy, isolation_level=None)
     # Decode corrupted text leniently. The row checks reject it later.
     connection.text_factory = lambda content: content.decode("utf-8", errors="replace")
     return Database(connection)
 
 
-def _recovered(copy: Path, target: Path) -> Path | None:
+def _run_sqlite_recover(copy: Path, target: Path) -> Path | None:
     """Run `.recover` and return the new file, or None if it is unavailable or fails."""
-    command = shutil.which(COMMAND)
+    command = shutil.which(SQLITE_COMMAND)
     if command is None:
         return None
     start = [command, "-batch", "-init", "/dev/null"]
     try:
-        told = subprocess.run(
-            [*start, str(copy), ".recover"], capture_output=True, timeout=DEADLINE_S, check=False
+        dump = subprocess.run(
+            [*start, str(copy), ".recover"],
+            capture_output=True,
+            timeout=RECOVER_TIMEOUT_S,
+            check=False,
         )
         subprocess.run(
             [*start, str(target)],
-            input=told.stdout, capture_output=True, timeout=DEADLINE_S, check=False,
+            input=dump.stdout, capture_output=True, timeout=RECOVER_TIMEOUT_S, check=False,
         )  # fmt: skip
         with sqlite3.connect(target) as database:
             found = database.execute("SELECT count(*) FROM entry").fetchone()[0]
@@ -75,31 +78,31 @@ class Salvage:
 
     source: Database
     target: Database
-    taken: int = 0
-    left: list[Row] = field(default_factory=list)
+    copied: int = 0
+    failed: list[RawRow] = field(default_factory=list)
     """The entries that are corrupted or reference corrupted rows."""
 
-    def take_all(self) -> None:
+    def copy_all(self) -> None:
         """Copy all intact rows."""
-        self.take(sorted(_entries(self.source), key=lambda entry: entry["logical_time"]))
+        self.copy(sorted(_iter_entries(self.source), key=lambda entry: entry["logical_time"]))
 
-    def take(self, entries: Iterable[Row]) -> None:
+    def copy(self, entries: Iterable[RawRow]) -> None:
         """Copy the entries that are intact and whose references exist."""
-        self.left = []
+        self.failed = []
         kinds = set(self.target.table_names())
         self.target.execute("BEGIN IMMEDIATE")
         for entry in entries:
-            if entry["kind"] in kinds and self._took(entry):
-                self.taken += 1
+            if entry["kind"] in kinds and self._copy_entry(entry):
+                self.copied += 1
             else:
-                self.left.append(entry)
+                self.failed.append(entry)
         self.target.execute("COMMIT")
 
-    def _took(self, entry: Row) -> bool:
-        row = _row(self.source, entry)
+    def _copy_entry(self, entry: RawRow) -> bool:
+        row = _read_row(self.source, entry)
         if row is None:
             return False
-        self._name_device(entry)
+        self._ensure_device(entry)
         if not self._has("operator", entry["operator"]):
             entry = {**entry, "operator": None}
         self.target.execute("SAVEPOINT one")
@@ -113,7 +116,7 @@ class Salvage:
             self.target.execute("RELEASE one")
         return True
 
-    def _name_device(self, entry: Row) -> None:
+    def _ensure_device(self, entry: RawRow) -> None:
         """Create an unnamed device row if the original is lost."""
         device = entry["device"]
         if entry["id"] == device or self._has("device", device):
@@ -140,7 +143,7 @@ class Salvage:
         return self.target.execute(sql, [key]).fetchone() is not None
 
 
-def _entries(source: Database) -> Iterator[Row]:
+def _iter_entries(source: Database) -> Iterator[RawRow]:
     """Read entries from both ends of the table until a page is unreadable."""
     seen = set()
     for order in ("ASC", "DESC"):
@@ -150,19 +153,19 @@ def _entries(source: Database) -> Iterator[Row]:
             ):
                 if row["id"] in seen:
                     break
-                if _is_whole(row) and isinstance(row["logical_time"], int):
+                if _is_intact(row) and isinstance(row["logical_time"], int):
                     seen.add(row["id"])
                     yield row
 
 
-def _row(source: Database, entry: Row) -> Row | None:
+def _read_row(source: Database, entry: RawRow) -> RawRow | None:
     """Return an entry's row, or None if it is corrupted."""
     sql = f"SELECT * FROM {find_table_name(source, entry['kind'])} WHERE id = ?"
     with suppress(sqlite3.DatabaseError):
         found = next(iter(source.query(sql, [entry["id"]])), None)
-        return upgrade_row(found) if found is not None and _is_whole(found) else None
+        return upgrade_row(found) if found is not None and _is_intact(found) else None
     return None
 
 
-def _is_whole(row: Row) -> bool:
-    return all(_REPLACED not in value for value in row.values() if isinstance(value, str))
+def _is_intact(row: RawRow) -> bool:
+    return all(_REPLACEMENT_CHAR not in value for value in row.values() if isinstance(value, str))

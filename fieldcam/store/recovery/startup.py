@@ -6,53 +6,59 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from fieldcam.disk.durable import storage_error
-from fieldcam.errors import StorageFull
+from fieldcam.disk.durable import to_storage_error
+from fieldcam.errors import StorageFullError
 from fieldcam.store.clock import now
-from fieldcam.store.connection import rows
-from fieldcam.store.elsewhere import images_elsewhere
-from fieldcam.store.facts import all_facts
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.elsewhere import read_offloaded_images
+from fieldcam.store.facts import iter_sidecars
 from fieldcam.store.identity import Identity
 from fieldcam.store.journal import Clock
 from fieldcam.store.recovery.integrity import (
     FileFault,
     FileProblem,
     check_files,
-    named_files,
+    get_referenced_files,
     quick_check,
 )
-from fieldcam.store.recovery.orphans import adopt_pairs, keep_loose, orphans, sweep, took_in_files
-from fieldcam.store.recovery.rebuilding import rebuild
+from fieldcam.store.recovery.orphans import (
+    adopt_pairs,
+    find_orphans,
+    has_pulled_files,
+    register_loose_files,
+    remove_temp_files,
+)
+from fieldcam.store.recovery.rebuilding import rebuild_captures
 from fieldcam.store.seals import (
-    DamagedReading,
-    damage_sentence,
-    damaged_readings,
-    leave_out,
+    CorruptResult,
+    find_corrupt_results,
+    format_corrupt_results,
+    revoke_corrupt_results,
 )
 from fieldcam.store.store import Store
 from fieldcam.values import EntryId
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 CLOCK_TOLERANCE = timedelta(minutes=2)
 MAX_NAMED = 5
-TO_DO = "Restore them from a copy of this data folder. The measured sizes are kept."
+RESTORE_HINT = "Restore them from a copy of this data folder. The measured sizes are kept."
 
 
 @dataclass(frozen=True, slots=True)
-class TakenUp:
+class CrashCleanup:
     """The outcome of cleaning up after a crash."""
 
-    swept: int = 0
+    temp_files: int = 0
     """The number of temporary files deleted."""
     captures: tuple[EntryId, ...] = ()
     """The captures created from orphaned pairs."""
     loose: tuple[str, ...] = ()
     """The orphaned single images."""
-    broken: tuple[FileProblem, ...] = ()
+    corrupt: tuple[FileProblem, ...] = ()
     """The orphans that do not match their hash. They are left in place."""
-    left: int = 0
+    postponed: int = 0
     """The number of orphans postponed because the disk is full."""
-    of_others: bool = False
+    maybe_pulled: bool = False
     """Whether the loose images may have been pulled, so that a remote has their rows."""
 
 
@@ -60,7 +66,7 @@ class TakenUp:
 class StartupReport:
     """The state of a data folder. A corrupted database raises an error instead."""
 
-    taken_up: TakenUp
+    cleanup: CrashCleanup
     in_use: bool
     """Whether another process has the folder open, in which case cleanup was skipped."""
     problems: tuple[FileProblem, ...]
@@ -69,133 +75,137 @@ class StartupReport:
     """The device that writes here, and whether it had to be replaced."""
     clock_behind: timedelta | None
     """How far the clock is behind the newest row, or None if it is not."""
-    damaged: tuple[DamagedReading, ...]
+    corrupt_results: tuple[CorruptResult, ...]
     """The results that this check revoked."""
     reserve: bool
     """Whether the reserve file exists."""
-    no_room: str
+    space_error: str
     """The reason why no capture can start, or empty if there is enough space."""
 
     @property
-    def sentences(self) -> tuple[str, ...]:
+    def messages(self) -> tuple[str, ...]:
         """The messages for the operator, which are empty if all is well."""
-        taken = len(self.taken_up.captures)
-        said = f"Photos recovered after a crash: {taken}."
-        return (said, *self.beside_pictures) if taken else self.beside_pictures
+        taken = len(self.cleanup.captures)
+        message = f"Photos recovered after a crash: {taken}."
+        return (message, *self.other_messages) if taken else self.other_messages
 
     @property
-    def beside_pictures(self) -> tuple[str, ...]:
+    def other_messages(self) -> tuple[str, ...]:
         """The messages except the one about recovered captures."""
-        return tuple(_sentences(self))
+        return tuple(_iter_messages(self))
 
 
-def startup_check(store: Store, clock: Clock = now) -> StartupReport:
+def run_startup_check(store: Store, clock: Clock = now) -> StartupReport:
     """Check the database and files, and clean up after a crash."""
     quick_check(store.database)
-    with store.lock.alone() as alone:
-        taken_up = _take_up(store) if alone else TakenUp()
+    with store.lock.try_exclusive() as acquired:
+        cleanup = _clean_up(store) if acquired else CrashCleanup()
     return StartupReport(
-        taken_up=taken_up,
-        in_use=not alone,
+        cleanup=cleanup,
+        in_use=not acquired,
         problems=check_files(store.database, store.objects),
-        damaged=leave_out_damaged(store),
+        corrupt_results=revoke_corrupt(store),
         identity=store.identity,
-        clock_behind=_clock_behind(store, clock),
-        reserve=store.space.set_aside(),
-        no_room=_no_room(store),
+        clock_behind=_measure_clock_lag(store, clock),
+        reserve=store.space.ensure_reserve(),
+        space_error=_get_space_error(store),
     )
 
 
-def leave_out_damaged(store: Store) -> tuple[DamagedReading, ...]:
+def revoke_corrupt(store: Store) -> tuple[CorruptResult, ...]:
     """Find, revoke and return the corrupted results."""
-    found = damaged_readings(store.database)
+    found = find_corrupt_results(store.database)
     # On a full disk, they are revoked later when they are read.
-    with suppress(StorageFull):
-        store.together(leave_out, store.database, store.identity.device, found)
+    with suppress(StorageFullError):
+        store.transact(revoke_corrupt_results, store.database, store.identity.device, found)
     return found
 
 
-def _take_up(store: Store) -> TakenUp:
+def _clean_up(store: Store) -> CrashCleanup:
     try:
-        swept = sweep(store.folder.path)
-        found, of_others = orphans(store), took_in_files(store.folder.path)
+        swept = remove_temp_files(store.folder.path)
+        found, maybe_pulled = find_orphans(store), has_pulled_files(store.folder.path)
         intact = [path for path in found if store.objects.is_intact(path.name)]
         broken = [
             FileProblem(None, p.name, FileFault.CHANGED) for p in found if p not in set(intact)
         ]
         try:
-            lost = intact or _let_go_without_row(store)
-            rebuilt = rebuild(store, all_facts(store.objects)) if lost else ()
-            left_over = set() if of_others else set(orphans(store))
+            lost = intact or _has_unknown_offloaded(store)
+            rebuilt = rebuild_captures(store, iter_sidecars(store.objects)) if lost else ()
+            left_over = set() if maybe_pulled else set(find_orphans(store))
             paired = adopt_pairs(store, (path for path in intact if path in left_over))
-            left_over = set(orphans(store))
-            loose = keep_loose(store, (path for path in intact if path in left_over))
-        except StorageFull:
+            left_over = set(find_orphans(store))
+            loose = register_loose_files(store, (path for path in intact if path in left_over))
+        except StorageFullError:
             # Progress so far is saved. The rest waits for the next start.
-            return TakenUp(swept, broken=tuple(broken), left=len(orphans(store)) - len(broken))
+            return CrashCleanup(
+                swept, corrupt=tuple(broken), postponed=len(find_orphans(store)) - len(broken)
+            )
     except OSError as error:
-        raise storage_error(Path(error.filename or store.folder.path), error) from error
-    return TakenUp(swept, rebuilt + paired, loose, tuple(broken), of_others=of_others)
+        raise to_storage_error(Path(error.filename or store.folder.path), error) from error
+    return CrashCleanup(swept, rebuilt + paired, loose, tuple(broken), maybe_pulled=maybe_pulled)
 
 
-def _let_go_without_row(store: Store) -> bool:
+def _has_unknown_offloaded(store: Store) -> bool:
     """Return whether some offloaded images are unknown to the current database."""
-    elsewhere = images_elsewhere(store.folder.path).keys()
-    return bool(elsewhere) and not elsewhere <= named_files(store.database).keys()
+    offloaded = read_offloaded_images(store.folder.path).keys()
+    return bool(offloaded) and not offloaded <= get_referenced_files(store.database).keys()
 
 
-def _no_room(store: Store) -> str:
+def _get_space_error(store: Store) -> str:
     try:
         store.space.check()
-    except StorageFull as full:
+    except StorageFullError as full:
         return str(full)
     return ""
 
 
-def _clock_behind(store: Store, clock: Clock) -> timedelta | None:
-    newest = rows(store.database, "SELECT max(at_utc) AS at FROM entry")[0]["at"]
+def _measure_clock_lag(store: Store, clock: Clock) -> timedelta | None:
+    newest = fetch_rows(store.database, "SELECT max(at_utc) AS at FROM entry")[0]["at"]
     behind = datetime.fromisoformat(newest) - clock().utc
     return behind if behind > CLOCK_TOLERANCE else None
 
 
-def _sentences(report: StartupReport) -> Iterator[str]:
-    taken_up = report.taken_up
-    if taken_up.loose and taken_up.of_others:
+def _iter_messages(report: StartupReport) -> Iterator[str]:
+    cleanup = report.cleanup
+    if cleanup.loose and cleanup.maybe_pulled:
         yield (
-            f"Images without a record: {len(taken_up.loose)}. If they came from other"
+            f"Images without a record: {len(cleanup.loose)}. If they came from other"
             " devices, run `fieldcam sync --pull` or `fieldcam office ingest` to restore"
             " their records."
         )
-    elif taken_up.loose:
-        yield f"Images kept without the other half of their pair: {len(taken_up.loose)}."
-    broken = [*taken_up.broken, *(p for p in report.problems if p.fault is FileFault.CHANGED)]
+    elif cleanup.loose:
+        yield f"Images kept without the other half of their pair: {len(cleanup.loose)}."
+    broken = [*cleanup.corrupt, *(p for p in report.problems if p.fault is FileFault.CHANGED)]
     if broken:
-        yield f"Corrupted image files: {len(broken)} ({_of(broken)}). {TO_DO}"
+        yield f"Corrupted image files: {len(broken)} ({_format_owners(broken)}). {RESTORE_HINT}"
     missing = [p for p in report.problems if p.fault is FileFault.MISSING]
     if missing:
-        yield f"Missing image files: {len(missing)} ({_of(missing)}). {TO_DO}"
-    if report.damaged:
-        yield f"{damage_sentence(report.damaged)} Their photos will be analyzed again."
+        yield f"Missing image files: {len(missing)} ({_format_owners(missing)}). {RESTORE_HINT}"
+    if report.corrupt_results:
+        yield (
+            f"{format_corrupt_results(report.corrupt_results)} Their photos will be analyzed again."
+        )
     if report.identity.copied:
         yield "This data folder came from another machine, so it has a new device ID here."
     if report.identity.lacks_rows:
         yield "Some synced records are missing here. Run `fieldcam sync --pull` to restore them."
-    if taken_up.left:
-        images = number_of(taken_up.left, "image")
+    if cleanup.postponed:
+        images = format_count(cleanup.postponed, "image")
         yield f"The disk is full. {images} left by a crash will be recovered once there is space."
     if report.clock_behind is not None:
         hours = report.clock_behind.total_seconds() / 3600
         yield f"The clock is {hours:.1f} h behind the newest photo. Set it before the walk."
     if report.in_use:
         yield "Another fieldcam process has this data folder open."
-    if report.no_room:
-        yield report.no_room
+    if report.space_error:
+        yield report.space_error
     elif not report.reserve:
         yield "The disk is nearly full."
 
 
-def _of(problems: Sequence[FileProblem]) -> str:
+def _format_owners(problems: Sequence[FileProblem]) -> str:
     """List the first few captures that these files belong to."""
-    owners = list(dict.fromkeys(problem.belongs_to for problem in problems))
-    more = f" and {len(owners) - MAX_NAMED} more" if len(owners) > MAX_NAMED else ""
-    return f"{', '.join(owners[:MAX_NAMED])}{more}"
+    labels = list(dict.fromkeys(problem.belongs_to for problem in problems))
+    more = f" and {len(labels) - MAX_NAMED} more" if len(labels) > MAX_NAMED else ""
+    return f"{', '.join(labels[:MAX_NAMED])}{more}"

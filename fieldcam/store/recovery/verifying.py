@@ -11,84 +11,87 @@ from pathlib import Path
 
 from sqlite_utils import Database
 
-from fieldcam.errors import RowsLost, StorageDamaged
-from fieldcam.store.connection import rows
-from fieldcam.store.elsewhere import images_elsewhere
-from fieldcam.store.facts import CaptureFacts, load_facts
-from fieldcam.store.folder import database_in, known_data_folder
-from fieldcam.store.objects import FACTS_SUFFIX, Objects
-from fieldcam.store.private_copy import lacks_index, untouched
+from fieldcam.errors import CorruptDatabaseError, MissingRowsError
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.elsewhere import read_offloaded_images
+from fieldcam.store.facts import Sidecar, load_sidecar
+from fieldcam.store.folder import find_database, open_existing_folder
+from fieldcam.store.objects import SIDECAR_SUFFIX, Objects
+from fieldcam.store.private_copy import lacks_index, open_pristine
 from fieldcam.store.recovery.integrity import (
     FileFault,
     FileProblem,
+    add_owner_labels,
     full_check,
-    named_files,
-    owners,
-    with_owners,
+    get_owner_labels,
+    get_referenced_files,
 )
 from fieldcam.store.recovery.lost_rows import check_rows
-from fieldcam.store.rows.kinds import KIND_OF
+from fieldcam.store.rows.kinds import KIND_BY_TABLE
 from fieldcam.store.rows.row import EntryReason, from_columns
 from fieldcam.store.rows.walk import Capture
-from fieldcam.store.seals import damaged_readings
-from fieldcam.words import number_of
+from fieldcam.store.seals import find_corrupt_results
+from fieldcam.words import format_count
 
-Shown = Callable[[Sequence[Path]], Iterable[Path]]
+ProgressWrapper = Callable[[Sequence[Path]], Iterable[Path]]
 """A wrapper that iterates over files and may show progress."""
 
 
 @dataclass(frozen=True, slots=True)
-class Verified:
+class VerifyReport:
     """The counts and findings of a verification."""
 
     files: int
     rows: int
     """The number of rows, or 0 if the database could not be read."""
     problems: tuple[FileProblem, ...]
-    sentences: tuple[str, ...]
+    messages: tuple[str, ...]
     """One message per problem in the database, its rows or its results."""
-    elsewhere: int = 0
+    offloaded: int = 0
     """The number of offloaded images."""
 
     @property
-    def is_sound(self) -> bool:
+    def is_ok(self) -> bool:
         """Whether no problems were found."""
-        return not self.problems and not self.sentences
+        return not self.problems and not self.messages
 
 
-def verify(path: Path, shown: Shown = iter) -> Verified:
+def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
     """Hash every file of a data folder and compare the files with the database.
 
     Raises:
         StorageError: If there is no data folder that this version can read.
     """
-    known_data_folder(path)
+    open_existing_folder(path)
     objects = Objects(path)
-    files = sorted(file for file in path.glob("objects/**/*") if _is_kept(file))
-    intact = {file.name for file in shown(files) if _is_intact(objects, file)}
+    files = sorted(file for file in path.glob("objects/**/*") if _is_permanent(file))
+    intact = {file.name for file in progress(files) if _is_intact(objects, file)}
     try:
-        if not lacks_index(database_in(path)):
+        if not lacks_index(find_database(path)):
             check_rows(path)
-        with untouched(database_in(path)) as database:
+        with open_pristine(find_database(path)) as database:
             full_check(database)
-            (entries,) = rows(database, "SELECT count(*) AS n FROM entry")
-            facts = dict(_facts(objects, intact))
-            problems = (*_of_files(database, objects, files, intact), *_of_facts(database, facts))
-            sentences = (*_of_rows(database), *_of_captures(database, facts.values()))
-            return Verified(
+            (entries,) = fetch_rows(database, "SELECT count(*) AS n FROM entry")
+            sidecars = dict(_iter_sidecars(objects, intact))
+            problems = (
+                *_check_objects(database, objects, files, intact),
+                *_check_sidecars(database, sidecars),
+            )
+            messages = (*_check_tables(database), *_check_captures(database, sidecars.values()))
+            return VerifyReport(
                 len(files),
                 entries["n"],
-                with_owners(database, problems),
-                tuple(sentences),
-                len(images_elsewhere(path).keys() - {file.name for file in files}),
+                add_owner_labels(database, problems),
+                tuple(messages),
+                len(read_offloaded_images(path).keys() - {file.name for file in files}),
             )
-    except (RowsLost, StorageDamaged) as error:
+    except (MissingRowsError, CorruptDatabaseError) as error:
         broken = (file.name for file in files if file.name not in intact)
-        alone = tuple(FileProblem(None, name, FileFault.CHANGED) for name in broken)
-        return Verified(len(files), 0, alone, (str(error),))
+        corrupt = tuple(FileProblem(None, name, FileFault.CHANGED) for name in broken)
+        return VerifyReport(len(files), 0, corrupt, (str(error),))
 
 
-def _is_kept(file: Path) -> bool:
+def _is_permanent(file: Path) -> bool:
     """Return whether a path is a file and not a temporary one."""
     return file.is_file() and not file.name.startswith(".")
 
@@ -97,68 +100,68 @@ def _is_intact(objects: Objects, file: Path) -> bool:
     return file == objects.path(file.name) and objects.is_intact(file.name)
 
 
-def _of_files(
+def _check_objects(
     database: Database, objects: Objects, files: Sequence[Path], intact: set[str]
 ) -> Iterator[FileProblem]:
-    named, elsewhere = named_files(database), images_elsewhere(objects.folder)
+    named, offloaded = get_referenced_files(database), read_offloaded_images(objects.folder)
     for name, entry in named.items():
-        if not objects.path(name).exists() and name not in elsewhere:
+        if not objects.path(name).exists() and name not in offloaded:
             yield FileProblem(entry, name, FileFault.MISSING)
     for file in files:
-        is_known = file.name in named or file.suffix == FACTS_SUFFIX
+        is_known = file.name in named or file.suffix == SIDECAR_SUFFIX
         if file != objects.path(file.name) or not is_known:
             yield FileProblem(None, file.name, FileFault.EXTRA)
         elif file.name not in intact:
             yield FileProblem(named.get(file.name), file.name, FileFault.CHANGED)
 
 
-def _facts(objects: Objects, intact: set[str]) -> Iterator[tuple[str, CaptureFacts]]:
+def _iter_sidecars(objects: Objects, intact: set[str]) -> Iterator[tuple[str, Sidecar]]:
     """Yield each intact sidecar with its file name."""
-    for name in sorted(name for name in intact if name.endswith(FACTS_SUFFIX)):
+    for name in sorted(name for name in intact if name.endswith(SIDECAR_SUFFIX)):
         with suppress(ValueError):  # Written by a newer version.
-            yield name, load_facts(objects.path(name).read_bytes())
+            yield name, load_sidecar(objects.path(name).read_bytes())
 
 
-def _of_facts(database: Database, facts: Mapping[str, CaptureFacts]) -> Iterator[FileProblem]:
+def _check_sidecars(database: Database, sidecars: Mapping[str, Sidecar]) -> Iterator[FileProblem]:
     """Yield sidecars without a capture, and local captures without a sidecar.
 
     Captures that predate the first sidecar or were adopted as orphans need none.
     """
-    captures = rows(
+    captures = fetch_rows(
         database,
         "SELECT capture.id, entry.device IN (SELECT device FROM local_device) AND reason IS NOT"
         " ? AS due FROM capture JOIN entry USING (id) ORDER BY logical_time",
         EntryReason.ADOPTED,
     )
     known = {row["id"] for row in captures}
-    told = {each.id for each in facts.values()}
-    for name, each in facts.items():
+    covered = {each.id for each in sidecars.values()}
+    for name, each in sidecars.items():
         if each.id not in known:
             yield FileProblem(None, name, FileFault.EXTRA)
-    for row in dropwhile(lambda row: row["id"] not in told, captures):
-        if row["due"] and row["id"] not in told:
-            yield FileProblem(row["id"], f"sidecar ({FACTS_SUFFIX})", FileFault.MISSING)
+    for row in dropwhile(lambda row: row["id"] not in covered, captures):
+        if row["due"] and row["id"] not in covered:
+            yield FileProblem(row["id"], f"sidecar ({SIDECAR_SUFFIX})", FileFault.MISSING)
 
 
-def _of_rows(database: Database) -> Iterator[str]:
-    for table in KIND_OF:
+def _check_tables(database: Database) -> Iterator[str]:
+    for table in KIND_BY_TABLE:
         sql = (
             f"SELECT count(*) AS n FROM entry WHERE kind = ? AND id NOT IN (SELECT id FROM {table})"
         )
-        (lost,) = rows(database, sql, table)
+        (lost,) = fetch_rows(database, sql, table)
         if lost["n"]:
-            yield f"The table {table} is missing {number_of(lost['n'], 'row')}."
-    for reading in damaged_readings(database):
-        yield f"The result for {reading.picture} is corrupted."
+            yield f"The table {table} is missing {format_count(lost['n'], 'row')}."
+    for result in find_corrupt_results(database):
+        yield f"The result for {result.label} is corrupted."
 
 
-def _of_captures(database: Database, facts: Iterable[CaptureFacts]) -> Iterator[str]:
+def _check_captures(database: Database, sidecars: Iterable[Sidecar]) -> Iterator[str]:
     """Compare capture rows with their sidecars, except for links that a rebuild may change."""
-    written = {each.id: replace(each.capture, visit=None, retake_of=None) for each in facts}
+    written = {each.id: replace(each.capture, visit=None, retake_of=None) for each in sidecars}
     changed = []
-    for row in rows(database, "SELECT * FROM capture"):
+    for row in fetch_rows(database, "SELECT * FROM capture"):
         found = replace(from_columns(Capture, row), visit=None, retake_of=None)
         if written.get(row["id"], found) != found:
             changed.append(row["id"])
-    named = owners(database) if changed else {}
+    named = get_owner_labels(database) if changed else {}
     yield from (f"The record for {named[key]} is corrupted." for key in changed)

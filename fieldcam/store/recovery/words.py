@@ -2,33 +2,33 @@
 
 from collections.abc import Iterator
 
-from fieldcam.store.recovery.mending import Mended, Recovered
-from fieldcam.words import number_of
+from fieldcam.store.recovery.mending import RecoveryResult, RepairCounts
+from fieldcam.words import format_count
 
 
-def recovery_lines(found: Recovered) -> Iterator[str]:
+def format_recovery(result: RecoveryResult) -> Iterator[str]:
     """Yield the messages about a recovery, including the findings of the startup check."""
-    if found.kept_as is not None:
-        yield f"The old database was saved as {found.kept_as}."
-    if found.mended is not None:
-        yield _salvaged(found.mended)
-    elif not found.pictures and not found.report.taken_up.loose:
+    if result.backup_name is not None:
+        yield f"The old database was saved as {result.backup_name}."
+    if result.repair is not None:
+        yield _format_salvage(result.repair)
+    elif not result.capture_count and not result.report.cleanup.loose:
         yield "The database is intact."
-    if found.pictures:
+    if result.capture_count:
         yield (
-            f"Rebuilt the records of {number_of(found.pictures, 'photo')} from their files."
-            " Review them again on the Walk screen."
+            f"Rebuilt the records of {format_count(result.capture_count, 'photo')} from"
+            " their files. Review them again on the Walk screen."
         )
-    yield from found.report.beside_pictures
-    for file in found.files:
-        if file not in found.report.problems:
+    yield from result.report.other_messages
+    for file in result.files:
+        if file not in result.report.problems:
             yield f"{file.name} ({file.belongs_to}) is {file.fault}."
 
 
-def _salvaged(mended: Mended) -> str:
-    if mended.salvaged == 0:
+def _format_salvage(repair: RepairCounts) -> str:
+    if repair.salvaged == 0:
         return (
             "The corrupted database was unreadable. All decisions, notes, marks and"
             " entered values are lost."
         )
-    return f"Records in the corrupted database: {mended.salvaged} recovered, {mended.lost} lost."
+    return f"Records in the corrupted database: {repair.salvaged} recovered, {repair.lost} lost."

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from datetime import date
 from typing import ClassVar
 
-from fieldcam.store.rows.row import Letters, Row, same
-from fieldcam.store.rows.subjects import IN_A_BLOCK, OfCluster, of_reading
-from fieldcam.values import Answer, EntryId, MatchWord, Place
+from fieldcam.store.rows.row import LetterLookup, Row, match_columns
+from fieldcam.store.rows.subjects import TAG_SUBJECT, ClusterSubject, make_result_subject
+from fieldcam.values import Answer, EntryId, FruitletRef, MatchAnnotation
 
 _ONE_TO_ONE = (
     "other.one_result = own.one_result AND other.other_result = own.other_result"
@@ -24,9 +24,9 @@ class CaliperSize(Row):
     """A caliper measurement of a fruit on a day. The latest row wins."""
 
     table: ClassVar[str] = "caliper_size"
-    named: ClassVar[str] = "the caliper size"
-    about: ClassVar[OfCluster] = IN_A_BLOCK
-    key: ClassVar[str] = same("block", "tag_id", "day", "fruit")
+    undo_label: ClassVar[str] = "the caliper size"
+    applies_to: ClassVar[ClusterSubject] = TAG_SUBJECT
+    key: ClassVar[str] = match_columns("block", "tag_id", "day", "fruit")
     block: EntryId
     tag_id: int
     day: date
@@ -36,7 +36,7 @@ class CaliperSize(Row):
     source: str | None = None
     """The source file, or None if the size was entered in the field."""
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the measurement."""
         return f"{self.fruit} measured {self.diameter_mm:.2f} mm by caliper on {self.day:%d %b}"
 
@@ -49,25 +49,27 @@ class CaliperIdentity(Row):
     """
 
     table: ClassVar[str] = "fruitlet_name"
-    named: ClassVar[str] = "the fruit's name"
-    about: ClassVar[OfCluster] = of_reading()
-    key: ClassVar[str] = f"{same('result', 'fruitlet')} OR {same('result', 'fruit')}"
+    undo_label: ClassVar[str] = "the fruit's name"
+    applies_to: ClassVar[ClusterSubject] = make_result_subject()
+    key: ClassVar[str] = (
+        f"{match_columns('result', 'fruitlet')} OR {match_columns('result', 'fruit')}"
+    )
     result: EntryId
     fruitlet: int
     fruit: str
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the naming."""
         return f"fruitlet {letter(self.result, self.fruitlet)} is named {self.fruit}"
 
 
 @dataclass(frozen=True, slots=True)
-class AssociationWord(Row):
+class ManualMatch(Row):
     """A manual match of a fruitlet to one in another result, or to none. The latest wins."""
 
     table: ClassVar[str] = "fruitlet_match"
-    named: ClassVar[str] = "the match"
-    about: ClassVar[OfCluster] = of_reading("one_result")
+    undo_label: ClassVar[str] = "the match"
+    applies_to: ClassVar[ClusterSubject] = make_result_subject("one_result")
     key: ClassVar[str] = _ONE_TO_ONE
     one_result: EntryId
     one_fruitlet: int
@@ -76,37 +78,42 @@ class AssociationWord(Row):
     """None if the other result does not show the fruitlet."""
 
     @classmethod
-    def of(cls, word: MatchWord) -> AssociationWord:
+    def from_annotation(cls, annotation: MatchAnnotation) -> ManualMatch:
         """Build the row for a match annotation."""
-        if word.other is not None:
-            return cls(word.one.reading, word.one.fruitlet, word.other.reading, word.other.fruitlet)
-        assert word.not_in is not None  # An annotation sets either `other` or `not_in`.
-        return cls(word.one.reading, word.one.fruitlet, word.not_in)
+        if annotation.other is not None:
+            return cls(
+                annotation.one.reading,
+                annotation.one.fruitlet,
+                annotation.other.reading,
+                annotation.other.fruitlet,
+            )
+        assert annotation.not_in is not None  # An annotation sets either `other` or `not_in`.
+        return cls(annotation.one.reading, annotation.one.fruitlet, annotation.not_in)
 
     @property
-    def word(self) -> MatchWord:
+    def annotation(self) -> MatchAnnotation:
         """The row as a domain value."""
-        one = Place(self.one_result, self.one_fruitlet)
+        one = FruitletRef(self.one_result, self.one_fruitlet)
         if self.other_fruitlet is None:
-            return MatchWord(one, None, self.other_result)
-        return MatchWord(one, Place(self.other_result, self.other_fruitlet))
+            return MatchAnnotation(one, None, self.other_result)
+        return MatchAnnotation(one, FruitletRef(self.other_result, self.other_fruitlet))
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the match."""
-        there = self.other_result, self.other_fruitlet
-        partner = "not in" if there[1] is None else f"{letter(there[0], there[1])} in"
+        other = self.other_result, self.other_fruitlet
+        partner = "not in" if other[1] is None else f"{letter(other[0], other[1])} in"
         return f"fruitlet {letter(self.one_result, self.one_fruitlet)} is {partner} another photo"
 
 
 @dataclass(frozen=True, slots=True)
-class MissingWord(Row):
+class MissingFruitlet(Row):
     """The reason why a fruitlet from an earlier capture is missing on a visit.
 
     This row identifies the fruitlet. A mark on the cluster, written with it, holds the count.
     """
 
     table: ClassVar[str] = "missing_fruitlet"
-    named: ClassVar[str] = "the answer"
+    undo_label: ClassVar[str] = "the answer"
     visit: EntryId
     tag_id: int
     result: EntryId

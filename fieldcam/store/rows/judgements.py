@@ -5,8 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from fieldcam.store.rows.row import Letters, Row, same
-from fieldcam.store.rows.subjects import ON_A_VISIT, OfCluster, of_capture, of_reading
+from fieldcam.store.rows.row import LetterLookup, Row, match_columns
+from fieldcam.store.rows.subjects import (
+    VISIT_SUBJECT,
+    ClusterSubject,
+    make_capture_subject,
+    make_result_subject,
+)
 from fieldcam.values import Action, Answer, EntryId, MarkKind
 
 
@@ -15,17 +20,17 @@ class Decision(Row):
     """The operator's decision on a capture. The latest active row wins."""
 
     table: ClassVar[str] = "decision"
-    named: ClassVar[str] = "the decision"
-    about: ClassVar[OfCluster] = of_capture()
-    key: ClassVar[str] = same("capture")
+    undo_label: ClassVar[str] = "the decision"
+    applies_to: ClassVar[ClusterSubject] = make_capture_subject()
+    key: ClassVar[str] = match_columns("capture")
     capture: EntryId
     action: Action
     answer: Answer | None = None
     """The answer to a CONFIRM question, if there was one."""
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the decision."""
-        return self.action.done + (
+        return self.action.label + (
             "" if self.answer is None else f", missing fruitlets {self.answer}"
         )
 
@@ -35,12 +40,12 @@ class Skip(Row):
     """A cluster that is skipped on a visit."""
 
     table: ClassVar[str] = "skip"
-    named: ClassVar[str] = "the skip"
-    about: ClassVar[OfCluster] = ON_A_VISIT
+    undo_label: ClassVar[str] = "the skip"
+    applies_to: ClassVar[ClusterSubject] = VISIT_SUBJECT
     visit: EntryId
     tag_id: int
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the skip."""
         return "skipped"
 
@@ -50,8 +55,8 @@ class FruitletMark(Row):
     """A mark on a result's fruitlet or on a cluster. Create it with the `on_*` methods."""
 
     table: ClassVar[str] = "fruitlet_mark"
-    named: ClassVar[str] = "the mark"
-    about: ClassVar[OfCluster] = of_reading() | ON_A_VISIT
+    undo_label: ClassVar[str] = "the mark"
+    applies_to: ClassVar[ClusterSubject] = make_result_subject() | VISIT_SUBJECT
     mark: MarkKind
     result: EntryId | None = None
     fruitlet: int | None = None
@@ -66,13 +71,13 @@ class FruitletMark(Row):
     diameter_mm: float | None = None
     """The diameter, if it was measured by hand."""
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the mark."""
         if self.diameter_mm is not None:
-            return f"{self.mark.told}, {self.diameter_mm:.2f} mm"
+            return f"{self.mark.label}, {self.diameter_mm:.2f} mm"
         if self.fruitlet is None:
-            return f"{self.count} {self.mark.told}"
-        return f"fruitlet {letter(self.result or '', self.fruitlet)} {self.mark.told}"
+            return f"{self.count} {self.mark.label}"
+        return f"fruitlet {letter(self.result or '', self.fruitlet)} {self.mark.label}"
 
     @classmethod
     def on_fruitlet(cls, mark: MarkKind, reading: EntryId, fruitlet: int) -> FruitletMark:
@@ -92,13 +97,13 @@ class TagCorrection(Row):
     """A manually set tag of a capture, which overrides the decoded and expected ones."""
 
     table: ClassVar[str] = "tag_correction"
-    named: ClassVar[str] = "the tag correction"
-    about: ClassVar[OfCluster] = of_capture()
-    key: ClassVar[str] = same("capture")
+    undo_label: ClassVar[str] = "the tag correction"
+    applies_to: ClassVar[ClusterSubject] = make_capture_subject()
+    key: ClassVar[str] = match_columns("capture")
     capture: EntryId
     tag_id: int
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the correction."""
         return f"tag set to {self.tag_id}"
 
@@ -108,13 +113,13 @@ class TargetCorrection(Row):
     """A manual choice of a result's target cluster (`Fruitlet.cluster`)."""
 
     table: ClassVar[str] = "target_correction"
-    named: ClassVar[str] = "the target choice"
-    about: ClassVar[OfCluster] = of_reading()
-    key: ClassVar[str] = same("result")
+    undo_label: ClassVar[str] = "the target choice"
+    applies_to: ClassVar[ClusterSubject] = make_result_subject()
+    key: ClassVar[str] = match_columns("result")
     result: EntryId
     cluster: int
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the correction."""
         return f"cluster {self.cluster + 1} is the target"
 
@@ -124,12 +129,12 @@ class Note(Row):
     """Free text about another row, such as a capture, cluster, visit or block."""
 
     table: ClassVar[str] = "note"
-    named: ClassVar[str] = "the note"
-    about: ClassVar[OfCluster] = of_capture("subject")
+    undo_label: ClassVar[str] = "the note"
+    applies_to: ClassVar[ClusterSubject] = make_capture_subject("subject")
     text: str
     subject: EntryId | None = None
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the note."""
         return f"note: {self.text}"
 

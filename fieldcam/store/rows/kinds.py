@@ -4,7 +4,7 @@ from dataclasses import fields
 
 from fieldcam.store.rows import fruit, judgements, orchard, walk
 from fieldcam.store.rows.row import Row
-from fieldcam.store.rows.subjects import OfBlock, OfCluster
+from fieldcam.store.rows.subjects import BlockSubject, ClusterSubject
 
 KINDS: tuple[type[Row], ...] = tuple(
     kind
@@ -12,13 +12,13 @@ KINDS: tuple[type[Row], ...] = tuple(
     for kind in vars(module).values()
     if isinstance(kind, type) and issubclass(kind, Row) and kind is not Row
 )
-KIND_OF = {kind.table: kind for kind in KINDS}
+KIND_BY_TABLE = {kind.table: kind for kind in KINDS}
 """The row types by table name."""
-WORDS: dict[type[Row], OfCluster] = {
-    kind: kind.about for kind in KINDS if isinstance(kind.about, OfCluster)
+ANNOTATION_KINDS: dict[type[Row], ClusterSubject] = {
+    kind: kind.applies_to for kind in KINDS if isinstance(kind.applies_to, ClusterSubject)
 }
 """The row types that annotate a cluster, with their subjects."""
-ON_READINGS: dict[type[Row], tuple[str, ...]] = {
+RESULT_COLUMNS: dict[type[Row], tuple[str, ...]] = {
     kind: named
     for kind in KINDS
     if (named := tuple(f.name for f in fields(kind) if f.name.endswith("result")))
@@ -27,7 +27,7 @@ ON_READINGS: dict[type[Row], tuple[str, ...]] = {
 
 They are carried over when a result is replaced.
 """
-SET_UP: dict[type[Row], OfBlock] = {
-    kind: kind.about for kind in KINDS if isinstance(kind.about, OfBlock)
+SETUP_KINDS: dict[type[Row], BlockSubject] = {
+    kind: kind.applies_to for kind in KINDS if isinstance(kind.applies_to, BlockSubject)
 }
 """The row types that configure a block."""

@@ -4,8 +4,8 @@ from dataclasses import dataclass
 from datetime import date
 from typing import ClassVar
 
-from fieldcam.store.rows.row import Row, same
-from fieldcam.store.rows.subjects import OfBlock
+from fieldcam.store.rows.row import Row, match_columns
+from fieldcam.store.rows.subjects import BlockSubject
 from fieldcam.values import EntryId, Setting
 
 
@@ -24,7 +24,7 @@ class DeviceName(Row):
     """The name that an office gives a device, which also admits the device's rows."""
 
     table: ClassVar[str] = "device_name"
-    key: ClassVar[str] = same("device")
+    key: ClassVar[str] = match_columns("device")
     device: EntryId
     name: str
 
@@ -50,13 +50,13 @@ class Block(Row):
 
 
 @dataclass(frozen=True, slots=True)
-class BlockFacts(Row):
+class BlockDetails(Row):
     """A correction of a block's orchard, variety and season."""
 
     table: ClassVar[str] = "block_correction"
-    named: ClassVar[str] = "the block details"
-    about: ClassVar[OfBlock] = OfBlock()
-    key: ClassVar[str] = same("block")
+    undo_label: ClassVar[str] = "the block details"
+    applies_to: ClassVar[BlockSubject] = BlockSubject()
+    key: ClassVar[str] = match_columns("block")
     block: EntryId
     orchard: str
     variety: str
@@ -68,8 +68,8 @@ class Tree(Row):
     """A tree of a block."""
 
     table: ClassVar[str] = "tree"
-    named: ClassVar[str] = "the trees"
-    about: ClassVar[OfBlock] = OfBlock()
+    undo_label: ClassVar[str] = "the trees"
+    applies_to: ClassVar[BlockSubject] = BlockSubject()
     block: EntryId
     label: str
 
@@ -79,9 +79,9 @@ class Cluster(Row):
     """The assignment of a block's tag to a tree. The latest row wins."""
 
     table: ClassVar[str] = "cluster"
-    named: ClassVar[str] = "the route position"
-    about: ClassVar[OfBlock] = OfBlock()
-    key: ClassVar[str] = same("block", "tag_id")
+    undo_label: ClassVar[str] = "the route position"
+    applies_to: ClassVar[BlockSubject] = BlockSubject()
+    key: ClassVar[str] = match_columns("block", "tag_id")
     block: EntryId
     tag_id: int
     tree: EntryId | None = None
@@ -92,9 +92,9 @@ class Route(Row):
     """The planned walking order of a block. Clusters learned later are added to it."""
 
     table: ClassVar[str] = "route"
-    named: ClassVar[str] = "the route"
-    about: ClassVar[OfBlock] = OfBlock()
-    key: ClassVar[str] = same("block")
+    undo_label: ClassVar[str] = "the route"
+    applies_to: ClassVar[BlockSubject] = BlockSubject()
+    key: ClassVar[str] = match_columns("block")
     block: EntryId
     tag_ids: tuple[int, ...]
 
@@ -104,9 +104,9 @@ class BlockSetting(Row):
     """A numeric setting of a block or tree. A value of 0 clears it."""
 
     table: ClassVar[str] = "block_setting"
-    named: ClassVar[str] = "the setting"
-    about: ClassVar[OfBlock] = OfBlock()
-    key: ClassVar[str] = same("block", "tree", "name")
+    undo_label: ClassVar[str] = "the setting"
+    applies_to: ClassVar[BlockSubject] = BlockSubject()
+    key: ClassVar[str] = match_columns("block", "tree", "name")
     block: EntryId
     name: Setting
     value: float
@@ -118,8 +118,8 @@ class Spray(Row):
     """A thinning spray."""
 
     table: ClassVar[str] = "spray"
-    named: ClassVar[str] = "the spray"
-    about: ClassVar[OfBlock] = OfBlock()
+    undo_label: ClassVar[str] = "the spray"
+    applies_to: ClassVar[BlockSubject] = BlockSubject()
     block: EntryId
     sprayed_on: date
     product: str

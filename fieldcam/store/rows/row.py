@@ -18,11 +18,11 @@ from typing import Any, ClassVar, TypeVar, get_args, get_origin, get_type_hints
 from uuid import uuid4
 
 from fieldcam.store.clock import Moment
-from fieldcam.store.rows.subjects import OfBlock, OfCluster
+from fieldcam.store.rows.subjects import BlockSubject, ClusterSubject
 from fieldcam.values import EntryId
 
-_Made = TypeVar("_Made")
-Letters = Callable[[EntryId, int], str]
+_DataclassT = TypeVar("_DataclassT")
+LetterLookup = Callable[[EntryId, int], str]
 """A function that returns the display letter of a fruitlet in a result."""
 _ColumnReader = Callable[[Any], object]
 """A function that converts a column value to its field's type."""
@@ -33,16 +33,16 @@ class Row:
     """The base class of all rows."""
 
     table: ClassVar[str]
-    named: ClassVar[str] = ""
+    undo_label: ClassVar[str] = ""
     """The label in undo messages, or empty if the row cannot be undone."""
-    about: ClassVar[OfCluster | OfBlock | None] = None
+    applies_to: ClassVar[ClusterSubject | BlockSubject | None] = None
     """The subject. With None, the row is undone only together with the rest of its command."""
     key: ClassVar[str] = ""
     """The SQL condition under which the rows `said` and `other` supersede each other."""
 
-    def told(self, letter: Letters) -> str:
+    def describe(self, letter: LetterLookup) -> str:
         """Describe the row for a cluster's list of annotations."""
-        return self.named
+        return self.undo_label
 
 
 class EntryReason(StrEnum):
@@ -56,7 +56,7 @@ class EntryReason(StrEnum):
     """The capture was analyzed again, only to compare the results."""
 
 
-FIRST_TURN = 0
+MIN_LOGICAL_TIME = 0
 """The logical time of a row that any other row with the same key supersedes."""
 
 
@@ -77,27 +77,27 @@ def new_id() -> EntryId:
     return str(uuid4())
 
 
-def same(*names: str) -> str:
+def match_columns(*names: str) -> str:
     """Return the key condition for rows that agree in these columns."""
     return " AND ".join(f"other.{name} IS own.{name}" for name in names)
 
 
-def columns(row: Row) -> dict[str, Any]:
+def to_columns(row: Row) -> dict[str, Any]:
     """Convert a row's fields to SQLite values."""
     return {
-        field.name: _stored(getattr(row, field.name))
+        field.name: _to_column(getattr(row, field.name))
         for field in fields(row)
         if hasattr(row, field.name)  # A derived field is not set yet during `__post_init__`.
     }
 
 
-def from_columns(kind: type[_Made], values: Mapping[str, Any]) -> _Made:
+def from_columns(kind: type[_DataclassT], values: Mapping[str, Any]) -> _DataclassT:
     """Build a row or any other dataclass from the columns named by its fields.
 
     Text is converted to the field's type: an enum, a date or, from JSON, a tuple.
     """
     plain: type = kind  # mypy needs this to treat the class as hashable.
-    names, readers = _form(plain)
+    names, readers = _inspect_columns(plain)
     made = {name: values[name] for name in names}
     for name, read in readers:
         made[name] = read(made[name])
@@ -105,15 +105,15 @@ def from_columns(kind: type[_Made], values: Mapping[str, Any]) -> _Made:
 
 
 @cache
-def _form(kind: type) -> tuple[tuple[str, ...], tuple[tuple[str, _ColumnReader], ...]]:
+def _inspect_columns(kind: type) -> tuple[tuple[str, ...], tuple[tuple[str, _ColumnReader], ...]]:
     """Return a dataclass's column names, and converters for the columns that need one."""
     hints = get_type_hints(kind)
     names = tuple(field.name for field in fields(kind) if field.init)
-    readers = ((name, _reader(hints[name])) for name in names)
-    return names, tuple((name, read) for name, read in readers if read is not _as_it_is)
+    readers = ((name, _make_converter(hints[name])) for name in names)
+    return names, tuple((name, read) for name, read in readers if read is not _identity)
 
 
-def _stored(value: object) -> object:
+def _to_column(value: object) -> object:
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, bool):
@@ -125,26 +125,26 @@ def _stored(value: object) -> object:
     return value
 
 
-def _reader(hint: object) -> _ColumnReader:
+def _make_converter(hint: object) -> _ColumnReader:
     """Return the inverse of `_to_column` for a type. It leaves other values unchanged."""
     kind = get_args(hint)[0] if NoneType in get_args(hint) else hint
     if get_origin(kind) in (tuple, frozenset, dict):
-        return partial(_unpacked, kind)
+        return partial(_parse_collection, kind)
     if isinstance(kind, type) and issubclass(kind, date):
         return lambda value: kind.fromisoformat(value) if isinstance(value, str) else value
     if isinstance(kind, type) and issubclass(kind, Enum | bool):
         return lambda value: None if value is None else kind(value)
-    return _as_it_is
+    return _identity
 
 
-def _as_it_is(value: object) -> object:
+def _identity(value: object) -> object:
     return value
 
 
-def _unpacked(kind: object, value: object) -> object:
+def _parse_collection(kind: object, value: object) -> object:
     """Parse a tuple, set or mapping from JSON."""
     found = json.loads(value) if isinstance(value, str) else value
     made = get_origin(kind)
     if isinstance(found, list) and made in (tuple, frozenset):
-        return made(map(_reader(get_args(kind)[0]), found))
+        return made(map(_make_converter(get_args(kind)[0]), found))
     return found

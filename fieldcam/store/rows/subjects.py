@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-_PICTURES = "(SELECT value FROM json_each(here.captures))"
-_READINGS = f"(SELECT id FROM result WHERE capture IN {_PICTURES})"
+_CAPTURES_SQL = "(SELECT value FROM json_each(here.captures))"
+_RESULTS_SQL = f"(SELECT id FROM result WHERE capture IN {_CAPTURES_SQL})"
 
 
 @dataclass(frozen=True, slots=True)
-class OfCluster:
+class ClusterSubject:
     """The subject of a cluster annotation, which Walk can undo and Cluster lists."""
 
     tag: str
@@ -19,41 +19,43 @@ class OfCluster:
     picture: str = "NULL"
     """SQL for the capture, or NULL if the row is about the cluster on a visit."""
 
-    def __or__(self, other: OfCluster) -> OfCluster:
+    def __or__(self, other: ClusterSubject) -> ClusterSubject:
         """Combine two subjects, of which a row sets one. The capture is that of the first."""
-        return OfCluster(
+        return ClusterSubject(
             f"coalesce({other.tag}, {self.tag})", f"{self.here} OR {other.here}", self.picture
         )
 
 
 @dataclass(frozen=True, slots=True)
-class OfBlock:
+class BlockSubject:
     """The subject of a block setup change, which the Set-up screen can undo."""
 
     block: str = "item.block"
 
 
-def of_capture(column: str = "capture") -> OfCluster:
+def make_capture_subject(column: str = "capture") -> ClusterSubject:
     """Return the subject of rows whose `column` references a capture."""
-    return OfCluster(
+    return ClusterSubject(
         f"(SELECT tag_id FROM current_capture WHERE id = item.{column})",
-        f"item.{column} IN {_PICTURES}",
+        f"item.{column} IN {_CAPTURES_SQL}",
         f"item.{column}",
     )
 
 
-def of_reading(column: str = "result") -> OfCluster:
+def make_result_subject(column: str = "result") -> ClusterSubject:
     """Return the subject of rows whose `column` references a result."""
-    return OfCluster(
+    return ClusterSubject(
         f"(SELECT tag_id FROM current_capture WHERE result = item.{column})",
-        f"item.{column} IN {_READINGS}",
+        f"item.{column} IN {_RESULTS_SQL}",
         f"(SELECT capture FROM result WHERE result.id = item.{column})",
     )
 
 
-ON_A_VISIT = OfCluster(
+VISIT_SUBJECT = ClusterSubject(
     "item.tag_id",
     "(item.tag_id = here.tag_id"
     " AND item.visit IN (SELECT id FROM visit WHERE visit.block = here.block))",
 )
-IN_A_BLOCK = OfCluster("item.tag_id", "(item.block = here.block AND item.tag_id = here.tag_id)")
+TAG_SUBJECT = ClusterSubject(
+    "item.tag_id", "(item.block = here.block AND item.tag_id = here.tag_id)"
+)

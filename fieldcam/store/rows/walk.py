@@ -7,8 +7,8 @@ from enum import StrEnum
 from hashlib import sha256
 from typing import Any, ClassVar, Self
 
-from fieldcam.store.rows.row import Row, columns, same
-from fieldcam.store.rows.subjects import OfBlock
+from fieldcam.store.rows.row import Row, match_columns, to_columns
+from fieldcam.store.rows.subjects import BlockSubject
 from fieldcam.values import EntryId, Position
 
 
@@ -46,9 +46,11 @@ class VisitDay(Row):
     """A correction of a visit's date. The latest row wins."""
 
     table: ClassVar[str] = "visit_correction"
-    named: ClassVar[str] = "the visit date"
-    about: ClassVar[OfBlock] = OfBlock("(SELECT block FROM visit WHERE visit.id = item.visit)")
-    key: ClassVar[str] = same("visit")
+    undo_label: ClassVar[str] = "the visit date"
+    applies_to: ClassVar[BlockSubject] = BlockSubject(
+        "(SELECT block FROM visit WHERE visit.id = item.visit)"
+    )
+    key: ClassVar[str] = match_columns("visit")
     visit: EntryId
     day: date
 
@@ -84,7 +86,7 @@ class Capture(Row):
 
 
 @dataclass(frozen=True, slots=True)
-class PicturePosition(Row):
+class CapturePosition(Row):
     """The GPS position of a capture. See `Position`."""
 
     table: ClassVar[str] = "position"
@@ -95,7 +97,7 @@ class PicturePosition(Row):
     age_s: float
 
     @classmethod
-    def of(cls, capture: EntryId, position: Position) -> Self:
+    def from_position(cls, capture: EntryId, position: Position) -> Self:
         """Build the row for a capture's position."""
         return cls(capture, **asdict(position))
 
@@ -111,11 +113,11 @@ class ObjectFile(Row):
 
 
 @dataclass(frozen=True, slots=True)
-class Reading(Row):
+class ResultRow(Row):
     """The analysis result of a capture. The other columns repeat parts of the document."""
 
     table: ClassVar[str] = "result"
-    key: ClassVar[str] = same("capture")
+    key: ClassVar[str] = match_columns("capture")
     capture: EntryId
     document: str
     """The serialized `AnalysisResult`."""
@@ -138,20 +140,22 @@ class Reading(Row):
     """The checksum of all other columns."""
 
     def __post_init__(self) -> None:
-        values = columns(self)
-        object.__setattr__(self, "sha256", seal(values[name] for name in SEALED_COLUMNS))
+        values = to_columns(self)
+        object.__setattr__(
+            self, "sha256", compute_checksum(values[name] for name in CHECKSUM_COLUMNS)
+        )
 
 
-SEALED_COLUMNS = tuple(each.name for each in fields(Reading) if each.name != "sha256")
+CHECKSUM_COLUMNS = tuple(each.name for each in fields(ResultRow) if each.name != "sha256")
 
 
-def seal(values: Iterable[object]) -> str:
+def compute_checksum(values: Iterable[object]) -> str:
     """Compute the SHA-256 of a row's values. Text may be given as str or bytes."""
-    found = sha256()
+    digest = sha256()
     for value in values:
-        found.update(_as_bytes(value))
-        found.update(b"\0")
-    return found.hexdigest()
+        digest.update(_as_bytes(value))
+        digest.update(b"\0")
+    return digest.hexdigest()
 
 
 def _as_bytes(value: object) -> bytes:

@@ -9,18 +9,18 @@ from textual.containers import Horizontal
 from textual.events import Key
 from textual.widgets import Input
 
-from fieldcam.tui.keys import WAYS_OUT
-from fieldcam.tui.questions.dialog import Ask, Dialog, Tell
-from fieldcam.tui.ready_words import KEYS, ReadyWords
+from fieldcam.tui.keys import RESERVED_KEYS
+from fieldcam.tui.questions.dialog import Dialog, InfoDialog, PromptDialog
+from fieldcam.tui.ready_words import PRESET_KEYS, Presets
 from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 
-Kind = Literal["text", "integer", "number"]
+InputKind = Literal["text", "integer", "number"]
 MAX_NOTE_CHARS = 200
 """The maximum length of a note."""
 
 
-class AskYes(Dialog[bool]):
+class ConfirmDialog(Dialog[bool]):
     """A yes or no question, answered with Y, or with N or Escape.
 
     Enter and the shutter keys are ignored because they may have been meant for the screen below.
@@ -37,7 +37,7 @@ class AskYes(Dialog[bool]):
 
     def body(self) -> ComposeResult:
         """Yield the question and its buttons."""
-        yield Words(self._question)
+        yield PlainText(self._question)
         with Horizontal(classes="keys"):
             yield BigButton("YES  Y", action="screen.answer(True)")
             yield BigButton("NO  N", action="screen.answer(False)")
@@ -47,55 +47,55 @@ class AskYes(Dialog[bool]):
         self.dismiss(yes)
 
 
-class Notice(Tell):
+class NoticeDialog(InfoDialog):
     """A list of messages that the operator must acknowledge."""
 
-    def __init__(self, sentences: Sequence[str]) -> None:
+    def __init__(self, messages: Sequence[str]) -> None:
         super().__init__()
-        self._sentences = tuple(sentences)
+        self._lines = tuple(messages)
 
     def body(self) -> ComposeResult:
         """Yield the messages."""
-        for sentence in self._sentences:
-            yield Words(sentence)
-        yield Words("Press any key to continue")
+        for message in self._lines:
+            yield PlainText(message)
+        yield PlainText("Press any key to continue")
 
 
-class AskText(Ask[str]):
+class TextDialog(PromptDialog[str]):
     """A prompt for one line of text, submitted with Enter."""
 
-    def __init__(self, question: str, kind: Kind = "text") -> None:
+    def __init__(self, question: str, kind: InputKind = "text") -> None:
         """Create the prompt. `kind` can restrict the input to integers or numbers."""
         super().__init__()
         self._question, self._kind = question, kind
 
     def body(self) -> ComposeResult:
         """Yield the question and the input field."""
-        yield Words(self._question)
+        yield PlainText(self._question)
         field = Input(type=self._kind, max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
         yield field
-        yield Words("Enter: OK      Escape: back")
+        yield PlainText("Enter: OK      Escape: back")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         if event.validation_result is None or event.validation_result.is_valid:
             self.dismiss(event.value)
 
 
-class AskWords(AskText):
+class PresetDialog(TextDialog):
     """A text prompt in which a digit typed into the empty field chooses a preset."""
 
-    def __init__(self, question: str, ready: ReadyWords) -> None:
-        self._lines = dict(zip(KEYS, ready.lines, strict=False))
+    def __init__(self, question: str, presets: Presets) -> None:
+        self._lines = dict(zip(PRESET_KEYS, presets.lines, strict=False))
         lines = [f"{key}  {line}" for key, line in self._lines.items()]
-        own = "Or type your own (begin with a space if it starts with a digit):"
-        super().__init__("\n".join(filter(None, (question, *lines, ready.problem, own))))
+        custom_hint = "Or type your own (begin with a space if it starts with a digit):"
+        super().__init__("\n".join(filter(None, (question, *lines, presets.problem, custom_hint))))
 
-    def kept_by(self, app: App[object]) -> "AskWords":
+    def get_cached(self, app: App[object]) -> "PresetDialog":
         """Return the app's cached copy of this dialog, which opens twice as fast."""
         if not app.is_screen_installed(self._question):
             app.install_screen(self, self._question)
-        return app.get_screen(self._question, AskWords)
+        return app.get_screen(self._question, PresetDialog)
 
     def on_screen_suspend(self) -> None:
         if self not in self.app.screen_stack:
@@ -107,13 +107,13 @@ class AskWords(AskText):
             self.dismiss(self._lines[event.value])
 
 
-class LearnKey(Dialog[str | None]):
+class LearnKeyDialog(Dialog[str | None]):
     """A dialog that returns the name of the next key, or None for a reserved key."""
 
     def body(self) -> ComposeResult:
         """Yield the instruction."""
-        yield Words("Press the button on the remote.      Escape: back")
+        yield PlainText("Press the button on the remote.      Escape: back")
 
     def on_key(self, event: Key) -> None:
         event.stop()
-        self.dismiss(None if event.key in WAYS_OUT else event.key)
+        self.dismiss(None if event.key in RESERVED_KEYS else event.key)

@@ -33,13 +33,13 @@ class Dialog(ModalScreen[ScreenResultType]):
         return super().dismiss(result)
 
 
-class Ask(Dialog[ScreenResultType | None], Generic[ScreenResultType]):
+class PromptDialog(Dialog[ScreenResultType | None], Generic[ScreenResultType]):
     """A dialog that Escape cancels with the result None."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss", "Back")]
 
 
-class Tell(Dialog[None]):
+class InfoDialog(Dialog[None]):
     """A dialog that any key or click closes."""
 
     def on_key(self, event: Key) -> None:

@@ -4,47 +4,47 @@ from collections.abc import Callable
 
 from textual.app import App
 
-from fieldcam.tui.questions.asking import AskYes
-from fieldcam.tui.text.news import News
+from fieldcam.tui.questions.asking import ConfirmDialog
+from fieldcam.tui.text.news import Notice
 from fieldcam.values import EntryId
-from fieldcam.values.events import Doubted
+from fieldcam.values.events import ConfirmationRequested
 from fieldcam.values.state import Stage, WalkState
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
 """A tag, its capture and the capture's stage."""
 
 
-class Doubts:
+class Confirmations:
     """A presenter of one confirmation dialog at a time."""
 
-    def __init__(self, app: App[None], tell: Callable[[News], None]) -> None:
-        self._app, self._tell = app, tell
-        self._open: tuple[AskYes, Subject] | None = None
+    def __init__(self, app: App[None], announce: Callable[[Notice], None]) -> None:
+        self._app, self._announce = app, announce
+        self._open: tuple[ConfirmDialog, Subject] | None = None
         """The open dialog and its subject."""
 
-    def ask(self, doubt: Doubted, state: WalkState | None) -> None:
+    def ask(self, request: ConfirmationRequested, state: WalkState | None) -> None:
         """Ask for confirmation, and repeat the command if it is given."""
 
         def answered(yes: bool | None) -> None:
             self._open = None
             if yes:
-                doubt.insist()
+                request.confirm()
             elif yes is None:
-                self._tell(News("Canceled because the photo's status changed."))
+                self._announce(Notice("Canceled because the photo's status changed."))
             else:
-                self._tell(News("Canceled."))
+                self._announce(Notice("Canceled."))
 
-        question = AskYes(doubt.sentence)
-        self._open = question, _subject(state)
+        question = ConfirmDialog(request.message)
+        self._open = question, _get_subject(state)
         self._app.push_screen(question, answered)
 
     def withdraw(self, state: WalkState) -> None:
         """Close the dialog if its subject has changed, because its text may be outdated."""
-        if self._open is not None and self._open[1] != _subject(state):
+        if self._open is not None and self._open[1] != _get_subject(state):
             self._open[0].dismiss(None)
 
 
-def _subject(state: WalkState | None) -> Subject:
+def _get_subject(state: WalkState | None) -> Subject:
     """Return the subject of a question asked in this state."""
     if state is None:
         return None, None, None

@@ -9,17 +9,17 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.widgets import DirectoryTree, Input
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.tui.questions.asking import MAX_NOTE_CHARS
-from fieldcam.tui.questions.dialog import Ask
+from fieldcam.tui.questions.dialog import PromptDialog
 from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.tui.widgets.steady_text import Words
-from fieldcam.user_folders import expanded
+from fieldcam.tui.widgets.steady_text import PlainText
+from fieldcam.user_folders import expand_user
 
 Answer = TypeVar("Answer")
 
 
-class Folders(DirectoryTree):
+class FolderTree(DirectoryTree):
     """A tree of folders and matching files, drawn with ASCII icons."""
 
     ICON_NODE, ICON_NODE_EXPANDED, ICON_FILE = "+ ", "- ", "  "
@@ -38,7 +38,7 @@ class Folders(DirectoryTree):
         return [path for path in seen if path.is_dir() or path.suffix.lower() in self._suffixes]
 
 
-class AskFile(Ask[Answer]):
+class FileDialog(PromptDialog[Answer]):
     """A file dialog in which Enter selects a file or opens a folder."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -65,54 +65,54 @@ class AskFile(Ask[Answer]):
 
     def body(self) -> ComposeResult:
         """Yield the question, input field and folder tree."""
-        yield Words(self._question)
+        yield PlainText(self._question)
         field = Input(placeholder="Type a path, or choose below", max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
         yield field
-        yield Folders(self._start, self._suffixes)
-        yield Words(self.keys)
-        yield Words(id="wrong")
+        yield FolderTree(self._start, self._suffixes)
+        yield PlainText(self.keys)
+        yield PlainText(id="wrong")
         with Horizontal(classes="keys"):
             yield BigButton("BACK  Esc", action="screen.dismiss")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
-        folder = expanded(Path(event.value.strip() or "missing"))
+        folder = expand_user(Path(event.value.strip() or "missing"))
         if folder.is_dir():
             self._open(folder)
         else:
-            self.take(event.value)
+            self.submit(event.value)
 
     def on_directory_tree_file_selected(self, event: DirectoryTree.FileSelected) -> None:
         self.query_one(Input).value = str(event.path)
-        self.take(str(event.path))
+        self.submit(str(event.path))
 
     def action_up(self) -> None:
         """Show the parent folder."""
-        self._open(Path(self.query_one(Folders).path).absolute().parent)
+        self._open(Path(self.query_one(FolderTree).path).absolute().parent)
 
-    def take(self, name: str) -> None:
+    def submit(self, name: str) -> None:
         """Close the dialog with the value for a path, or show why it is invalid."""
         try:
             answer = self._make(name)
-        except BadInput as error:
-            self.query_one("#wrong", Words).update(str(error))
+        except InputError as error:
+            self.query_one("#wrong", PlainText).update(str(error))
         else:
             self.dismiss(answer)
 
     def _open(self, folder: Path) -> None:
-        folders = self.query_one(Folders)
+        folders = self.query_one(FolderTree)
         folders.path = folder
         folders.focus()
 
 
-class AskFolder(AskFile[Answer]):
+class FolderDialog(FileDialog[Answer]):
     """A folder dialog in which Enter selects a folder and Right expands it."""
 
     keys = "Down, arrows: choose   Right: expand   Backspace: parent folder"
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         event.prevent_default()
-        self.take(event.value)
+        self.submit(event.value)
 
     def on_directory_tree_directory_selected(self, event: DirectoryTree.DirectorySelected) -> None:
-        self.take(str(event.path))
+        self.submit(str(event.path))

@@ -10,11 +10,11 @@ from textual.containers import Horizontal
 from textual.widgets import Input, Label, OptionList
 from textual.widgets.option_list import Option
 
-from fieldcam.errors import BadInput
+from fieldcam.errors import InputError
 from fieldcam.tui.questions.asking import MAX_NOTE_CHARS
-from fieldcam.tui.questions.dialog import Ask
+from fieldcam.tui.questions.dialog import PromptDialog
 from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 
 Answer = TypeVar("Answer")
 
@@ -24,13 +24,13 @@ class Field:
     """One input field of a form."""
 
     label: str
-    first: str = ""
+    initial: str = ""
     """The initial text."""
     check: Callable[[str], object] | None = None
     """A validator that raises InputError, called when the field loses focus."""
 
 
-class AskForm(Ask[Answer]):
+class FormDialog(PromptDialog[Answer]):
     """A form in which Enter moves to the next field and submits from the last."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -45,12 +45,12 @@ class AskForm(Ask[Answer]):
 
     def body(self) -> ComposeResult:
         """Yield the question, fields and buttons."""
-        yield Words(self._question)
+        yield PlainText(self._question)
         for field in self._fields:
             with Horizontal(classes="field"):
                 yield Label(field.label, markup=False)
-                yield Input(field.first, max_length=MAX_NOTE_CHARS)
-        yield Words(id="wrong")
+                yield Input(field.initial, max_length=MAX_NOTE_CHARS)
+        yield PlainText(id="wrong")
         with Horizontal(classes="keys"):
             yield BigButton("NEXT  Enter", id="next", action="app.focus_next")
             yield BigButton("SAVE", id="take", action="screen.take")
@@ -82,27 +82,27 @@ class AskForm(Ask[Answer]):
             return
         try:
             answer = self._make(*(field.value for field in self.query(Input)))
-        except BadInput as error:
-            self.query_one("#wrong", Words).update(str(error))
+        except InputError as error:
+            self.query_one("#wrong", PlainText).update(str(error))
         else:
             self.dismiss(answer)
 
     def _check(self, line: Input) -> bool:
         """Validate a field. If it is invalid, show the error, mark the field and focus it."""
-        field, wrong = self._fields[list(self.query(Input)).index(line)], ""
+        field, problem = self._fields[list(self.query(Input)).index(line)], ""
         try:
             if field.check is not None:
                 field.check(line.value)
-        except BadInput as error:
-            wrong = str(error)
+        except InputError as error:
+            problem = str(error)
             line.focus()
-        line.set_class(bool(wrong), "-wrong")
-        if wrong or not self.query("Input.-wrong"):
-            self.query_one("#wrong", Words).update(wrong)
-        return not wrong
+        line.set_class(bool(problem), "-wrong")
+        if problem or not self.query("Input.-wrong"):
+            self.query_one("#wrong", PlainText).update(problem)
+        return not problem
 
 
-class AskChoice(Ask[int]):
+class ChoiceDialog(PromptDialog[int]):
     """A list of choices that returns the index of the chosen one."""
 
     def __init__(self, question: str, lines: Sequence[str]) -> None:
@@ -111,7 +111,7 @@ class AskChoice(Ask[int]):
 
     def body(self) -> ComposeResult:
         """Yield the question and the choices."""
-        yield Words(self._question)
+        yield PlainText(self._question)
         yield OptionList(*(Option(line) for line in self._lines), markup=False)
         with Horizontal(classes="keys"):
             yield BigButton("BACK  Esc", action="screen.dismiss")

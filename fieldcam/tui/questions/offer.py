@@ -8,46 +8,46 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 
-from fieldcam.errors import WHAT_RECOVERING_DOES, StorageError
-from fieldcam.tui.ending import EndableApp, Result, ended_by_signals
+from fieldcam.errors import RECOVERY_EXPLANATION, StorageError
+from fieldcam.tui.ending import BaseApp, Result, exit_on_signals
 from fieldcam.tui.themes import DARK
 from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 
 
-class Choice(StrEnum):
+class StartChoice(StrEnum):
     """The operator's choice when there is no camera and no data."""
 
     DEMO = "demo"
     SET_UP = "set_up"
 
 
-class Offered(EndableApp[Result], Generic[Result]):
+class StartupPrompt(BaseApp[Result], Generic[Result]):
     """A one-key prompt that runs as its own app and returns None on quit."""
 
     CSS_PATH: ClassVar[list[str | PurePath]] = ["../buttons.tcss", "offer.tcss"]
     BINDINGS: ClassVar[list[BindingType]] = [Binding("q,escape,ctrl+c", "quit", "Quit")]
     buttons: ClassVar[tuple[tuple[str, str, str], ...]]
     """The label, action and color class of each button."""
-    below: ClassVar[str]
+    footnote: ClassVar[str]
 
-    def __init__(self, trouble: str) -> None:
+    def __init__(self, problem: str) -> None:
         """Create the prompt. `problem` explains why it is shown."""
         super().__init__()
-        self._trouble = trouble
+        self._problem = problem
         self.register_theme(DARK)
         self.theme = DARK.name
 
     def compose(self) -> ComposeResult:
         with Vertical(id="offer"):
-            yield Words(self._trouble)
+            yield PlainText(self._problem)
             with Horizontal(id="choices"):
-                for label, action, colour in self.buttons:
-                    yield BigButton(label, action=f"app.{action}", classes=colour)
-            yield Words(self.below)
+                for label, action, color in self.buttons:
+                    yield BigButton(label, action=f"app.{action}", classes=color)
+            yield PlainText(self.footnote)
 
 
-class Offer(Offered[Choice]):
+class DemoPrompt(StartupPrompt[StartChoice]):
     """The prompt for when there is neither a camera nor data."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -59,56 +59,56 @@ class Offer(Offered[Choice]):
         ("SET UP  E", "choose('set_up')", "-busy"),
         ("QUIT  Q", "quit", ""),
     )
-    below = "The demo walks a simulated orchard and uses a separate folder."
+    footnote = "The demo walks a simulated orchard and uses a separate folder."
 
     def action_choose(self, choice: str) -> None:
         """Exit with a choice."""
-        self.exit(Choice(choice))
+        self.exit(StartChoice(choice))
 
 
-class RecoverOffer(Offered[bool]):
+class RecoverPrompt(StartupPrompt[bool]):
     """The prompt to recover a data folder. Only R changes anything."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "recover", "Recover")]
     buttons = (("QUIT  Q", "quit", "-good"), ("RECOVER  R", "recover", "-busy"))
-    below = WHAT_RECOVERING_DOES
+    footnote = RECOVERY_EXPLANATION
 
     def action_recover(self) -> None:
         """Exit with consent to recover."""
         self.exit(True)
 
 
-class HalfThere(Offered[bool]):
+class MissingImagesPrompt(StartupPrompt[bool]):
     """The prompt to continue although images are missing. Only G continues."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Continue")]
     buttons = (("QUIT  Q", "quit", "-good"), ("GO ON  G", "go_on", "-busy"))
-    below = "If the images are lost, go on. The measured sizes are kept."
+    footnote = "If the images are lost, go on. The measured sizes are kept."
 
     def action_go_on(self) -> None:
         """Exit with consent to continue."""
         self.exit(True)
 
 
-def offered(no_camera: str) -> Choice | None:
+def offer_demo(no_camera: str) -> StartChoice | None:
     """Offer the demo or the setup, raising SignalInterrupt on a signal."""
-    return _answer(Offer(f"{no_camera}\n\nThere is no data here yet."))
+    return _run_prompt(DemoPrompt(f"{no_camera}\n\nThere is no data here yet."))
 
 
-def may_recover(trouble: StorageError) -> bool:
+def confirm_recovery(problem: StorageError) -> bool:
     """Ask whether to recover the data folder, raising SignalInterrupt on a signal."""
-    wanted = _answer(RecoverOffer(trouble.message))
+    wanted = _run_prompt(RecoverPrompt(problem.message))
     return bool(wanted)
 
 
-def may_go_on(trouble: StorageError) -> bool:
+def confirm_missing_images(problem: StorageError) -> bool:
     """Ask whether to continue with missing images, raising SignalInterrupt on a signal."""
-    wanted = _answer(HalfThere(str(trouble)))
+    wanted = _run_prompt(MissingImagesPrompt(str(problem)))
     return bool(wanted)
 
 
-def _answer(offer: Offered[Result]) -> Result | None:
-    with ended_by_signals(offer):
-        answer = offer.run()
-    offer.raise_defect()
+def _run_prompt(prompt: StartupPrompt[Result]) -> Result | None:
+    with exit_on_signals(prompt):
+        answer = prompt.run()
+    prompt.raise_if_crashed()
     return answer

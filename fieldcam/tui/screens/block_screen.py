@@ -10,22 +10,22 @@ from textual.containers import Horizontal, Vertical
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from fieldcam.session.over_days.days import BlockDay, block_days
+from fieldcam.session.over_days.days import BlockDay, load_block_days
 from fieldcam.tui.screens.page import Page
-from fieldcam.tui.screens.route_screen import WORDS
-from fieldcam.tui.text.histogram import histogram
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.screens.route_screen import STATE_LABELS
+from fieldcam.tui.text.histogram import render_histogram
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values import PAUSE_S, ClusterState, Stop, cluster_number
 from fieldcam.values.commands import GoTo
 from fieldcam.values.state import WalkState
-from fieldcam.words import or_dash
+from fieldcam.words import format_optional
 
 CALIPER_S = 30
 """Seconds per cluster by caliper (Freeman et al.)."""
 HEADINGS = ("day", "accepted", "retaken", "skipped", "pending", "duration", "s/cluster")
 
 
-class SizesByDay(Words):
+class SizesByDay(PlainText):
     """A histogram of sizes by day that fills the widget."""
 
     _days: tuple[BlockDay, ...] | None = None
@@ -40,7 +40,7 @@ class SizesByDay(Words):
             self.update("Loading sizes.")
             return
         sizes = [(day.day, day.sizes_mm) for day in self._days]
-        self.update("\n".join(histogram(sizes, *self.content_size)))
+        self.update("\n".join(render_histogram(sizes, *self.content_size)))
 
 
 class BlockScreen(Page):
@@ -59,41 +59,43 @@ class BlockScreen(Page):
         with Horizontal(id="block"):
             yield SizesByDay(id="histogram")
             with Vertical(id="rest"):
-                yield Words(id="missing-heading")
+                yield PlainText(id="missing-heading")
                 yield OptionList(id="missing", markup=False)
-        yield Words(id="counts")
-        yield Words(id="said")
+        yield PlainText(id="counts")
+        yield PlainText(id="said")
 
     def show(self, state: WalkState) -> None:
         """Display a new state and load the block's days."""
         super().show(state)
         self._list_missing([s for s in state.route.stops if s.state is not ClusterState.ACCEPTED])
-        self.look_up(state.folder, partial(block_days, block=state.route.block), self._write)
+        self.query_store(
+            state.folder, partial(load_block_days, block=state.route.block), self._show_days
+        )
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         if event.option_id is not None:
-            self.walk.do(GoTo(int(event.option_id)))
+            self.walk.submit(GoTo(int(event.option_id)))
             self.app.pop_screen()
 
     def _list_missing(self, missing: Sequence[Stop]) -> None:
         heading = (
             f"{len(missing)} missing; Enter goes there" if missing else "No clusters are missing."
         )
-        self.query_one("#missing-heading", Words).update(heading)
+        self.query_one("#missing-heading", PlainText).update(heading)
         options = self.query_one("#missing", OptionList)
         chosen = options.highlighted
         options.clear_options()
-        options.add_options(Option(_missing_line(stop), str(stop.tag_id)) for stop in missing)
+        options.add_options(Option(_format_missing(stop), str(stop.tag_id)) for stop in missing)
         options.highlighted = min(chosen or 0, len(missing) - 1) if missing else None
 
-    def _write(self, days: tuple[BlockDay, ...]) -> None:
-        self.query_one("#counts", Words).update("\n".join(count_lines(days)))
+    def _show_days(self, days: tuple[BlockDay, ...]) -> None:
+        self.query_one("#counts", PlainText).update("\n".join(format_count_table(days)))
         self.query_one(SizesByDay).show(days)
 
 
-def count_lines(days: Sequence[BlockDay]) -> list[str]:
+def format_count_table(days: Sequence[BlockDay]) -> list[str]:
     """Format a table with one row per day, and the paper's caliper time for comparison."""
-    table = [HEADINGS, *(_counts(day) for day in days)]
+    table = [HEADINGS, *(_format_counts(day) for day in days)]
     widths = [max(len(row[n]) for row in table) for n in range(len(HEADINGS))]
     lines = [
         "  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
@@ -103,22 +105,22 @@ def count_lines(days: Sequence[BlockDay]) -> list[str]:
     return [*lines, f"Calipers take about {CALIPER_S} s per cluster. {pauses}"]
 
 
-def _missing_line(stop: Stop) -> str:
+def _format_missing(stop: Stop) -> str:
     tree = stop.tree_label or "?"
-    return f"{cluster_number(stop.tag_id):4}  tree {tree:8}  {WORDS[stop.state]}"
+    return f"{cluster_number(stop.tag_id):4}  tree {tree:8}  {STATE_LABELS[stop.state]}"
 
 
-def _counts(day: BlockDay) -> tuple[str, ...]:
+def _format_counts(day: BlockDay) -> tuple[str, ...]:
     per_cluster, whole = day.times.median_s, day.times.duration_s
     return (
         f"{day.day:%d %b}",
-        *(str(n) for n in (day.accepted, day.retaken, day.skipped, day.unread)),
-        "-" if whole is None else duration(whole),
-        or_dash(per_cluster, ".0f"),
+        *(str(n) for n in (day.accepted, day.retaken, day.skipped, day.unanalyzed)),
+        "-" if whole is None else format_duration(whole),
+        format_optional(per_cluster, ".0f"),
     )
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration as in `1 h 05 min` or `48 s`."""
     minutes = int(seconds // 60)
     if minutes < 1:

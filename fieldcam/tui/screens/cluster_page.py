@@ -3,11 +3,11 @@
 from textual.binding import Binding
 
 from fieldcam.tui.screens.page import Page
-from fieldcam.tui.text.news import News
+from fieldcam.tui.text.news import Notice
 
 NO_CLUSTERS = "This block has no clusters yet."
 
-ONWARD = (
+CLUSTER_BINDINGS = (
     Binding("n", "other_tag(1)", "Tag", key_display="n/p", tooltip="Next or previous tag"),
     Binding("p", "other_tag(-1)", "Previous tag", show=False),
     Binding("g", "app.growth", "Growth", show=False, tooltip="Growth: predicted fruit set"),
@@ -28,9 +28,9 @@ class ClusterPage(Page):
         if self.state is None or not self.tags:
             return
         # The display may lag one key behind the selection.
-        last = self.tag_id if self.looks_at is None else self.looks_at
-        here = self.tags.index(last) if last in self.tags else -by
-        self.looks_at = self.tags[(here + by) % len(self.tags)]
+        last = self.tag_id if self.selected_tag is None else self.selected_tag
+        index = self.tags.index(last) if last in self.tags else -by
+        self.selected_tag = self.tags[(index + by) % len(self.tags)]
         # Clear the message about the previous cluster.
-        self.hear(News(""))
+        self.show_notice(Notice(""))
         self.show(self.state)

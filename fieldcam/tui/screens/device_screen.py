@@ -12,29 +12,31 @@ from textual.containers import VerticalScroll
 
 from fieldcam.calibration.stored_drift import TagSizes
 from fieldcam.models import Models
-from fieldcam.session.battery import batteries
-from fieldcam.session.equipment import Equipment, equipment, sizes_of_tags
-from fieldcam.sync.targets import full_name
-from fieldcam.tui.questions.file_picker import AskFolder
+from fieldcam.session.battery import read_batteries
+from fieldcam.session.equipment import Equipment, load_equipment, measure_tag_sizes
+from fieldcam.sync.targets import normalize_address
+from fieldcam.tui.questions.file_picker import FolderDialog
 from fieldcam.tui.screens.page import Page
 from fieldcam.tui.text.device_words import (
-    analysis_facts,
-    battery_fact,
-    calibration_facts,
-    camera_facts,
-    disk_fact,
-    home_lines,
-    model_facts,
-    position_facts,
+    describe_battery,
+    describe_calibration,
+    describe_camera,
+    describe_disk,
+    describe_gps,
+    describe_models,
+    describe_sync,
+    describe_worker,
 )
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values import EntryId
-from fieldcam.values.commands import BringHome, Refresh, RestartAnalysis, Walk
+from fieldcam.values.commands import Refresh, RestartAnalysis, StartSync, Walk
 from fieldcam.values.state import WalkState
 
-LOCATED_EVERY_S = 2.0
-STICKS = (Path("/run/media"), Path("/media"))
-WHERE = "Sync to where? Choose a folder, such as a USB drive, HOST:FOLDER or s3://BUCKET/FOLDER."
+GPS_REFRESH_S = 2.0
+MEDIA_FOLDERS = (Path("/run/media"), Path("/media"))
+REMOTE_QUESTION = (
+    "Sync to where? Choose a folder, such as a USB drive, HOST:FOLDER or s3://BUCKET/FOLDER."
+)
 
 
 class DeviceScreen(Page):
@@ -57,74 +59,76 @@ class DeviceScreen(Page):
         self._models = models
         self._checked: tuple[EntryId, ...] | None = None
         self._sizes: TagSizes | None = None
-        self._homeless = False
+        self._never_synced = False
         """Whether no remote has been reached yet."""
 
     def body(self) -> ComposeResult:
         """Yield the status list."""
         with VerticalScroll(id="facts"):
-            yield Words(id="fact-lines")
-        yield Words(id="said")
+            yield PlainText(id="fact-lines")
+        yield PlainText(id="said")
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.set_interval(LOCATED_EVERY_S, self._locate)
+        self.set_interval(GPS_REFRESH_S, self._poll_gps)
 
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the equipment status."""
         super().show(state)
-        self.look_up(state.folder, equipment, partial(self._found, state))
+        self.query_store(state.folder, load_equipment, partial(self._set_equipment, state))
 
     def action_restart(self) -> None:
         """Restart the analysis worker."""
-        self.walk.do(RestartAnalysis())
+        self.walk.submit(RestartAnalysis())
 
     def action_bring_home(self) -> None:
         """Start a sync, asking for the remote the first time."""
-        if self._homeless:
-            start = next((folder for folder in STICKS if any(folder.glob("*"))), None)
-            self.app.push_screen(AskFolder(WHERE, full_name, start=start), self._bring_to)
+        if self._never_synced:
+            start = next((folder for folder in MEDIA_FOLDERS if any(folder.glob("*"))), None)
+            self.app.push_screen(
+                FolderDialog(REMOTE_QUESTION, normalize_address, start=start), self._sync_to
+            )
         else:
-            self.walk.do(BringHome())
+            self.walk.submit(StartSync())
 
-    def _bring_to(self, target: str | None) -> None:
+    def _sync_to(self, target: str | None) -> None:
         if target is not None:
-            self.walk.do(BringHome(target))
+            self.walk.submit(StartSync(target))
 
-    def _locate(self) -> None:
+    def _poll_gps(self) -> None:
         """Poll the GPS position, which is not published while nobody is watching."""
         if self.state is not None and self.state.gps is not None:
-            self.walk.do(Refresh())
+            self.walk.submit(Refresh())
 
-    def _found(self, state: WalkState, found: Equipment) -> None:
-        self._homeless = found.home.reached_at is None
-        self._write(state, found)
-        if found.readings == self._checked:
+    def _set_equipment(self, state: WalkState, found: Equipment) -> None:
+        self._never_synced = found.sync.reached_at is None
+        self._show_status(state, found)
+        if found.results == self._checked:
             return
 
         def show(sizes: TagSizes) -> None:
-            self._checked, self._sizes = found.readings, sizes
-            self._write(state, found)
+            self._checked, self._sizes = found.results, sizes
+            self._show_status(state, found)
 
         # The calibration check is slow, so it runs after the rest is shown.
-        self.look_up(state.folder, partial(sizes_of_tags, readings=found.readings), show)
+        self.query_store(state.folder, partial(measure_tag_sizes, results=found.results), show)
 
-    def _write(self, state: WalkState, found: Equipment) -> None:
-        facts = [
-            *camera_facts(state.camera, found.camera, state.camera_notes),
-            *calibration_facts(state.uncalibrated, self._sizes),
-            *model_facts(self._models),
-            disk_fact(found.disk),
-            *home_lines(found.home, state.homeward),
-            battery_fact(batteries()),
-            *position_facts(state.gps),
-            *analysis_facts(state.analysis),
+    def _show_status(self, state: WalkState, found: Equipment) -> None:
+        items = [
+            *describe_camera(state.camera, found.camera, state.camera_notes),
+            *describe_calibration(state.uncalibrated, self._sizes),
+            *describe_models(self._models),
+            describe_disk(found.disk),
+            *describe_sync(found.sync, state.sync),
+            describe_battery(read_batteries()),
+            *describe_gps(state.gps),
+            *describe_worker(state.analysis),
         ]
         table = Table.grid(padding=(0, 1))
         table.add_column(width=12)
         table.add_column(overflow="fold")
-        for fact in facts:
-            style = self.app.theme_variables["error"] if fact.bad else ""
-            text = f"! {fact.text}" if fact.bad else fact.text
-            table.add_row(Text(fact.name, "bold"), Text(text, style))
-        self.query_one("#fact-lines", Words).update(table)
+        for item in items:
+            style = self.app.theme_variables["error"] if item.bad else ""
+            text = f"! {item.text}" if item.bad else item.text
+            table.add_row(Text(item.name, "bold"), Text(text, style))
+        self.query_one("#fact-lines", PlainText).update(table)

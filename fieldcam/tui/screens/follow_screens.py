@@ -6,30 +6,37 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from fieldcam.session.aim.automatic import Automatic
-from fieldcam.session.following import NothingToFollow
-from fieldcam.tui.looks import PictureStyle
+from fieldcam.session.aim.automatic import AutoCapture
+from fieldcam.session.following import NoWalk
+from fieldcam.tui.looks import ImageStyle
 from fieldcam.tui.screens.page import FullScreen
-from fieldcam.tui.text.aim_telling import aim_banner
-from fieldcam.tui.text.telling import Banner, Tone, banner, counted, progress, sizes_heading
+from fieldcam.tui.text.aim_telling import build_aim_banner
+from fieldcam.tui.text.telling import (
+    Banner,
+    Tone,
+    build_banner,
+    format_fruitlet_count,
+    format_progress,
+    format_sizes_heading,
+)
 from fieldcam.tui.widgets.banner_view import BannerView
-from fieldcam.tui.widgets.buttons import Key, KeyButton
+from fieldcam.tui.widgets.buttons import ButtonSpec, KeyButton
 from fieldcam.tui.widgets.cues_view import CuesView, RangeView
-from fieldcam.tui.widgets.fitting_picture import picture_view
+from fieldcam.tui.widgets.fitting_picture import create_capture_view
 from fieldcam.tui.widgets.lights_view import LightsView
-from fieldcam.tui.widgets.picture_view import PictureView
+from fieldcam.tui.widgets.picture_view import CaptureView
 from fieldcam.tui.widgets.preview_view import PreviewView
 from fieldcam.tui.widgets.sizes_view import SizesView
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values.events import Previewed
 from fieldcam.values.state import WalkState
 
-TO_AIM = Key("AIM", "other_screen", Tone.PLAIN)
-TO_WALK = Key("WALK", "other_screen", Tone.PLAIN)
-THEME = Key("DAY/NIGHT", "switch_theme", Tone.PLAIN)
+TO_AIM = ButtonSpec("AIM", "other_screen", Tone.PLAIN)
+TO_WALK = ButtonSpec("WALK", "other_screen", Tone.PLAIN)
+THEME = ButtonSpec("DAY/NIGHT", "switch_theme", Tone.PLAIN)
 
 
-class FollowScreen(FullScreen):
+class MonitorScreen(FullScreen):
     """A monitor screen with portrait and landscape layouts."""
 
     CSS_PATH: ClassVar[list[str | PurePath]] = [
@@ -38,35 +45,35 @@ class FollowScreen(FullScreen):
         "follow_screens.tcss",
     ]
     HORIZONTAL_BREAKPOINTS = [(0, "-upright"), (80, "-lying")]  # noqa: RUF012 (Textual's own form)
-    least: ClassVar[tuple[int, int]] = (44, 20)
-    pictures = PictureStyle.BLOCKS
-    other: ClassVar[Key]
+    min_size: ClassVar[tuple[int, int]] = (44, 20)
+    image_style = ImageStyle.BLOCKS
+    other: ClassVar[ButtonSpec]
     """The button that leads to the other screen."""
 
-    def __init__(self, sight: WalkState | NothingToFollow, preview: Previewed | None) -> None:
+    def __init__(self, latest: WalkState | NoWalk, preview: Previewed | None) -> None:
         super().__init__()
-        self._first = sight, preview
+        self._first = latest, preview
 
     def on_mount(self) -> None:
         self.show(*self._first)
 
     def body(self) -> ComposeResult:
         """Yield the content, the progress line and the buttons."""
-        yield from self.findings()
-        yield Words(id="progress")
+        yield from self.build_content()
+        yield PlainText(id="progress")
         with Horizontal(id="keys"):
             yield from map(KeyButton, (self.other, THEME))
 
-    def findings(self) -> ComposeResult:
+    def build_content(self) -> ComposeResult:
         """Yield the screen's own content."""
         return ()
 
-    def show(self, sight: WalkState | NothingToFollow, preview: Previewed | None) -> None:
+    def show(self, latest: WalkState | NoWalk, preview: Previewed | None) -> None:
         """Display a state or the reason for its absence. `preview` is None unless aiming."""
-        if isinstance(sight, WalkState):
-            self.show_bar(sight.block, sight.day, sight.simulated, sight.free_bytes)
-        words = progress(sight) if isinstance(sight, WalkState) else ""
-        self.query_one("#progress", Words).update(words)
+        if isinstance(latest, WalkState):
+            self.show_bar(latest.block, latest.day, latest.simulated, latest.free_bytes)
+        text = format_progress(latest) if isinstance(latest, WalkState) else ""
+        self.query_one("#progress", PlainText).update(text)
 
     async def action_other_screen(self) -> None:
         """Forward the button's action to the app."""
@@ -77,67 +84,71 @@ class FollowScreen(FullScreen):
         await self.run_action("app.switch_theme")
 
 
-class FollowWalk(FollowScreen):
+class MonitorWalkScreen(MonitorScreen):
     """The monitor's view of the verdict and sizes."""
 
     TITLE = "Walk"
     other = TO_AIM
 
-    def findings(self) -> ComposeResult:
+    def build_content(self) -> ComposeResult:
         """Yield the verdict, image and sizes."""
         yield BannerView(id="banner")
         yield LightsView(id="lights")
         with Horizontal(id="findings"):
-            yield picture_view(self.pictures)
+            yield create_capture_view(self.image_style)
             yield SizesView(id="sizes")
 
-    def show(self, sight: WalkState | NothingToFollow, preview: Previewed | None) -> None:
+    def show(self, latest: WalkState | NoWalk, preview: Previewed | None) -> None:
         """Display the walk's current capture."""
-        super().show(sight, preview)
-        walk = sight if isinstance(sight, WalkState) else None
+        super().show(latest, preview)
+        walk = latest if isinstance(latest, WalkState) else None
         shown = None if walk is None else walk.shown
-        said = unseen(sight) if isinstance(sight, NothingToFollow) else banner(sight)
-        self.query_one(BannerView).show(said, "" if walk is None else counted(walk))
+        headline = (
+            build_no_data_banner(latest) if isinstance(latest, NoWalk) else build_banner(latest)
+        )
+        self.query_one(BannerView).show(
+            headline, "" if walk is None else format_fruitlet_count(walk)
+        )
         self.query_one(LightsView).show(shown)
-        self.query_one(PictureView).show(shown)
-        heading = "" if walk is None else sizes_heading(walk)
-        reading = None if shown is None else shown.record.result
-        self.query_one(SizesView).show(heading, reading)
+        self.query_one(CaptureView).show(shown)
+        heading = "" if walk is None else format_sizes_heading(walk)
+        result = None if shown is None else shown.record.result
+        self.query_one(SizesView).show(heading, result)
 
 
-class FollowAim(FollowScreen):
+class MonitorAimScreen(MonitorScreen):
     """The monitor's view of the preview and aiming cues."""
 
     TITLE = "Aim"
     other = TO_WALK
 
-    def findings(self) -> ComposeResult:
+    def build_content(self) -> ComposeResult:
         """Yield the preview and cues."""
         with Horizontal(id="sight"):
-            yield PreviewView(self.pictures, id="preview")
+            yield PreviewView(self.image_style, id="preview")
             with Vertical(id="cue"):
                 yield BannerView(id="next")
                 yield RangeView(id="range")
                 yield CuesView(id="cues")
 
-    def show(self, sight: WalkState | NothingToFollow, preview: Previewed | None) -> None:
+    def show(self, latest: WalkState | NoWalk, preview: Previewed | None) -> None:
         """Display the current preview."""
-        super().show(sight, preview)
-        due = sight.tag_id if isinstance(sight, WalkState) else None
+        super().show(latest, preview)
+        due = latest.tag_id if isinstance(latest, WalkState) else None
         # Ignore a preview of the previous cluster.
-        live = preview if preview is not None and due == preview.cue.due else None
+        live = preview if preview is not None and due == preview.cue.expected_tag else None
         cue = None if live is None else live.cue
-        said = (
-            unseen(sight)
-            if isinstance(sight, NothingToFollow)
-            else aim_banner(sight, cue, Automatic())
+        headline = (
+            build_no_data_banner(latest)
+            if isinstance(latest, NoWalk)
+            else build_aim_banner(latest, cue, AutoCapture())
         )
-        self.query_one(BannerView).show(said, "")
-        self.query_one(PreviewView).show(None if live is None else live.picture)
+        self.query_one(BannerView).show(headline, "")
+        self.query_one(PreviewView).show(None if live is None else live.image)
         self.query_one(RangeView).show(None if cue is None else cue.range_mm)
         self.query_one(CuesView).show(cue)
 
 
-def unseen(sight: NothingToFollow) -> Banner:
+def build_no_data_banner(latest: NoWalk) -> Banner:
     """Return the banner that replaces the verdict when there is no walk."""
-    return Banner("NO DATA", "query", Tone.ASK, sight.sentence)
+    return Banner("NO DATA", "query", Tone.ASK, latest.message)

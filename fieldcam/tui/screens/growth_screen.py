@@ -14,37 +14,37 @@ from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 from textual.worker import get_current_worker
 
-from fieldcam.growth.by_sizes.outlook import SizeOutlook
-from fieldcam.growth.outlook import Outlook
-from fieldcam.growth.warnings.doubtful import DoubtfulMatch, doubtful_matches
+from fieldcam.growth.by_sizes.outlook import UntaggedReport
+from fieldcam.growth.outlook import GrowthReport
+from fieldcam.growth.warnings.doubtful import UncertainMatch, find_uncertain_matches
 from fieldcam.report.growth_text import basis_lines, untagged_lines
-from fieldcam.session.over_days.block_growth import Grown, KnownCluster
-from fieldcam.session.over_days.remembered import grown_again
+from fieldcam.session.over_days.block_growth import CachedCluster, ForecastOutcome
+from fieldcam.session.over_days.remembered import forecast_block_cached
 from fieldcam.tui.screens.page import Page
 from fieldcam.tui.text.growth_words import (
-    DOUBTFUL,
-    WITHOUT,
-    cluster_lines,
-    heading,
-    match_lines,
-    more_line,
-    told_lines,
-    verdict_lines,
+    CLUSTERS_HINT,
+    MATCHES_HINT,
+    format_cluster_table,
+    format_details,
+    format_heading,
+    format_match_table,
+    format_scroll_hint,
+    format_verdict,
 )
-from fieldcam.tui.text.rate_words import rate_lines
+from fieldcam.tui.text.rate_words import format_rates
 from fieldcam.tui.text.size_words import (
-    size_warning_lines,
-    untagged_heading,
+    format_untagged_heading,
+    format_untagged_warnings,
 )
-from fieldcam.tui.widgets.days_view import Past
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.days_view import ScrollPanel
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values import EntryId
 from fieldcam.values.commands import Walk
 from fieldcam.values.state import WalkState
 
-KnownBlocks = dict[EntryId, dict[int, KnownCluster]]
+ClusterCache = dict[EntryId, dict[int, CachedCluster]]
 """The tracked clusters by block and tag."""
-FOLLOWING = "Tracking fruitlets across visits"
+TRACKING_MESSAGE = "Tracking fruitlets across visits"
 
 
 class GrowthScreen(Page):
@@ -75,8 +75,8 @@ class GrowthScreen(Page):
         self,
         walk: Walk,
         state: WalkState | None,
-        known: KnownBlocks,
-        match: DoubtfulMatch | None = None,
+        known: ClusterCache,
+        match: UncertainMatch | None = None,
     ) -> None:
         """Create the screen.
 
@@ -86,37 +86,37 @@ class GrowthScreen(Page):
         super().__init__(walk, state)
         self._blocks = known
         self._block: EntryId | None = None
-        self._growth: Outlook | SizeOutlook | None = None
+        self._growth: GrowthReport | UntaggedReport | None = None
         """The latest report, kept for redrawing at another width."""
         self._rates, self._matches = False, match is not None
         """Whether the rates replace the text, and whether the matches replace the clusters."""
         self._tags: tuple[int, ...] = ()
         """The tag of each line in the list."""
-        self._doubtful: tuple[DoubtfulMatch, ...] = ()
-        self.asked_match = match
+        self._uncertain: tuple[UncertainMatch, ...] = ()
+        self.selected_match = match
         """The match that is or was opened on the Two days screen."""
 
     def body(self) -> ComposeResult:
         """Yield the recommendation, details and cluster list."""
-        yield Words(f"{FOLLOWING}.", id="heading")
-        yield Words(id="verdict")
-        yield Words(id="numbers")
+        yield PlainText(f"{TRACKING_MESSAGE}.", id="heading")
+        yield PlainText(id="verdict")
+        yield PlainText(id="numbers")
         with Horizontal(id="rest"):
             with Vertical(id="words"):
-                with Past(id="told"):
-                    yield Words(id="told-lines")
-                yield Words(id="more")
+                with ScrollPanel(id="told"):
+                    yield PlainText(id="told-lines")
+                yield PlainText(id="more")
             with Vertical(id="influence"):
-                yield Words(WITHOUT, id="without")
-                yield Words(id="columns")
+                yield PlainText(CLUSTERS_HINT, id="without")
+                yield PlainText(id="columns")
                 yield OptionList(id="clusters", markup=False, compact=True)
-        yield Words(id="said")
+        yield PlainText(id="said")
 
     def on_mount(self) -> None:
         super().on_mount()
         self.query_one("#influence").display = False
         for part in ("scroll_y", "virtual_size", "room"):
-            self.watch(self.query_one("#told"), part, self._moved)
+            self.watch(self.query_one("#told"), part, self._schedule_scroll_hint)
         self.watch(self.query_one("#told"), "room", self._fit_rates, init=False)
 
     def show(self, state: WalkState) -> None:
@@ -126,118 +126,122 @@ class GrowthScreen(Page):
         if block != self._block:
             self._block, self._growth = block, None
         question = partial(
-            grown_again,
+            forecast_block_cached,
             block=block,
             before={**self._blocks.setdefault(block, {})},
             today=None if state.simulated else date.today(),
-            heard=partial(self._heard, block),
+            on_progress=partial(self._post_progress, block),
         )
-        self.look_up(state.folder, question, self._found)
+        self.query_store(state.folder, question, self._show_outcome)
 
     def on_resize(self, event: Resize) -> None:
         super().on_resize(event)
         if self._growth is not None:
-            self.call_after_refresh(self._write, self._growth)
+            self.call_after_refresh(self._show_report, self._growth)
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
-        self.looks_at = self._tags[event.option_index]
+        self.selected_tag = self._tags[event.option_index]
         if self._matches:
-            self.asked_match = self._doubtful[event.option_index]
+            self.selected_match = self._uncertain[event.option_index]
         self.call_later(self.run_action, "app.two_days" if self._matches else "app.cluster")
 
     def action_rates(self) -> None:
         """Switch between the text and the growth rates."""
         self._rates = not self._rates
-        self._write_again()
+        self._redraw()
 
     def action_matches(self) -> None:
         """Switch between the clusters and the uncertain matches."""
         self._matches = not self._matches
-        self._write_again()
+        self._redraw()
 
-    def _write_again(self) -> None:
-        if isinstance(self._growth, Outlook):
-            self._write(self._growth)
-            self.query_one("#told", Past).scroll_home(animate=False)
+    def _redraw(self) -> None:
+        if isinstance(self._growth, GrowthReport):
+            self._show_report(self._growth)
+            self.query_one("#told", ScrollPanel).scroll_home(animate=False)
 
     def action_scroll(self, by: int) -> None:
         """Scroll the text by one page."""
-        past = self.query_one("#told", Past)
-        past.scroll_relative(y=by * max(1, past.size.height - 1), animate=False)
+        panel = self.query_one("#told", ScrollPanel)
+        panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
-    def _heard(self, block: EntryId, cluster: KnownCluster, done: int, clusters: int) -> bool:
+    def _post_progress(
+        self, block: EntryId, cluster: CachedCluster, done: int, clusters: int
+    ) -> bool:
         """Forward progress from the worker thread, and return False once it is canceled."""
-        self.call_later(self._learned, block, cluster, done, clusters)
+        self.call_later(self._cache_cluster, block, cluster, done, clusters)
         return not get_current_worker().is_cancelled
 
-    def _learned(self, block: EntryId, cluster: KnownCluster, done: int, clusters: int) -> None:
+    def _cache_cluster(
+        self, block: EntryId, cluster: CachedCluster, done: int, clusters: int
+    ) -> None:
         """Cache a cluster immediately, because a new state restarts the computation."""
         self._blocks[block][cluster.rows.tag_id] = cluster
         if block == self._block and self._growth is None:
-            line = f"{FOLLOWING}, {done} of {clusters}."
-            self.query_one("#heading", Words).update(line)
+            line = f"{TRACKING_MESSAGE}, {done} of {clusters}."
+            self.query_one("#heading", PlainText).update(line)
 
-    def _found(self, grown: Grown) -> None:
-        self._growth = grown.growth
-        if grown.growth is not None:
-            self._write(grown.growth)
+    def _show_outcome(self, outcome: ForecastOutcome) -> None:
+        self._growth = outcome.growth
+        if outcome.growth is not None:
+            self._show_report(outcome.growth)
             return
-        said = {"#heading": ["No forecast yet"], "#verdict": [grown.problem]}
-        self._write_parts({**said, "#numbers": [], "#told-lines": []})
+        texts = {"#heading": ["No forecast yet"], "#verdict": [outcome.problem]}
+        self._show_parts({**texts, "#numbers": [], "#told-lines": []})
         self.query_one("#influence").display = False
 
-    def _write_untagged(self, growth: SizeOutlook) -> None:
+    def _show_untagged(self, growth: UntaggedReport) -> None:
         """Show an untagged block's report, which has no rates or cluster list."""
-        self._write_parts(
+        self._show_parts(
             {
-                "#heading": [untagged_heading(growth)],
-                "#verdict": verdict_lines(growth, self.size.width - 2),
+                "#heading": [format_untagged_heading(growth)],
+                "#verdict": format_verdict(growth, self.size.width - 2),
                 "#numbers": untagged_lines(growth),
-                "#told-lines": size_warning_lines(growth),
+                "#told-lines": format_untagged_warnings(growth),
             }
         )
         self.query_one("#influence").display = False
 
-    def _write_parts(self, parts: Mapping[str, Iterable[str]]) -> None:
+    def _show_parts(self, parts: Mapping[str, Iterable[str]]) -> None:
         for part, lines in parts.items():
-            self.query_one(part, Words).update("\n".join(lines))
+            self.query_one(part, PlainText).update("\n".join(lines))
 
-    def _write(self, growth: Outlook | SizeOutlook) -> None:
-        if isinstance(growth, SizeOutlook):
-            self._write_untagged(growth)
+    def _show_report(self, growth: GrowthReport | UntaggedReport) -> None:
+        if isinstance(growth, UntaggedReport):
+            self._show_untagged(growth)
             return
         width = self.size.width - 2
         parts = {
-            "#heading": [heading(growth)],
-            "#verdict": verdict_lines(growth, width),
+            "#heading": [format_heading(growth)],
+            "#verdict": format_verdict(growth, width),
             "#numbers": basis_lines(growth),
         }
-        self._write_parts(parts)
-        self._tell(growth)
+        self._show_parts(parts)
+        self._show_details(growth)
         if self._matches:
-            self._doubtful = doubtful_matches(growth.found)
-            tags = [each.tag_id for each in self._doubtful]
-            self._list(DOUBTFUL, match_lines(self._doubtful), tags)
+            self._uncertain = find_uncertain_matches(growth.forecast)
+            tags = [each.tag_id for each in self._uncertain]
+            self._show_list(MATCHES_HINT, format_match_table(self._uncertain), tags)
         else:
-            lines = cluster_lines(growth)
-            self._list(WITHOUT, lines, [each.tag_id for each in growth.clusters])
+            lines = format_cluster_table(growth)
+            self._show_list(CLUSTERS_HINT, lines, [each.tag_id for each in growth.clusters])
 
-    def _tell(self, growth: Outlook) -> None:
-        told = self.query_one("#told", Past)
+    def _show_details(self, growth: GrowthReport) -> None:
+        panel = self.query_one("#told", ScrollPanel)
         lines = (
-            rate_lines(growth, told.size.width - 2, told.size.height)
+            format_rates(growth, panel.size.width - 2, panel.size.height)
             if self._rates
-            else told_lines(growth)
+            else format_details(growth)
         )
-        self._write_parts({"#told-lines": lines})
+        self._show_parts({"#told-lines": lines})
 
-    def _list(self, about: str, table: Iterable[str], tags: Sequence[int]) -> None:
+    def _show_list(self, about: str, table: Iterable[str], tags: Sequence[int]) -> None:
         columns, *lines = table
         self._tags = tuple(tags)
-        self.query_one("#without", Words).update(about)
-        self.query_one("#columns", Words).update(columns)
+        self.query_one("#without", PlainText).update(about)
+        self.query_one("#columns", PlainText).update(columns)
         listed = self.query_one("#clusters", OptionList)
-        chosen = self._line_left if listed.highlighted is None else listed.highlighted
+        chosen = self._last_opened_index if listed.highlighted is None else listed.highlighted
         listed.clear_options()
         listed.add_options(Option(line) for line in lines)
         self.query_one("#influence").display = True
@@ -246,21 +250,23 @@ class GrowthScreen(Page):
 
     def _fit_rates(self) -> None:
         """Redraw the rate histogram for the available space."""
-        if self._rates and isinstance(self._growth, Outlook):
-            self._tell(self._growth)
+        if self._rates and isinstance(self._growth, GrowthReport):
+            self._show_details(self._growth)
 
     @property
-    def _line_left(self) -> int:
+    def _last_opened_index(self) -> int:
         """The index of the line last opened or, if that match is resolved, of the next one."""
-        if self._matches and self.asked_match is not None:
-            return bisect_left([each.rank for each in self._doubtful], self.asked_match.rank)
-        return self._tags.index(self.looks_at) if self.looks_at in self._tags else 0
+        if self._matches and self.selected_match is not None:
+            return bisect_left([each.rank for each in self._uncertain], self.selected_match.rank)
+        return self._tags.index(self.selected_tag) if self.selected_tag in self._tags else 0
 
-    def _moved(self) -> None:
+    def _schedule_scroll_hint(self) -> None:
         """Update the scroll hint after the layout has settled."""
-        self.call_after_refresh(self._say_more)
+        self.call_after_refresh(self._show_scroll_hint)
 
-    def _say_more(self) -> None:
-        told = self.query_one("#told", Past)
-        above = round(told.scroll_y)
-        self.query_one("#more", Words).update(more_line(told.max_scroll_y - above, above))
+    def _show_scroll_hint(self) -> None:
+        panel = self.query_one("#told", ScrollPanel)
+        above = round(panel.scroll_y)
+        self.query_one("#more", PlainText).update(
+            format_scroll_hint(panel.max_scroll_y - above, above)
+        )

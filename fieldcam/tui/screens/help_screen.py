@@ -7,14 +7,14 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 
 from fieldcam.tui.keys import KeyCommand
-from fieldcam.tui.questions.dialog import Tell
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.questions.dialog import InfoDialog
+from fieldcam.tui.widgets.steady_text import PlainText
 
 KEY_WIDTH, COLUMN = 7, 38
-CLOSE = "Any key closes this page."
+CLOSE_HINT = "Any key closes this page."
 
 
-class HelpScreen(Tell):
+class HelpScreen(InfoDialog):
     """A help page that can open over any screen."""
 
     CSS_PATH = "help_screen.tcss"
@@ -26,20 +26,20 @@ class HelpScreen(Tell):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="keys"):
-            yield Words("\n".join(help_lines(self._about, self._commands)))
+            yield PlainText("\n".join(format_help(self._about, self._commands)))
 
 
-def help_lines(about: str, commands: Sequence[KeyCommand]) -> Iterator[str]:
+def format_help(about: str, commands: Sequence[KeyCommand]) -> Iterator[str]:
     """Yield the description, followed by the keys in two columns."""
-    lines = [_line(command) for command in commands]
+    lines = [_format_command(command) for command in commands]
     half = (len(lines) + 1) // 2
     yield about
     yield ""
     for left, right in zip_longest(lines[:half], lines[half:], fillvalue=""):
         yield f"{left:{COLUMN}}{right}".rstrip()
     yield ""
-    yield CLOSE
+    yield CLOSE_HINT
 
 
-def _line(command: KeyCommand) -> str:
+def _format_command(command: KeyCommand) -> str:
     return f"{command.key:{KEY_WIDTH}}{command.name}"

@@ -8,8 +8,8 @@ from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
 from fieldcam.tui.screens.page import Page
-from fieldcam.tui.text.news import News
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.text.news import Notice
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values.commands import Walk
 from fieldcam.values.state import WalkState
 
@@ -31,21 +31,21 @@ class LogScreen(Page):
     def body(self) -> ComposeResult:
         """Yield the log and the status line."""
         with VerticalScroll(id="lines"):
-            yield Words(id="text")
-        yield Words(id="analysis")
+            yield PlainText(id="text")
+        yield PlainText(id="analysis")
 
-    def hear(self, told: News) -> None:
+    def show_notice(self, notice: Notice) -> None:
         """Redraw the log, which already contains the message."""
-        self._write()
+        self._show_lines()
 
     def show(self, state: WalkState) -> None:
         """Display the log and the status of the camera and worker."""
         super().show(state)
-        self._write()
+        self._show_lines()
         status = state.analysis
-        said = f"camera {state.camera}, analysis {status.state}, restarts {status.restarts}"
-        self.query_one("#analysis", Words).update(f"{said}   {status.last_error}".rstrip())
+        summary = f"camera {state.camera}, analysis {status.state}, restarts {status.restarts}"
+        self.query_one("#analysis", PlainText).update(f"{summary}   {status.last_error}".rstrip())
 
-    def _write(self) -> None:
-        self.query_one("#text", Words).update("\n".join(self._lines))
+    def _show_lines(self) -> None:
+        self.query_one("#text", PlainText).update("\n".join(self._lines))
         self.query_one("#lines").scroll_end(animate=False)

@@ -13,14 +13,14 @@ from textual.events import Resize
 from textual.screen import Screen
 from textual.worker import get_current_worker
 
-from fieldcam.disk.defects import recorded
+from fieldcam.disk.defects import log_internal_error
 from fieldcam.errors import FieldcamError
-from fieldcam.session.looking_up import Question, look_up
-from fieldcam.tui.looks import PictureStyle
-from fieldcam.tui.text.news import News
+from fieldcam.session.looking_up import Query, run_query
+from fieldcam.tui.looks import ImageStyle
+from fieldcam.tui.text.news import Notice
 from fieldcam.tui.widgets.key_line import KeyLine
 from fieldcam.tui.widgets.machine_view import MachineView
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values.commands import Walk
 from fieldcam.values.state import WalkState
 
@@ -36,7 +36,7 @@ LOW_DISK_BYTES = 1_000_000_000
 class FullScreen(Screen[None]):
     """A full screen with a top bar, a body and a footer."""
 
-    least: ClassVar[tuple[int, int]] = MIN_SIZE
+    min_size: ClassVar[tuple[int, int]] = MIN_SIZE
     about: ClassVar[str] = ""
     """The screen's description on its help page."""
     DATA_ACTIONS: ClassVar[frozenset[str]] = frozenset()
@@ -47,15 +47,15 @@ class FullScreen(Screen[None]):
         return action.partition("(")[0] in self.DATA_ACTIONS
 
     def compose(self) -> ComposeResult:
-        yield Words(id="small")
+        yield PlainText(id="small")
         with Vertical(id="page"):
             with Vertical(id="bar"):
-                yield Words(id="simulated")
-                yield Words(id="title")
-                yield Words(id="block-name")
-                yield Words(id="day")
+                yield PlainText(id="simulated")
+                yield PlainText(id="title")
+                yield PlainText(id="block-name")
+                yield PlainText(id="day")
                 yield MachineView()
-                yield Words(id="disk")
+                yield PlainText(id="disk")
             yield from self.body()
             yield KeyLine(markup=False)
 
@@ -65,44 +65,46 @@ class FullScreen(Screen[None]):
 
     def show_bar(self, block: str, day: date, simulated: bool, free_bytes: int) -> None:
         """Update the top bar."""
-        self.query_one("#simulated", Words).update("SIMULATED")
+        self.query_one("#simulated", PlainText).update("SIMULATED")
         self.query_one("#simulated").display = simulated
-        self.query_one("#title", Words).update(self.TITLE or "")
-        self.query_one("#block-name", Words).update(block)
+        self.query_one("#title", PlainText).update(self.TITLE or "")
+        self.query_one("#block-name", PlainText).update(block)
         self.query_one("#block-name").display = bool(block)
-        self.query_one("#day", Words).update(f"{day:%d %b %Y}")
+        self.query_one("#day", PlainText).update(f"{day:%d %b %Y}")
         low = free_bytes < LOW_DISK_BYTES
         free = f"{free_bytes / 1e6:.0f} MB" if low else f"{free_bytes / 1e9:.0f} GB"
-        self.query_one("#disk", Words).update(f"{free} free")
+        self.query_one("#disk", PlainText).update(f"{free} free")
         self.query_one("#disk").set_class(low, "-bad")
 
-    def hear(self, told: News) -> None:
+    def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""
-        for line in self.query("#said").results(Words):
-            line.update(told.sentence)
-            line.set_class(told.bad, "-bad")
+        for line in self.query("#said").results(PlainText):
+            line.update(notice.text)
+            line.set_class(notice.bad, "-bad")
 
     # Without a description, Textual would format all of the query's arguments.
     @work(thread=True, exclusive=True, group="store", exit_on_error=False, description="look up")
-    def look_up(
-        self, folder: Path, question: Question[_Found], show: Callable[[_Found], None]
+    def query_store(
+        self, folder: Path, query: Query[_Found], show: Callable[[_Found], None]
     ) -> None:
         """Run a database query in a worker thread and pass its result to `show`."""
         try:
-            found = look_up(folder, question)
+            found = run_query(folder, query)
         except (FieldcamError, OSError) as error:
-            told = partial(self.hear, News(str(error), bad=True))
+            notice = partial(self.show_notice, Notice(str(error), bad=True))
         except Exception as error:  # Otherwise the screen would wait forever.
-            told = partial(self.hear, News(f"This is {recorded(error)}", bad=True))
+            notice = partial(
+                self.show_notice, Notice(f"This is {log_internal_error(error)}", bad=True)
+            )
         else:
-            told = partial(show, found)
+            notice = partial(show, found)
         if not get_current_worker().is_cancelled:
-            self.call_later(told)
+            self.call_later(notice)
 
     @property
     def too_small(self) -> bool:
         """Whether the window is too small, so that only a notice is shown."""
-        (columns, rows), (least_columns, least_rows) = self.app.size, self.least
+        (columns, rows), (least_columns, least_rows) = self.app.size, self.min_size
         return columns < least_columns or rows < least_rows
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
@@ -110,10 +112,10 @@ class FullScreen(Screen[None]):
         return not self.too_small
 
     def on_resize(self, event: Resize) -> None:
-        (columns, rows), (least_columns, least_rows) = event.size, self.least
+        (columns, rows), (least_columns, least_rows) = event.size, self.min_size
         self.set_class(self.too_small, "-small")
         self.refresh_bindings()
-        self.query_one("#small", Words).update(
+        self.query_one("#small", PlainText).update(
             f"fieldcam needs a window of {least_columns}x{least_rows}, but this one is"
             f" {columns}x{rows}."
         )
@@ -122,7 +124,7 @@ class FullScreen(Screen[None]):
 class Page(FullScreen):
     """A full screen of a walk, whose `show` is called with each new state."""
 
-    pictures: PictureStyle = PictureStyle.BLOCKS
+    image_style: ImageStyle = ImageStyle.BLOCKS
     """The image style, which must be set before the screen opens."""
 
     def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
@@ -130,7 +132,7 @@ class Page(FullScreen):
         super().__init__()
         self.walk = walk
         self.state = state
-        self.looks_at: int | None = None
+        self.selected_tag: int | None = None
         """The tag selected here or on the previous screen, or None for the walk's current tag."""
 
     def on_mount(self) -> None:

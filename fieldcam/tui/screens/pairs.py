@@ -6,17 +6,25 @@ from dataclasses import dataclass, replace
 from fieldcam.growth.grown import Growth, sd_of_difference
 from fieldcam.growth.noise import NOISE
 from fieldcam.growth.places import Track, TrackedVisit
-from fieldcam.growth.warnings.doubts import SURE, Doubt, growth_doubt
+from fieldcam.growth.warnings.doubts import MIN_MATCH_CONFIDENCE, GrowthFlag, flag_growth
 from fieldcam.session.over_days.followed import Pair
-from fieldcam.tui.widgets.sketch import letter_in, living
-from fieldcam.values import Answer, EntryId, Fruitlet, MatchWord, Place, Presence, SizeSource
-from fieldcam.values.state import Shown
-from fieldcam.words import give_or_take
+from fieldcam.tui.widgets.sketch import get_letter, get_living_fruitlets
+from fieldcam.values import (
+    Answer,
+    EntryId,
+    Fruitlet,
+    FruitletRef,
+    MatchAnnotation,
+    Presence,
+    SizeSource,
+)
+from fieldcam.values.state import DisplayedCapture
+from fieldcam.words import format_sd
 
-IN_ANOTHER = "in another photo"
-NOTHING_TOLD: Mapping[Place, Answer] = {}
-NEITHER = "Neither photo shows a fruitlet of this cluster."
-NO_FRUIT = {Doubt.GROWTH: "grows", Doubt.SHRUNK: "shrinks"}
+IN_ANOTHER_PHOTO = "in another photo"
+NO_ANSWERS: Mapping[FruitletRef, Answer] = {}
+NO_FRUITLETS = "Neither photo shows a fruitlet of this cluster."
+IMPLAUSIBLE_VERBS = {GrowthFlag.GROWTH: "grows", GrowthFlag.SHRUNK: "shrinks"}
 MIN_WIDTH = 9
 """The minimum width of a size column."""
 
@@ -27,9 +35,9 @@ class PairRow:
 
     number: int
     """The track number, as in reports and tables."""
-    one: Place | None
+    one: FruitletRef | None
     """The fruitlet in the earlier capture."""
-    other: Place | None
+    other: FruitletRef | None
     sizes_mm: tuple[float | None, float | None]
     presences: tuple[Presence | None, Presence | None]
     """Its presence on each day, or None before it was first seen."""
@@ -37,22 +45,22 @@ class PairRow:
     """The confidence of the match, if both captures show the fruitlet."""
     by_hand: bool
     """Whether the operator made, confirmed or removed the match."""
-    told: Answer | None = None
+    answer: Answer | None = None
     """The operator's answer for a fruitlet that the later capture does not show."""
     sds_mm: tuple[float | None, float | None] = (None, None)
     """The standard deviations of the two sizes, or None if unknown."""
 
     @property
-    def doubtful(self) -> bool:
+    def is_uncertain(self) -> bool:
         """Whether the match has low confidence and was not confirmed."""
-        return self.confidence < SURE and not self.by_hand
+        return self.confidence < MIN_MATCH_CONFIDENCE and not self.by_hand
 
     @property
-    def missing(self) -> bool:
+    def is_missing(self) -> bool:
         """Whether the later capture does not show the fruitlet."""
         return self.other is None
 
-    def growth(self, elapsed_days: int) -> Growth | None:
+    def get_growth(self, elapsed_days: int) -> Growth | None:
         """Return the growth, or None without two sizes from different days."""
         one, other = self.sizes_mm
         if one is None or other is None or not elapsed_days:
@@ -60,63 +68,69 @@ class PairRow:
         return Growth(one, other, elapsed_days, sd_of_difference(*self.sds_mm))
 
 
-def pair_rows(
+def build_pair_rows(
     tracks: Sequence[Track],
     pair: Pair,
-    words: Sequence[MatchWord] = (),
-    told: Mapping[Place, Answer] = NOTHING_TOLD,
+    annotations: Sequence[MatchAnnotation] = (),
+    given: Mapping[FruitletRef, Answer] = NO_ANSWERS,
 ) -> tuple[PairRow, ...]:
     """Return a row for each fruitlet in either capture, in track order.
 
     `annotations` are the manual matches, and `given` holds the answers on the later day.
     """
-    rows = [row for track in tracks if (row := _row(track, pair)) is not None]
-    alone = {(word.one, word.not_in) for word in words if word.other is None}
+    rows = [row for track in tracks if (row := _build_row(track, pair)) is not None]
+    alone = {
+        (annotation.one, annotation.not_in)
+        for annotation in annotations
+        if annotation.other is None
+    }
     return tuple(
         replace(
             row,
-            by_hand=row.by_hand or _unmatched(row, pair, alone),
-            told=_told(row, tracks, told),
+            by_hand=row.by_hand or _is_unmatched_by_hand(row, pair, alone),
+            answer=_find_answer(row, tracks, given),
         )
         for row in rows
     )
 
 
-def unplaced(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitlet, ...], ...]:
+def find_unmatchable(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitlet, ...], ...]:
     """Return each capture's fruitlets that have no depth and so cannot be matched."""
-    known = {place for track in tracks for visit in track.visits.values() for place in visit.places}
+    known = {ref for track in tracks for visit in track.visits.values() for ref in visit.refs}
     return tuple(
         tuple(
             fruitlet
-            for fruitlet in living(shown)
+            for fruitlet in get_living_fruitlets(shown)
             if shown.record.result is not None
-            and Place(shown.record.result.id, fruitlet.id) not in known
+            and FruitletRef(shown.record.result.id, fruitlet.id) not in known
         )
         for shown in pair
     )
 
 
-def said_word(rows: Sequence[PairRow], chosen: int, number: int, pair: Pair) -> MatchWord | None:
+def build_match_annotation(
+    rows: Sequence[PairRow], chosen: int, number: int, pair: Pair
+) -> MatchAnnotation | None:
     """Build the annotation that matches row `chosen` to row `number`, or to nothing for 0.
 
     Returns None if a row does not exist or the two are not from different captures.
     """
-    here = next((row for row in rows if row.number == chosen), None)
-    there = next((row for row in rows if row.number == number), None)
-    if here is None or (number and there is None):
+    selected = next((row for row in rows if row.number == chosen), None)
+    partner = next((row for row in rows if row.number == number), None)
+    if selected is None or (number and partner is None):
         return None
-    if there is not None:
-        one, other = here.one or there.one, there.other if here.one else here.other
-        return None if one is None or other is None else MatchWord(one, other)
+    if partner is not None:
+        one, other = selected.one or partner.one, partner.other if selected.one else selected.other
+        return None if one is None or other is None else MatchAnnotation(one, other)
     later, earlier = pair[1].record.result, pair[0].record.result
-    if here.one is not None and later is not None:
-        return MatchWord(here.one, None, later.id)
-    if here.other is not None and earlier is not None:
-        return MatchWord(here.other, None, earlier.id)
+    if selected.one is not None and later is not None:
+        return MatchAnnotation(selected.one, None, later.id)
+    if selected.other is not None and earlier is not None:
+        return MatchAnnotation(selected.other, None, earlier.id)
     return None
 
 
-def pair_lines(
+def format_pair_table(
     rows: Sequence[PairRow],
     pair: Pair,
     chosen: int,
@@ -129,36 +143,40 @@ def pair_lines(
     await an answer.
     """
     if not rows and not any(alone):
-        yield NEITHER
+        yield NO_FRUITLETS
         return
     days = [f"{shown.record.day:%d %b}" for shown in pair]
-    sizes = [_sizes(row, pair) for row in rows]
+    sizes = [_format_sizes(row, pair) for row in rows]
     width = max([MIN_WIDTH, *(len(size) for of_row in sizes for size in of_row)])
     yield f"      {days[0]:>{width}}  {days[1]:>{width}}   mm/day"
-    elapsed = _elapsed(pair)
+    elapsed = _count_days(pair)
     for row, (one, other) in zip(rows, sizes, strict=True):
         mark = ">" if row.number == chosen else " "
-        growth = row.growth(elapsed)
-        said = _asked(row) if asked and row.missing else _said(row, days[0], growth)
-        grown = f"{one:>{width}}  {other:>{width}}   {_rate(growth):8}"
-        yield f"{mark}{row.number:3}  {grown} {said}".rstrip()
+        growth = row.get_growth(elapsed)
+        remark = (
+            _format_question(row)
+            if asked and row.is_missing
+            else _format_remark(row, days[0], growth)
+        )
+        grown = f"{one:>{width}}  {other:>{width}}   {_format_rate(growth):8}"
+        yield f"{mark}{row.number:3}  {grown} {remark}".rstrip()
     for day, shown, fruitlets in zip(days, pair, alone, strict=True):
         for fruitlet in fruitlets:
-            letter = letter_in(shown, fruitlet.id)
+            letter = get_letter(shown, fruitlet.id)
             yield f"   ?  {letter} on {day} has no depth and may be any of these"
 
 
-def _row(track: Track, pair: Pair) -> PairRow | None:
-    one, other = (_place(track, shown) for shown in pair)
+def _build_row(track: Track, pair: Pair) -> PairRow | None:
+    one, other = (_find_ref(track, shown) for shown in pair)
     if one is None and other is None:
         return None
-    earlier, later = (_visit(track, shown) for shown in pair)
-    first, second = _fruitlet(pair[0], one), _fruitlet(pair[1], other)
+    earlier, later = (_get_visit(track, shown) for shown in pair)
+    first, second = _get_fruitlet(pair[0], one), _get_fruitlet(pair[1], other)
     return PairRow(
         track.number,
         one,
         other,
-        (_diameter(first), _diameter(second)),
+        (_get_diameter(first), _get_diameter(second)),
         (
             None if earlier is None else earlier.sighting.presence,
             None if later is None else later.sighting.presence,
@@ -172,7 +190,9 @@ def _row(track: Track, pair: Pair) -> PairRow | None:
     )
 
 
-def _unmatched(row: PairRow, pair: Pair, alone: Collection[tuple[Place, EntryId | None]]) -> bool:
+def _is_unmatched_by_hand(
+    row: PairRow, pair: Pair, alone: Collection[tuple[FruitletRef, EntryId | None]]
+) -> bool:
     """Return whether the operator stated that the other capture does not show the fruitlet."""
     earlier, later = (shown.record.result for shown in pair)
     if row.one is None and row.other is not None and earlier is not None:
@@ -182,85 +202,93 @@ def _unmatched(row: PairRow, pair: Pair, alone: Collection[tuple[Place, EntryId 
     return False
 
 
-def _visit(track: Track, shown: Shown) -> TrackedVisit | None:
+def _get_visit(track: Track, shown: DisplayedCapture) -> TrackedVisit | None:
     day = shown.record.day
     return None if day is None else track.visits.get(day)
 
 
-def _place(track: Track, shown: Shown) -> Place | None:
-    reading, visit = shown.record.result, _visit(track, shown)
-    if reading is None or visit is None:
+def _find_ref(track: Track, shown: DisplayedCapture) -> FruitletRef | None:
+    result, visit = shown.record.result, _get_visit(track, shown)
+    if result is None or visit is None:
         return None
-    return next((place for place in visit.places if place.reading == reading.id), None)
+    return next((ref for ref in visit.refs if ref.reading == result.id), None)
 
 
-def _fruitlet(shown: Shown, place: Place | None) -> Fruitlet | None:
-    if shown.reading is None or place is None:
+def _get_fruitlet(shown: DisplayedCapture, ref: FruitletRef | None) -> Fruitlet | None:
+    if shown.result is None or ref is None:
         return None
-    return next((each for each in shown.reading.fruitlets if each.id == place.fruitlet), None)
+    return next((each for each in shown.result.fruitlets if each.id == ref.fruitlet), None)
 
 
-def _diameter(fruitlet: Fruitlet | None) -> float | None:
+def _get_diameter(fruitlet: Fruitlet | None) -> float | None:
     return None if fruitlet is None else fruitlet.diameter_mm
 
 
-def _elapsed(pair: Pair) -> int:
+def _count_days(pair: Pair) -> int:
     one, other = (shown.record.day for shown in pair)
     return 0 if one is None or other is None else (other - one).days
 
 
-def _sizes(row: PairRow, pair: Pair) -> tuple[str, str]:
+def _format_sizes(row: PairRow, pair: Pair) -> tuple[str, str]:
     one, other = (
-        _size(shown, place, size, sd)
-        for shown, place, size, sd in zip(
+        _format_size(shown, ref, size, sd)
+        for shown, ref, size, sd in zip(
             pair, (row.one, row.other), row.sizes_mm, row.sds_mm, strict=True
         )
     )
     return one, other
 
 
-def _size(shown: Shown, place: Place | None, diameter_mm: float | None, sd_mm: float | None) -> str:
-    if place is None:
+def _format_size(
+    shown: DisplayedCapture, ref: FruitletRef | None, diameter_mm: float | None, sd_mm: float | None
+) -> str:
+    if ref is None:
         return "-"
-    size = "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{give_or_take(sd_mm)}"
-    return f"{letter_in(shown, place.fruitlet)} {size}"
+    size = "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{format_sd(sd_mm)}"
+    return f"{get_letter(shown, ref.fruitlet)} {size}"
 
 
-def _rate(growth: Growth | None) -> str:
+def _format_rate(growth: Growth | None) -> str:
     return "" if growth is None else f"{growth.rate_mm_per_day:+.2f}"
 
 
-def _said(row: PairRow, first_day: str, growth: Growth | None) -> str:
+def _format_remark(row: PairRow, first_day: str, growth: Growth | None) -> str:
     if row.one is not None and row.other is not None:
-        doubt = None if growth is None else growth_doubt(growth, NOISE[SizeSource.CAMERA])
-        if doubt in NO_FRUIT:
-            return f"? {NO_FRUIT[doubt]} too much"
+        warning = None if growth is None else flag_growth(growth, NOISE[SizeSource.CAMERA])
+        if warning in IMPLAUSIBLE_VERBS:
+            return f"? {IMPLAUSIBLE_VERBS[warning]} too much"
         if row.by_hand:
             return "by hand"
-        return f"? {row.confidence:.0%} sure" if row.doubtful else ""
+        return f"? {row.confidence:.0%} sure" if row.is_uncertain else ""
     by_hand = ", by hand" if row.by_hand else ""
-    return f"{_missing(row, first_day)}{by_hand}"
+    return f"{_format_absence(row, first_day)}{by_hand}"
 
 
-def _asked(row: PairRow) -> str:
+def _format_question(row: PairRow) -> str:
     """Describe a missing fruitlet by the operator's answer, or else by the image."""
-    if row.told is not None:
-        return f"{row.told}, marked by hand"
+    if row.answer is not None:
+        return f"{row.answer}, marked by hand"
     empty = row.presences[1] is Presence.FALLEN
-    looks = "its spot looks empty" if empty else "it may be hidden"
-    return f"missing: {looks}"
+    appearance = "its spot looks empty" if empty else "it may be hidden"
+    return f"missing: {appearance}"
 
 
-def _told(row: PairRow, tracks: Sequence[Track], answers: Mapping[Place, Answer]) -> Answer | None:
+def _find_answer(
+    row: PairRow, tracks: Sequence[Track], answers: Mapping[FruitletRef, Answer]
+) -> Answer | None:
     """Return the answer given for any earlier capture of the row's track."""
     track = next(track for track in tracks if track.number == row.number)
-    places = (place for visit in track.visits.values() for place in visit.places)
-    return next((answers[place] for place in places if place in answers), None)
+    refs = (ref for visit in track.visits.values() for ref in visit.refs)
+    return next((answers[ref] for ref in refs if ref in answers), None)
 
 
-def _missing(row: PairRow, first_day: str) -> str:
-    words = {Presence.FALLEN: "fallen", Presence.NOT_SEEN: "not seen", None: "not seen before"}
+def _format_absence(row: PairRow, first_day: str) -> str:
+    annotations = {
+        Presence.FALLEN: "fallen",
+        Presence.NOT_SEEN: "not seen",
+        None: "not seen before",
+    }
     if row.one is None:
-        missing = words.get(row.presences[0], IN_ANOTHER)
-        return f"{missing} on {first_day}" if missing == words[Presence.NOT_SEEN] else missing
-    return words.get(row.presences[1], IN_ANOTHER)
+        missing = annotations.get(row.presences[0], IN_ANOTHER_PHOTO)
+        return f"{missing} on {first_day}" if missing == annotations[Presence.NOT_SEEN] else missing
+    return annotations.get(row.presences[1], IN_ANOTHER_PHOTO)

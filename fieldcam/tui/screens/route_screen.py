@@ -12,16 +12,16 @@ from textual.events import Resize
 from textual.widgets import DataTable
 
 from fieldcam.tui.screens.page import Page
-from fieldcam.tui.text.news import News
-from fieldcam.tui.text.telling import progress
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.text.news import Notice
+from fieldcam.tui.text.telling import format_progress
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values import ClusterState, Stop, WalkRoute, cluster_number
 from fieldcam.values.commands import GoTo, UndoLast, Walk
 from fieldcam.values.state import WalkState
 
 Trees = Sequence[Sequence[Stop]]
-StateWords = Mapping[ClusterState, str]
-COLOURS = {
+StateLabels = Mapping[ClusterState, str]
+STATE_COLORS = {
     ClusterState.TODO: "foreground",
     ClusterState.WAITING: "primary",
     ClusterState.UNDECIDED: "warning",
@@ -29,7 +29,7 @@ COLOURS = {
     ClusterState.ACCEPTED: "success",
     ClusterState.SKIPPED: "foreground",
 }
-WORDS = {
+STATE_LABELS = {
     ClusterState.TODO: "to do",
     ClusterState.WAITING: "reading",
     ClusterState.UNDECIDED: "decide",
@@ -37,7 +37,7 @@ WORDS = {
     ClusterState.ACCEPTED: "done",
     ClusterState.SKIPPED: "skipped",
 }
-SIGNS = {
+SHORT_LABELS = {
     ClusterState.TODO: "-",
     ClusterState.WAITING: "..",
     ClusterState.UNDECIDED: "?",
@@ -50,7 +50,7 @@ HINT = "Arrows select a cluster, Enter goes there."
 LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. pending  s skipped   Enter goes there."
 PADDING = 2
 """The total horizontal padding of a cell."""
-IN_A_ROW = 8
+UNTAGGED_PER_ROW = 8
 """The number of untagged clusters per row."""
 
 
@@ -73,8 +73,8 @@ class RouteScreen(Page):
     def body(self) -> ComposeResult:
         """Yield the grid and the status lines."""
         yield DataTable[Text](id="trees", cursor_type="cell")
-        yield Words(HINT, id="hint")
-        yield Words(id="progress")
+        yield PlainText(HINT, id="hint")
+        yield PlainText(id="progress")
 
     def show(self, state: WalkState) -> None:
         """Display the route's current state."""
@@ -84,11 +84,13 @@ class RouteScreen(Page):
         cursor = table.cursor_coordinate
         self._fill(table, state)
         anywhere = next(iter(self._tags), cursor)
-        here = next((place for place, tag in self._tags.items() if tag == state.tag_id), anywhere)
-        table.move_cursor(
-            row=(here if first else cursor).row, column=(here if first else cursor).column
+        current = next(
+            (place for place, tag in self._tags.items() if tag == state.tag_id), anywhere
         )
-        self.query_one("#progress", Words).update(progress(state))
+        table.move_cursor(
+            row=(current if first else cursor).row, column=(current if first else cursor).column
+        )
+        self.query_one("#progress", PlainText).update(format_progress(state))
 
     def on_resize(self, event: Resize) -> None:
         """Switch between full and short labels as space allows."""
@@ -96,67 +98,73 @@ class RouteScreen(Page):
         if self.state is not None:
             self.show(self.state)
 
-    def hear(self, told: News) -> None:
+    def show_notice(self, notice: Notice) -> None:
         """Show a status message in place of the hint."""
-        self.query_one("#hint", Words).update(Text(told.sentence))
+        self.query_one("#hint", PlainText).update(Text(notice.text))
 
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
         tag_id = self._tags.get(event.coordinate)
         if tag_id is None:
-            self.hear(News("There is no cluster here. Select one with the arrows."))
+            self.show_notice(Notice("There is no cluster here. Select one with the arrows."))
             return
-        self.walk.do(GoTo(tag_id))
+        self.walk.submit(GoTo(tag_id))
         self.app.pop_screen()
 
     def action_undo(self) -> None:
         """Undo the last command."""
-        self.walk.do(UndoLast())
+        self.walk.submit(UndoLast())
 
     def _fill(self, table: DataTable[Text], state: WalkState) -> None:
-        trees = _rows(state.route)
+        trees = _group_stops(state.route)
         table.clear(columns=True)
         self._tags.clear()
-        words, headings = WORDS, "cluster {}"
-        if self._width(trees, words, headings) > self.app.size.width:
-            words, headings = SIGNS, "{}"
-            self.query_one("#hint", Words).update(LEGEND)
-        table.add_column("tree", width=_tree_width(trees))
-        for n, width in enumerate(self._widths(trees, words, headings), start=1):
+        labels, headings = STATE_LABELS, "cluster {}"
+        if self._measure_table(trees, labels, headings) > self.app.size.width:
+            labels, headings = SHORT_LABELS, "{}"
+            self.query_one("#hint", PlainText).update(LEGEND)
+        table.add_column("tree", width=_measure_tree_column(trees))
+        for n, width in enumerate(self._measure_columns(trees, labels, headings), start=1):
             table.add_column(headings.format(n), width=width)
         for row, stops in enumerate(trees):
             self._tags |= {Coordinate(row, n + 1): stop.tag_id for n, stop in enumerate(stops)}
-            cells = [self._cell(stop, words, stop.tag_id == state.tag_id) for stop in stops]
+            cells = [self._build_cell(stop, labels, stop.tag_id == state.tag_id) for stop in stops]
             empty = [Text()] * (len(table.columns) - 1 - len(cells))
             table.add_row(Text(stops[0].tree_label or "?"), *cells, *empty)
 
-    def _width(self, trees: Trees, words: StateWords, headings: str) -> int:
+    def _measure_table(self, trees: Trees, labels: StateLabels, headings: str) -> int:
         """Return the width of the whole table."""
-        widths = _tree_width(trees), *self._widths(trees, words, headings)
+        widths = _measure_tree_column(trees), *self._measure_columns(trees, labels, headings)
         return sum(width + PADDING for width in widths)
 
-    def _widths(self, trees: Trees, words: StateWords, headings: str) -> list[int]:
+    def _measure_columns(self, trees: Trees, labels: StateLabels, headings: str) -> list[int]:
         """Return the width of each cluster column."""
         columns = zip_longest(*trees)
         return [
-            max(len(headings.format(n)), *(len(_text(s, words)) for s in column if s is not None))
+            max(
+                len(headings.format(n)),
+                *(len(_format_stop(s, labels)) for s in column if s is not None),
+            )
             for n, column in enumerate(columns, start=1)
         ]
 
-    def _cell(self, stop: Stop, words: StateWords, here: bool) -> Text:
-        colour = self.app.theme_variables[COLOURS[stop.state]]
-        return Text(_text(stop, words, "*" if here else " "), colour)
+    def _build_cell(self, stop: Stop, labels: StateLabels, current: bool) -> Text:
+        color = self.app.theme_variables[STATE_COLORS[stop.state]]
+        return Text(_format_stop(stop, labels, "*" if current else " "), color)
 
 
-def _rows(route: WalkRoute) -> Trees:
+def _group_stops(route: WalkRoute) -> Trees:
     """Group the stops by tree, or into fixed-length rows if the block has no tags."""
     if route.without_tags:
-        return [route.stops[at : at + IN_A_ROW] for at in range(0, len(route.stops), IN_A_ROW)]
+        return [
+            route.stops[at : at + UNTAGGED_PER_ROW]
+            for at in range(0, len(route.stops), UNTAGGED_PER_ROW)
+        ]
     return [list(stops) for _, stops in groupby(route.stops, key=lambda stop: stop.tree)]
 
 
-def _text(stop: Stop, words: StateWords, place: str = " ") -> str:
-    return f"{place}{cluster_number(stop.tag_id)} {words[stop.state]}"
+def _format_stop(stop: Stop, labels: StateLabels, place: str = " ") -> str:
+    return f"{place}{cluster_number(stop.tag_id)} {labels[stop.state]}"
 
 
-def _tree_width(trees: Trees) -> int:
+def _measure_tree_column(trees: Trees) -> int:
     return max(len(label) for label in ("tree", *(stops[0].tree_label for stops in trees)))

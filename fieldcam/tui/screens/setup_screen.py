@@ -9,12 +9,12 @@ from textual.containers import Horizontal
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from fieldcam.session.set_up.setting_up import SetUp, SetUpState
-from fieldcam.tui.questions.setup_questions import Change, Questions, carried_out
+from fieldcam.session.set_up.setting_up import SetupState, WalkSetup
+from fieldcam.tui.questions.setup_questions import Change, SetupDialogs, apply_change
 from fieldcam.tui.screens.page import FullScreen
-from fieldcam.tui.text.setup_telling import Subject, lines
+from fieldcam.tui.text.setup_telling import Subject, build_lines
 from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values.events import Listener
 
 HINT = "Arrows select a line, Enter changes it. Only the block is required."
@@ -32,45 +32,45 @@ class SetUpScreen(FullScreen):
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
     ]
 
-    def __init__(self, setup: SetUp, tell: Listener) -> None:
+    def __init__(self, setup: WalkSetup, listener: Listener) -> None:
         """Create the screen. `listener` receives each change's outcome in a worker thread."""
         super().__init__()
-        self._setup, self._tell = setup, tell
-        self.state: SetUpState | None = None
+        self._setup, self._listener = setup, listener
+        self.state: SetupState | None = None
 
     def body(self) -> ComposeResult:
         """Yield the settings and buttons."""
         yield OptionList(id="subjects", markup=False)
-        yield Words(HINT, id="hint")
-        yield Words(id="said")
+        yield PlainText(HINT, id="hint")
+        yield PlainText(id="said")
         with Horizontal(id="buttons"):
             yield BigButton("CHANGE  Enter", action="screen.change", classes="-busy")
             yield BigButton("UNDO  U", action="screen.undo")
             yield BigButton("TO THE WALK  Esc", action="app.walk", classes="-good")
 
     def on_mount(self) -> None:
-        self._look()
+        self._reload()
 
     def on_screen_resume(self) -> None:
         self.query_one(OptionList).focus()
 
-    def _show(self, state: SetUpState) -> None:
+    def _show(self, state: SetupState) -> None:
         self.state = state
         block = "" if state.block is None else state.block.name
         self.show_bar(block, state.day, state.simulated, state.free_bytes)
         options = self.query_one(OptionList)
-        place = options.highlighted
+        index = options.highlighted
         options.clear_options()
         options.add_options(
-            Option(line.text, id=line.subject.name, disabled=not line.alive)
-            for line in lines(state)
+            Option(line.text, id=line.subject.name, disabled=not line.enabled)
+            for line in build_lines(state)
         )
-        options.highlighted = place or 0
+        options.highlighted = index or 0
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         if self.state is not None and event.option_id is not None:
             subject = Subject[event.option_id]
-            Questions(self.app, self._setup, self.state, self._write).ask(subject)
+            SetupDialogs(self.app, self._setup, self.state, self._apply_change).ask(subject)
 
     def action_change(self) -> None:
         """Edit the selected line."""
@@ -78,17 +78,17 @@ class SetUpScreen(FullScreen):
 
     def action_undo(self) -> None:
         """Undo the last setup change."""
-        self._write(self._setup.undo)
+        self._apply_change(self._setup.undo)
 
     @work(thread=True, group="set-up")
-    def _write(self, change: Change) -> None:
+    def _apply_change(self, change: Change) -> None:
         """Apply a change in a worker thread, because another process may hold the database lock."""
-        self._tell(carried_out(change, self._write))
-        self._look_now()
+        self._listener(apply_change(change, self._apply_change))
+        self._read_state()
 
     @work(thread=True, group="set-up")
-    def _look(self) -> None:
-        self._look_now()
+    def _reload(self) -> None:
+        self._read_state()
 
-    def _look_now(self) -> None:
-        self.call_later(self._show, self._setup.state())
+    def _read_state(self) -> None:
+        self.call_later(self._show, self._setup.get_state())

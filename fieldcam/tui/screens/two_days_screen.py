@@ -7,39 +7,39 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
-from fieldcam.growth.warnings.doubtful import DoubtfulMatch
-from fieldcam.session.over_days.followed import FollowedPictures, Pair, followed_pictures
-from fieldcam.tui.keys import CHOOSE, key
-from fieldcam.tui.looks import PictureStyle
-from fieldcam.tui.screens.cluster_page import NO_CLUSTERS, ONWARD, ClusterPage
-from fieldcam.tui.screens.pair_changes import places_of, told_changes
-from fieldcam.tui.screens.pair_sketch import TwoStills
+from fieldcam.growth.warnings.doubtful import UncertainMatch
+from fieldcam.session.over_days.followed import ClusterComparison, Pair, load_comparison
+from fieldcam.tui.keys import FRUITLET_BINDINGS, get_key_label
+from fieldcam.tui.looks import ImageStyle
+from fieldcam.tui.screens.cluster_page import CLUSTER_BINDINGS, NO_CLUSTERS, ClusterPage
+from fieldcam.tui.screens.pair_changes import collect_refs, format_side_effects
+from fieldcam.tui.screens.pair_sketch import PairSketch
 from fieldcam.tui.screens.pairs import (
     PairRow,
-    pair_lines,
-    pair_rows,
-    said_word,
-    unplaced,
+    build_match_annotation,
+    build_pair_rows,
+    find_unmatchable,
+    format_pair_table,
 )
-from fieldcam.tui.text.news import News
-from fieldcam.tui.widgets.days_view import Past
-from fieldcam.tui.widgets.fitting_picture import picture_view
-from fieldcam.tui.widgets.picture_view import PictureView
+from fieldcam.tui.text.news import Notice
+from fieldcam.tui.widgets.days_view import ScrollPanel
+from fieldcam.tui.widgets.fitting_picture import create_capture_view
+from fieldcam.tui.widgets.picture_view import CaptureView
 from fieldcam.tui.widgets.sketch import Sketch
-from fieldcam.tui.widgets.steady_text import Words
-from fieldcam.values import Answer, Place, cluster_name
-from fieldcam.values.commands import MatchFruit, TellMissing, UndoLast, UndoMatch, Walk
+from fieldcam.tui.widgets.steady_text import PlainText
+from fieldcam.values import Answer, FruitletRef, cluster_name
+from fieldcam.values.commands import ExplainMissing, MatchFruit, UndoLast, UndoMatch, Walk
 from fieldcam.values.state import WalkState
 
-LOOKING = "Matching fruitlets across days."
+LOADING = "Matching fruitlets across days."
 TOO_FEW = "This cluster does not have two accepted photos to compare yet."
 HINT = "1-9: match the selected one (>) to this one on the other side; 0: no match."
 QUESTION = "Selected one (>): F fallen, H hidden."
-WITHOUT_ROW = "An unlisted fruitlet without depth is missing: F fallen, H hidden."
+UNLISTED_QUESTION = "An unlisted fruitlet without depth is missing: F fallen, H hidden."
 NO_OTHER_DAYS = "This cluster has no photos from other days."
 NO_OTHER_VIEWS = "There are no other photos from these days."
-NOTHING = "A match needs one fruitlet from each photo."
-TALL = 36
+INVALID_MATCH = "A match needs one fruitlet from each photo."
+TALL_ROWS = 36
 """The window height in rows from which the table gets more space."""
 
 
@@ -58,9 +58,9 @@ class TwoDaysScreen(ClusterPage):
         Binding("t,v", "app.cluster", "Cluster", show=False, tooltip="Cluster screen"),
         Binding("left", "browse(-1)", "Days", key_display="←→", tooltip="Earlier or later days"),
         Binding("right", "browse(1)", "Later days", show=False),
-        *ONWARD,
+        *CLUSTER_BINDINGS,
         Binding("s", "other_views", "Views", tooltip="Other photos of these days"),
-        *CHOOSE,
+        *FRUITLET_BINDINGS,
         Binding("1", "match(1)", "Same", key_display="1-9", tooltip="Match the selected (>) to it"),
         *(
             Binding(
@@ -82,47 +82,47 @@ class TwoDaysScreen(ClusterPage):
         walk: Walk,
         state: WalkState | None = None,
         over_walk: bool = False,
-        match: DoubtfulMatch | None = None,
+        match: UncertainMatch | None = None,
     ) -> None:
         """Create the screen. It returns to Walk if `over_walk`, else to Growth or Cluster."""
         super().__init__(walk, state)
         self._over_walk, self.match = over_walk, match
-        self._followed: FollowedPictures | None = None
+        self._comparison: ClusterComparison | None = None
         self._group = -1
         self._pair = 0
-        self._chosen: Place | None = None
-        self._heard = ""
+        self._chosen: FruitletRef | None = None
+        self._last_notice = ""
 
     def body(self) -> ComposeResult:
         """Yield the sketch, the table and the hints."""
-        yield Words(id="heading")
-        yield picture_view(self.pictures)
-        with Past(id="pairs"):
-            yield Words(LOOKING, id="pair-lines")
-        yield Words(HINT, id="hint")
-        yield Words(id="said")
+        yield PlainText(id="heading")
+        yield create_capture_view(self.image_style)
+        with ScrollPanel(id="pairs"):
+            yield PlainText(LOADING, id="pair-lines")
+        yield PlainText(HINT, id="hint")
+        yield PlainText(id="said")
 
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the comparison."""
         walked_on = self.state is not None and self.state.tag_id != state.tag_id
         super().show(state)
-        if walked_on and self._over_walk and self.looks_at is None and self.app.screen is self:
+        if walked_on and self._over_walk and self.selected_tag is None and self.app.screen is self:
             # The last answer moved the walk to another cluster.
             self.app.pop_screen()
             return
-        self.set_class(self.pictures is PictureStyle.NONE, "-words")
-        self.set_class(self.app.size.height >= TALL, "-tall")
+        self.set_class(self.image_style is ImageStyle.NONE, "-words")
+        self.set_class(self.app.size.height >= TALL_ROWS, "-tall")
         question = partial(
-            followed_pictures, state=state, asked=self.looks_at, before=self._followed
+            load_comparison, state=state, requested=self.selected_tag, before=self._comparison
         )
-        self.look_up(state.folder, question, self._found)
+        self.query_store(state.folder, question, self._set_comparison)
 
-    def hear(self, told: News) -> None:
+    def show_notice(self, notice: Notice) -> None:
         """Show a status message and remember it for appending side effects."""
-        super().hear(told)
-        self._heard = told.sentence
+        super().show_notice(notice)
+        self._last_notice = notice.text
 
-    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+    def on_capture_view_picked(self, event: CaptureView.Picked) -> None:
         """Select a fruitlet clicked on the left, or match it to one clicked on the right."""
         row = next((r for r in self._rows if event.place in (r.one, r.other)), None)
         if row is not None and event.place == row.one:
@@ -134,17 +134,17 @@ class TwoDaysScreen(ClusterPage):
         """Show the previous or next pair of days."""
         if len(self._groups) > 1:
             self._group, self._pair = (self._group + by) % len(self._groups), 0
-            self._write()
+            self._redraw()
         elif self._groups:
-            self.hear(News(NO_OTHER_DAYS))
+            self.show_notice(Notice(NO_OTHER_DAYS))
 
     def action_other_views(self) -> None:
         """Show the next pair of captures of the same two days."""
         if len(self._pairs) > 1:
             self._pair = (self._pair + 1) % len(self._pairs)
-            self._write()
+            self._redraw()
         elif self._pairs:
-            self.hear(News(NO_OTHER_VIEWS))
+            self.show_notice(Notice(NO_OTHER_VIEWS))
 
     def action_choose(self, by: int) -> None:
         """Select the previous or next fruitlet."""
@@ -153,28 +153,32 @@ class TwoDaysScreen(ClusterPage):
 
     def action_match(self, number: int) -> None:
         """Match the selected fruitlet to the one with this number, or to none for 0."""
-        if (pair := self._pictures) is None:
+        if (pair := self._captures) is None:
             return
         if number and all(row.number != number for row in self._rows):
-            self.hear(News(f"There is no fruitlet {number} in these two photos.", bad=True))
+            self.show_notice(
+                Notice(f"There is no fruitlet {number} in these two photos.", bad=True)
+            )
             return
-        word = said_word(self._rows, self._number, number, pair)
-        if word is None:
-            self.hear(News(NOTHING, bad=True))
+        annotation = build_match_annotation(self._rows, self._number, number, pair)
+        if annotation is None:
+            self.show_notice(Notice(INVALID_MATCH, bad=True))
         else:
-            self.walk.do(MatchFruit(word))
+            self.walk.submit(MatchFruit(annotation))
 
     def action_tell(self, answer: str) -> None:
         """Mark the selected missing fruitlet as fallen or hidden."""
         row = next((row for row in self._rows if row.number == self._number), None)
-        if (pair := self._pictures) is None or row is None:
+        if (pair := self._captures) is None or row is None:
             return
-        without_row = self._left > 0 and not self._untold
-        if without_row or (row.one is not None and row.missing):
-            place = None if without_row else row.one
-            self.walk.do(TellMissing(pair[1].id, place, Answer(answer)))
+        without_row = self._unexplained > 0 and not self._has_open_row
+        if without_row or (row.one is not None and row.is_missing):
+            ref = None if without_row else row.one
+            self.walk.submit(ExplainMissing(pair[1].id, ref, Answer(answer)))
         else:
-            self.hear(News(f"{row.number} is not missing. Select one with Up and Down.", bad=True))
+            self.show_notice(
+                Notice(f"{row.number} is not missing. Select one with Up and Down.", bad=True)
+            )
 
     async def action_back(self) -> None:
         """Return to the previous screen."""
@@ -183,57 +187,59 @@ class TwoDaysScreen(ClusterPage):
 
     def action_undo(self) -> None:
         """Undo the last answer if there is one, or else the last match."""
-        pair = self._pictures
-        if self._followed is not None and pair is not None and self._followed.told(pair):
-            self.walk.do(UndoLast())
+        pair = self._captures
+        if self._comparison is not None and pair is not None and self._comparison.get_answers(pair):
+            self.walk.submit(UndoLast())
         elif self.tag_id is not None:
-            self.walk.do(UndoMatch(self.tag_id))
+            self.walk.submit(UndoMatch(self.tag_id))
 
     @property
     def _groups(self) -> tuple[tuple[Pair, ...], ...]:
-        return () if self._followed is None else self._followed.groups
+        return () if self._comparison is None else self._comparison.groups
 
     @property
     def _pairs(self) -> tuple[Pair, ...]:
         return self._groups[self._group] if self._groups else ()
 
     @property
-    def _pictures(self) -> Pair | None:
+    def _captures(self) -> Pair | None:
         """The two captures being compared."""
         return self._pairs[self._pair] if self._pairs else None
 
     @property
-    def _asking(self) -> int:
+    def _pending_pair(self) -> int:
         """The index of the latest days' pair that awaits answers, or 0."""
-        left = {} if self._followed is None else self._followed.left
+        left = {} if self._comparison is None else self._comparison.unexplained
         pairs = self._groups[-1] if self._groups else ()
         return next((n for n, pair in enumerate(pairs) if pair[1].id in left), 0)
 
     @property
-    def _left(self) -> int:
+    def _unexplained(self) -> int:
         """The number of answers that the later capture awaits."""
-        if self._followed is None or (pair := self._pictures) is None:
+        if self._comparison is None or (pair := self._captures) is None:
             return 0
-        return self._followed.left.get(pair[1].id, 0)
+        return self._comparison.unexplained.get(pair[1].id, 0)
 
     @property
-    def _untold(self) -> bool:
+    def _has_open_row(self) -> bool:
         """Whether a listed fruitlet awaits an answer. Those without depth are not listed."""
-        return any(row.missing and row.told is None for row in self._rows)
+        return any(row.is_missing and row.answer is None for row in self._rows)
 
     @property
     def _rows(self) -> tuple[PairRow, ...]:
-        if (followed := self._followed) is None or (pair := self._pictures) is None:
+        if (comparison := self._comparison) is None or (pair := self._captures) is None:
             return ()
-        return pair_rows(followed.tracks, pair, followed.rows.words, followed.told(pair))
+        return build_pair_rows(
+            comparison.tracks, pair, comparison.rows.matches, comparison.get_answers(pair)
+        )
 
     @property
     def _row(self) -> int:
         """The index of the selected row, or else of the first that awaits an answer."""
         rows = self._rows
         if self._chosen is None:
-            asked = (n for n, row in enumerate(rows) if row.missing and row.told is None)
-            return next(asked, 0) if self._left else 0
+            asked = (n for n, row in enumerate(rows) if row.is_missing and row.answer is None)
+            return next(asked, 0) if self._unexplained else 0
         return next((n for n, r in enumerate(rows) if self._chosen in (r.one, r.other)), 0)
 
     @property
@@ -243,73 +249,79 @@ class TwoDaysScreen(ClusterPage):
 
     def _choose(self, row: PairRow) -> None:
         self._chosen = row.one or row.other
-        self._write()
+        self._redraw()
 
-    def _found(self, followed: FollowedPictures | None) -> None:
-        before, self._followed = self._followed, followed
-        self.tags = () if followed is None else followed.tags
-        self.tag_id = None if followed is None else followed.rows.tag_id
-        if before is None or followed is None or _days(before) != _days(followed):
-            self._group, self._pair = -1, self._asking
-        if before is None and followed is not None and self.match is not None:
-            self._go_to(self.match, followed)
+    def _set_comparison(self, comparison: ClusterComparison | None) -> None:
+        before, self._comparison = self._comparison, comparison
+        self.tags = () if comparison is None else comparison.tags
+        self.tag_id = None if comparison is None else comparison.rows.tag_id
+        if (
+            before is None
+            or comparison is None
+            or _get_view_key(before) != _get_view_key(comparison)
+        ):
+            self._group, self._pair = -1, self._pending_pair
+        if before is None and comparison is not None and self.match is not None:
+            self._go_to(self.match, comparison)
         self._pair = min(self._pair, max(0, len(self._pairs) - 1))
-        self._write()
-        if before is not None and followed is not None and (pair := self._pictures) is not None:
-            self._tell_changes(before, followed, pair)
+        self._redraw()
+        if before is not None and comparison is not None and (pair := self._captures) is not None:
+            self._show_side_effects(before, comparison, pair)
 
-    def _go_to(self, match: DoubtfulMatch, followed: FollowedPictures) -> None:
+    def _go_to(self, match: UncertainMatch, comparison: ClusterComparison) -> None:
         """Show a match's day and the previous one, preferring captures that both show it."""
         shown = [
             (group, number, row)
-            for group, pairs in enumerate(followed.groups)
+            for group, pairs in enumerate(comparison.groups)
             for number, pair in enumerate(pairs)
             if pair[0].record.day != match.day == pair[1].record.day
-            for row in pair_rows(followed.tracks, pair)
+            for row in build_pair_rows(comparison.tracks, pair)
             if str(row.number) == match.fruitlet and row.other is not None
         ]
         if shown:
             self._group, self._pair, row = max(shown, key=lambda each: each[2].one is not None)
             self._chosen = row.other
 
-    def _tell_changes(self, before: FollowedPictures, now: FollowedPictures, pair: Pair) -> None:
+    def _show_side_effects(
+        self, before: ClusterComparison, now: ClusterComparison, pair: Pair
+    ) -> None:
         """Report the other fruitlets that a manual match has affected."""
         if before.rows.tag_id != now.rows.tag_id or before.rows.visits != now.rows.visits:
             return
-        said = places_of({*before.rows.words} ^ {*now.rows.words})
-        told = told_changes(before.tracks, now.tracks, pair, said)
-        if told:
-            self.hear(News(f"{self._heard} {told}".lstrip()))
+        edited = collect_refs({*before.rows.matches} ^ {*now.rows.matches})
+        notice = format_side_effects(before.tracks, now.tracks, pair, edited)
+        if notice:
+            self.show_notice(Notice(f"{self._last_notice} {notice}".lstrip()))
 
-    def _write(self) -> None:
+    def _redraw(self) -> None:
         name = "" if self.tag_id is None else cluster_name(self.tag_id).capitalize()
-        if self._followed is None or (pair := self._pictures) is None:
+        if self._comparison is None or (pair := self._captures) is None:
             self._fill(name, None, [NO_CLUSTERS if self.tag_id is None else TOO_FEW], HINT)
             return
         rows, number = self._rows, self._number
         days = " and ".join(f"{shown.record.day:%d %b}" for shown in pair)
         views = f"   photos {self._pair + 1}/{len(self._pairs)}" if len(self._pairs) > 1 else ""
         asked = pair[1].record.action is None
-        left = f"   {self._left} missing to mark" if self._left else ""
+        left = f"   {self._unexplained} missing to mark" if self._unexplained else ""
         undecided = f"   undecided{left}" if asked else ""
-        alone = unplaced(self._followed.tracks, pair)
-        again = f"{QUESTION} {key('R')} on Walk: retake."
-        asking = again if self._untold else WITHOUT_ROW
+        alone = find_unmatchable(self._comparison.tracks, pair)
+        again = f"{QUESTION} {get_key_label('R')} on Walk: retake."
+        asking = again if self._has_open_row else UNLISTED_QUESTION
         self._fill(
             f"{name}   {days}{views}{undecided}",
-            TwoStills(pair, rows, number, alone),
-            pair_lines(rows, pair, number, alone, asked),
-            asking if self._left else HINT,
+            PairSketch(pair, rows, number, alone),
+            format_pair_table(rows, pair, number, alone, asked),
+            asking if self._unexplained else HINT,
         )
-        self.query_one("#pairs", Past).scroll_to(y=self._row - 1, animate=False)
+        self.query_one("#pairs", ScrollPanel).scroll_to(y=self._row - 1, animate=False)
 
     def _fill(self, heading: str, sketch: Sketch | None, lines: Iterable[str], hint: str) -> None:
-        self.query_one("#heading", Words).update(heading)
-        self.query_one(PictureView).draw(sketch)
-        self.query_one("#pair-lines", Words).update("\n".join(lines))
-        self.query_one("#hint", Words).update(hint)
+        self.query_one("#heading", PlainText).update(heading)
+        self.query_one(CaptureView).draw(sketch)
+        self.query_one("#pair-lines", PlainText).update("\n".join(lines))
+        self.query_one("#hint", PlainText).update(hint)
 
 
-def _days(followed: FollowedPictures) -> tuple[int, int]:
+def _get_view_key(comparison: ClusterComparison) -> tuple[int, int]:
     """Return the tag and the number of day pairs."""
-    return followed.rows.tag_id, len(followed.groups)
+    return comparison.rows.tag_id, len(comparison.groups)

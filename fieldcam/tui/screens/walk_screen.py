@@ -8,41 +8,41 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
-from fieldcam.growth.second_look import cutoff_so_far
-from fieldcam.session.over_days.days import cluster_days
+from fieldcam.growth.second_look import estimate_cutoff
+from fieldcam.session.over_days.days import load_cluster_days
 from fieldcam.session.over_days.last_visit import LastVisit
-from fieldcam.tui.keys import CHOOSE
-from fieldcam.tui.own_keys import movable
-from fieldcam.tui.questions.asking import AskText, AskWords
-from fieldcam.tui.ready_words import ReadyList, ready_words
-from fieldcam.tui.screens.at_cluster import AtCluster
-from fieldcam.tui.text.news import News
+from fieldcam.tui.keys import FRUITLET_BINDINGS
+from fieldcam.tui.own_keys import make_configurable
+from fieldcam.tui.questions.asking import PresetDialog, TextDialog
+from fieldcam.tui.ready_words import PresetList, load_presets
+from fieldcam.tui.screens.at_cluster import CapturePage
+from fieldcam.tui.text.news import Notice
 from fieldcam.tui.text.since_words import (
-    grown_words,
-    last_heading,
-    last_title,
-    missing_label,
-    missing_lines,
-    second_view_words,
-    sure_rates,
+    format_growth_by_id,
+    format_last_heading,
+    format_last_title,
+    format_missing_label,
+    format_missing_lines,
+    format_second_view_hint,
+    get_reliable_rates,
 )
 from fieldcam.tui.text.telling import (
     Banner,
-    banner,
-    counted,
-    not_saved,
-    progress,
-    sizes_heading,
+    build_banner,
+    build_not_saved_banner,
+    format_fruitlet_count,
+    format_progress,
+    format_sizes_heading,
 )
 from fieldcam.tui.widgets.banner_view import BannerView
 from fieldcam.tui.widgets.buttons import BigButtons
 from fieldcam.tui.widgets.days_view import DaysView
-from fieldcam.tui.widgets.fitting_picture import picture_view
+from fieldcam.tui.widgets.fitting_picture import create_capture_view
 from fieldcam.tui.widgets.lights_view import LightsView
-from fieldcam.tui.widgets.picture_view import PictureView
+from fieldcam.tui.widgets.picture_view import CaptureView
 from fieldcam.tui.widgets.sizes_view import SizesView
-from fieldcam.tui.widgets.sketch import Still, Unseen
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.sketch import CaptureSketch, Unseen
+from fieldcam.tui.widgets.steady_text import PlainText
 from fieldcam.values import Answer
 from fieldcam.values.commands import (
     Accept,
@@ -50,17 +50,17 @@ from fieldcam.values.commands import (
     Command,
     CorrectTag,
     NextTree,
-    OtherTarget,
     Retake,
     SecondView,
     Strike,
+    SwitchTarget,
     Walk,
     WriteNote,
 )
 from fieldcam.values.state import CameraState, WalkState
 
 
-class WalkScreen(AtCluster):
+class WalkScreen(CapturePage):
     """The main screen. Each key submits one command, whose outcome arrives later."""
 
     CSS_PATH = "walk_screen.tcss"
@@ -85,7 +85,7 @@ class WalkScreen(AtCluster):
         }
     )
     BINDINGS: ClassVar[list[BindingType]] = [
-        *movable(
+        *make_configurable(
             Binding("a", "app.aim", "Aim", tooltip="Aim with the live view"),
             Binding("enter", "accept", "Accept", show=False, tooltip="Accept the photo"),
             Binding("r,backspace", "retake", "Retake", show=False, tooltip="Retake the photo"),
@@ -103,7 +103,7 @@ class WalkScreen(AtCluster):
             Binding("u", "undo", "Undo", tooltip="Undo the last decision"),
             Binding("w", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
         ),
-        *CHOOSE,
+        *FRUITLET_BINDINGS,
     ]
 
     def __init__(self, walk: Walk) -> None:
@@ -117,111 +117,121 @@ class WalkScreen(AtCluster):
         yield BannerView(id="banner")
         yield LightsView(id="lights")
         with Horizontal(id="findings"):
-            yield picture_view(self.pictures)
+            yield create_capture_view(self.image_style)
             yield SizesView(id="sizes")
             yield DaysView()
-        yield Words(id="said")
-        yield Words(id="progress")
+        yield PlainText(id="said")
+        yield PlainText(id="progress")
         yield BigButtons(id="buttons")
 
     def show(self, state: WalkState) -> None:
         """Display a new state."""
         super().show(state)
-        self._write()
+        self._redraw()
 
     def show_last(self) -> None:
         """Record the cluster's growth rates and redraw."""
-        if self.last is not None and self.last.grown:
-            self._rates[self.last.tag_id] = sure_rates(self.last)
-        self._write()
-        self._look_further_back()
+        if self.last is not None and self.last.growth:
+            self._rates[self.last.tag_id] = get_reliable_rates(self.last)
+        self._redraw()
+        self._load_days()
 
-    def _write(self) -> None:
+    def _redraw(self) -> None:
         """Show the current capture, or else the last visit's."""
         if (state := self.state) is None:
             return
         if state.camera is CameraState.EXPOSING:
             # The previous capture's numbers must not appear to be the next one's.
             state = replace(state, shown=None)
-        said = self._banner(state) if not self._unsaved else not_saved(self._unsaved)
-        self.query_one(BannerView).show(said, "" if self._unsaved else counted(state))
+        headline = (
+            self._build_banner(state)
+            if not self._unsaved
+            else build_not_saved_banner(self._unsaved)
+        )
+        self.query_one(BannerView).show(
+            headline, "" if self._unsaved else format_fruitlet_count(state)
+        )
         self.query_one(LightsView).show(state.shown)
-        self._list(state)
-        self.query_one(PictureView).draw(self._still(state))
+        self._show_sizes(state)
+        self.query_one(CaptureView).draw(self._build_sketch(state))
         self.query_one(BigButtons).show(question=state.missing > 0)
-        self.query_one("#progress", Words).update(progress(state))
+        self.query_one("#progress", PlainText).update(format_progress(state))
 
-    def _banner(self, state: WalkState) -> Banner:
+    def _build_banner(self, state: WalkState) -> Banner:
         """Return the banner, with a hint if a second view could help."""
-        said, since = banner(state), self._since(state)
+        headline, since = build_banner(state), self._get_comparison(state)
         if since is None or state.shown is None:
-            return said
-        cutoff = cutoff_so_far(rate for rates in self._rates.values() for rate in rates)
-        more = second_view_words(since, state.shown, cutoff)
-        return replace(said, sentence=f"{said.sentence} {more}".rstrip())
+            return headline
+        cutoff = estimate_cutoff(rate for rates in self._rates.values() for rate in rates)
+        more = format_second_view_hint(since, state.shown, cutoff)
+        return replace(headline, message=f"{headline.message} {more}".rstrip())
 
-    def _list(self, state: WalkState) -> None:
-        sizes, since = self.query_one(SizesView), self._since(state)
+    def _show_sizes(self, state: WalkState) -> None:
+        sizes, since = self.query_one(SizesView), self._get_comparison(state)
         if state.shown is None and self.last is not None:
-            sizes.show(last_heading(self.last), self.last.shown.record.result)
+            sizes.show(format_last_heading(self.last), self.last.shown.record.result)
             return
-        reading = None if state.shown is None else state.shown.record.result
-        grown, missing = ({}, ()) if since is None else (grown_words(since), missing_lines(since))
-        sizes.show(sizes_heading(state), reading, grown, missing)
+        result = None if state.shown is None else state.shown.record.result
+        grown, missing = (
+            ({}, ()) if since is None else (format_growth_by_id(since), format_missing_lines(since))
+        )
+        sizes.show(format_sizes_heading(state), result, grown, missing)
 
-    def _still(self, state: WalkState) -> Still | None:
+    def _build_sketch(self, state: WalkState) -> CaptureSketch | None:
         if state.shown is not None:
-            since = self._since(state)
-            return Still(state.shown, self._chosen, () if since is None else _unseen(since))
+            since = self._get_comparison(state)
+            return CaptureSketch(
+                state.shown, self._chosen, () if since is None else _list_unseen(since)
+            )
         if self.last is None:
             return None
-        return Still(self.last.shown, self._chosen, title=last_title(self.last))
+        return CaptureSketch(self.last.shown, self._chosen, title=format_last_title(self.last))
 
-    def _since(self, state: WalkState) -> LastVisit | None:
+    def _get_comparison(self, state: WalkState) -> LastVisit | None:
         """Return the last visit if it was compared with the displayed capture."""
-        reading, last = state.shown and state.shown.record.result, self.last
-        return last if last and reading and last.reading == reading.id else None
+        result, last = state.shown and state.shown.record.result, self.last
+        return last if last and result and last.result_id == result.id else None
 
-    def _look_further_back(self) -> None:
+    def _load_days(self) -> None:
         """Load the cluster's earlier days if the screen is wide enough."""
         days, state = self.query_one(DaysView), self.state
         if state is None or state.tag_id is None:
             days.show(())
         elif self.has_class("-wide"):
-            question = partial(cluster_days, block=state.route.block, tag_id=state.tag_id)
-            self.look_up(state.folder, question, days.show)
+            question = partial(load_cluster_days, block=state.route.block, tag_id=state.tag_id)
+            self.query_store(state.folder, question, days.show)
 
-    def hear(self, told: News) -> None:
+    def show_notice(self, notice: Notice) -> None:
         """Show a status message, and remember it if something was not saved."""
-        super().hear(told)
-        self._unsaved = told.sentence if told.unsaved else ""
+        super().show_notice(notice)
+        self._unsaved = notice.text if notice.unsaved else ""
 
-    def ask(self, sentence: str, command: Command) -> None:
+    def submit(self, message: str, command: Command) -> None:
         """Submit a command and acknowledge it at once, since the walk replies after committing."""
-        said = self.query_one("#said", Words)
-        said.update(sentence)
-        said.remove_class("-bad")
-        super().ask(sentence, command)
+        headline = self.query_one("#said", PlainText)
+        headline.update(message)
+        headline.remove_class("-bad")
+        super().submit(message, command)
 
     def action_accept(self) -> None:
         """Accept the capture."""
-        self.ask("Accepting …", Accept())
+        self.submit("Accepting …", Accept())
 
     def action_retake(self) -> None:
         """Mark the capture for retake."""
-        self.ask("Retake …", Retake())
+        self.submit("Retake …", Retake())
 
     def action_second_view(self) -> None:
         """Take a second view of the cluster."""
-        self.ask("Second view …", SecondView())
+        self.submit("Second view …", SecondView())
 
     def action_fallen(self) -> None:
         """Mark the missing fruitlets as fallen."""
-        self.ask("Fallen …", AnswerQuestion(Answer.FALLEN))
+        self.submit("Fallen …", AnswerQuestion(Answer.FALLEN))
 
     def action_hidden(self) -> None:
         """Mark the missing fruitlets as hidden."""
-        self.ask("Hidden …", AnswerQuestion(Answer.HIDDEN))
+        self.submit("Hidden …", AnswerQuestion(Answer.HIDDEN))
 
     async def action_two_days(self) -> None:
         """Open the Two days screen, which helps to answer CONFIRM."""
@@ -229,43 +239,43 @@ class WalkScreen(AtCluster):
 
     def action_other_target(self) -> None:
         """Make another cluster in the capture the target."""
-        self.ask("Switching target …", OtherTarget())
+        self.submit("Switching target …", SwitchTarget())
 
     def action_strike(self) -> None:
         """Mark the selected detection as not being a fruitlet."""
-        if self._has_picture() and (chosen := self._chosen) is not None:
-            self.ask("Strike …", Strike(chosen))
+        if self._has_capture() and (chosen := self._chosen) is not None:
+            self.submit("Strike …", Strike(chosen))
 
     def action_next_tree(self) -> None:
         """Move to the next tree."""
-        self.ask("Next tree …", NextTree())
+        self.submit("Next tree …", NextTree())
 
     def action_choose(self, by: int) -> None:
         """Select the previous or next fruitlet."""
         self.query_one(SizesView).choose(by)
-        self._write()
+        self._redraw()
 
-    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+    def on_capture_view_picked(self, event: CaptureView.Picked) -> None:
         self.query_one(SizesView).pick(event.place.fruitlet)
-        self._write()
+        self._redraw()
 
     def action_note(self) -> None:
         """Ask for a note on the capture or visit."""
         subject = "picture" if self.state and self.state.shown else "visit"
-        asked = AskWords(f"Note on this {subject}:", ready_words(ReadyList.NOTES))
-        self.app.push_screen(asked.kept_by(self.app), self._noted)
+        asked = PresetDialog(f"Note on this {subject}:", load_presets(PresetList.NOTES))
+        self.app.push_screen(asked.get_cached(self.app), self._save_note)
 
     def action_correct_tag(self) -> None:
         """Ask for the capture's correct tag."""
-        if self._has_picture():
-            asked = AskText("Which tag is in this photo?", "integer")
-            self.app.push_screen(asked, self._corrected)
+        if self._has_capture():
+            asked = TextDialog("Which tag is in this photo?", "integer")
+            self.app.push_screen(asked, self._save_tag)
 
-    def _has_picture(self) -> bool:
+    def _has_capture(self) -> bool:
         """Return whether this visit has a capture here, showing a message if it has none."""
         found = self.state is not None and self.state.shown is not None
         if not found:
-            self.hear(News("This cluster has no photo yet.", bad=True))
+            self.show_notice(Notice("This cluster has no photo yet.", bad=True))
         return found
 
     @property
@@ -273,16 +283,16 @@ class WalkScreen(AtCluster):
         """The fruitlet selected in the list."""
         return self.query_one(SizesView).chosen
 
-    def _noted(self, text: str | None) -> None:
+    def _save_note(self, text: str | None) -> None:
         if text is not None:
-            self.walk.do(WriteNote(text.strip()))
+            self.walk.submit(WriteNote(text.strip()))
 
-    def _corrected(self, text: str | None) -> None:
+    def _save_tag(self, text: str | None) -> None:
         if text:
-            self.walk.do(CorrectTag(int(text)))
+            self.walk.submit(CorrectTag(int(text)))
 
 
-def _unseen(since: LastVisit) -> tuple[Unseen, ...]:
+def _list_unseen(since: LastVisit) -> tuple[Unseen, ...]:
     """Return the missing fruitlets to outline in the current capture."""
-    places = ((missing_label(each), each.outline) for each in since.missing)
-    return tuple(Unseen(name, outline) for name, outline in places if outline is not None)
+    outlines = ((format_missing_label(each), each.outline) for each in since.missing)
+    return tuple(Unseen(name, outline) for name, outline in outlines if outline is not None)

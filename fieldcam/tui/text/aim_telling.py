@@ -2,13 +2,13 @@
 
 from dataclasses import dataclass
 
-from fieldcam.session.aim.automatic import Automatic
-from fieldcam.tui.text.telling import Banner, Tone, all_done, any_cluster
+from fieldcam.session.aim.automatic import AutoCapture
+from fieldcam.tui.text.telling import Banner, Tone, build_done_banner, format_untagged_hint
 from fieldcam.values import BEST_RANGE_MM, FARTHEST_MM, NEAREST_MM, cluster_name
 from fieldcam.values.cue import Cue, Zone
 from fieldcam.values.state import CameraState, WalkState
 
-SHOWN_MM = (200.0, 700.0)
+BAR_RANGE_MM = (200.0, 700.0)
 """The distances at the two ends of the range bar."""
 OUTSIDE, WORKING, BEST = ".", "=", "█"
 ENDS = ("near ", " far")
@@ -23,95 +23,99 @@ class CueLine:
     good: bool | None
 
 
-def aim_banner(state: WalkState, cue: Cue | None, automatic: Automatic) -> Banner:
+def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) -> Banner:
     """Return the banner with the next thing to do."""
     if state.tag_id is None and not state.learning:
-        return all_done(state)
+        return build_done_banner(state)
     if state.camera is CameraState.EXPOSING:
         return Banner(
             "TAKING", "dots", Tone.BUSY, f"Photographing {cluster_name(state.tag_id)}: hold still."
         )
     if state.camera is CameraState.LOST:
-        usual = "The camera is not responding. Check its cable; it reconnects automatically."
-        sentence = state.camera_trouble or usual
-        return Banner("CAMERA", "cross", Tone.BAD, sentence)
+        default = "The camera is not responding. Check its cable; it reconnects automatically."
+        message = state.camera_error or default
+        return Banner("CAMERA", "cross", Tone.BAD, message)
     if state.route.without_tags:
-        return Banner("AIM", "none", Tone.PLAIN, any_cluster(state.route))
-    if cue is None or cue.due != state.tag_id:
+        return Banner("AIM", "none", Tone.PLAIN, format_untagged_hint(state.route))
+    if cue is None or cue.expected_tag != state.tag_id:
         waiting = f"{cluster_name(state.tag_id).capitalize()}: no preview yet."
         return Banner("WAIT", "dots", Tone.BUSY, waiting)
-    return _of_cue(cue) or Banner("READY", "tick", Tone.GOOD, _ready(state, cue, automatic))
+    return _check_cue(cue) or Banner(
+        "READY", "tick", Tone.GOOD, _format_ready(state, cue, automatic)
+    )
 
 
-def cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
+def build_cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
     """Return the lines for tag, range, stillness and flash."""
     if cue is None:
         return tuple(CueLine(name, "", None) for name in ("tag", "range", "still", "flash"))
     return (
-        _tag_line(cue),
-        CueLine("range", _range(cue), None if cue.zone is None else cue.zone is Zone.GOOD),
-        CueLine("still", _moved(cue), cue.still),
+        _build_tag_line(cue),
+        CueLine("range", _format_range(cue), None if cue.zone is None else cue.zone is Zone.GOOD),
+        CueLine("still", _format_motion(cue), cue.still),
         CueLine("flash", "ready" if cue.flash_ready else "charging", cue.flash_ready),
     )
 
 
-def range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
+def format_range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
     """Return a marker line for the tag's range, and a bar of the working and best ranges."""
     length = max(1, width - sum(map(len, ENDS)))
-    lowest, highest = SHOWN_MM
-    middles = [lowest + (n + 0.5) * (highest - lowest) / length for n in range(length)]
-    bar = "".join(_cell(middle_mm) for middle_mm in middles)
+    lowest, highest = BAR_RANGE_MM
+    centers = [lowest + (n + 0.5) * (highest - lowest) / length for n in range(length)]
+    bar = "".join(_get_bar_glyph(center_mm) for center_mm in centers)
     if range_mm is None:
         return "", ENDS[0] + bar + ENDS[1]
-    share = (range_mm - lowest) / (highest - lowest)
-    place = len(ENDS[0]) + min(length - 1, max(0, int(share * length)))
-    return " " * place + "▼", ENDS[0] + bar + ENDS[1]
+    fraction = (range_mm - lowest) / (highest - lowest)
+    column = len(ENDS[0]) + min(length - 1, max(0, int(fraction * length)))
+    return " " * column + "▼", ENDS[0] + bar + ENDS[1]
 
 
-def automatic_line(state: WalkState, automatic: Automatic) -> str:
+def format_automatic(state: WalkState, automatic: AutoCapture) -> str:
     """Describe whether automatic capture applies here."""
     if not automatic.on:
         return "Automatic off: press Space."
     if state.tag_id is None:
         return "Automatic ON, but not for new tags: Space."
-    if not automatic.may(state):
+    if not automatic.is_eligible(state):
         return "Automatic ON, but already taken: Space."
     return "Automatic ON: fires when all is good."
 
 
-def _of_cue(cue: Cue) -> Banner | None:
+def _check_cue(cue: Cue) -> Banner | None:
     """Return a banner for the most important unmet condition, if there is one."""
     if cue.problem:
         return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Space takes the photo.")
-    if cue.due is None:
-        return _of_new_tag(cue) or _of_place(cue)
-    if not cue.read:
-        return Banner("NO TAG", "query", Tone.ASK, f"Bring tag {cue.due} into view.")
-    if cue.due not in cue.read:
-        seen = ", ".join(str(tag_id) for tag_id in cue.read)
-        return Banner("WRONG", "cross", Tone.BAD, f"Tag {seen} is in view; expected {cue.due}.")
+    if cue.expected_tag is None:
+        return _check_new_tag(cue) or _check_position(cue)
+    if not cue.visible_tags:
+        return Banner("NO TAG", "query", Tone.ASK, f"Bring tag {cue.expected_tag} into view.")
+    if cue.expected_tag not in cue.visible_tags:
+        seen = ", ".join(str(tag_id) for tag_id in cue.visible_tags)
+        return Banner(
+            "WRONG", "cross", Tone.BAD, f"Tag {seen} is in view; expected {cue.expected_tag}."
+        )
     if not cue.in_view:
-        return Banner("WRONG", "cross", Tone.BAD, f"Tag {cue.due} is in view twice.")
-    return _of_place(cue)
+        return Banner("WRONG", "cross", Tone.BAD, f"Tag {cue.expected_tag} is in view twice.")
+    return _check_position(cue)
 
 
-def _of_new_tag(cue: Cue) -> Banner | None:
+def _check_new_tag(cue: Cue) -> Banner | None:
     """Return a banner for a tag problem when a new cluster is being added."""
-    if not cue.read:
+    if not cue.visible_tags:
         return Banner("NO TAG", "query", Tone.ASK, "Bring a tag into view to add it to the route.")
     if not cue.in_view:
         return Banner("WHICH", "query", Tone.ASK, "Several tags are in view. Show only one.")
     return None
 
 
-def _of_place(cue: Cue) -> Banner | None:
+def _check_position(cue: Cue) -> Banner | None:
     if cue.zone is None:
-        sentence = "The range is unknown. Is the camera calibrated? Space takes the photo."
-        return Banner("RANGE", "query", Tone.ASK, sentence)
+        message = "The range is unknown. Is the camera calibrated? Space takes the photo."
+        return Banner("RANGE", "query", Tone.ASK, message)
     if cue.zone is Zone.NEAR:
-        return Banner("NEAR", "cross", Tone.ASK, f"{_range(cue)}: move back a little.")
+        return Banner("NEAR", "cross", Tone.ASK, f"{_format_range(cue)}: move back a little.")
     if cue.zone is Zone.FAR:
-        return Banner("FAR", "cross", Tone.ASK, f"{_range(cue)}: move closer.")
+        return Banner("FAR", "cross", Tone.ASK, f"{_format_range(cue)}: move closer.")
     if not cue.still:
         return Banner("HOLD", "query", Tone.ASK, "Hold still.")
     if not cue.flash_ready:
@@ -119,31 +123,31 @@ def _of_place(cue: Cue) -> Banner | None:
     return None
 
 
-def _ready(state: WalkState, cue: Cue, automatic: Automatic) -> str:
+def _format_ready(state: WalkState, cue: Cue, automatic: AutoCapture) -> str:
     if state.tag_id is None:
-        return f"Tag {cue.read[0]}: Space takes the photo and adds it to the route."
-    if automatic.on and automatic.may(state):
+        return f"Tag {cue.visible_tags[0]}: Space takes the photo and adds it to the route."
+    if automatic.on and automatic.is_eligible(state):
         return f"Tag {state.tag_id}: hold still, it fires automatically."
     return f"Tag {state.tag_id}: Space takes the photo."
 
 
-def _tag_line(cue: Cue) -> CueLine:
-    due = "" if cue.due is None else f", want {cue.due}"
+def _build_tag_line(cue: Cue) -> CueLine:
+    due = "" if cue.expected_tag is None else f", want {cue.expected_tag}"
     if cue.problem:
         return CueLine("tag", f"not read{due}", None)
-    seen = " ".join(str(tag_id) for tag_id in cue.read) or "none"
+    seen = " ".join(str(tag_id) for tag_id in cue.visible_tags) or "none"
     return CueLine("tag", f"read {seen}{due}", cue.in_view)
 
 
-def _range(cue: Cue) -> str:
+def _format_range(cue: Cue) -> str:
     return "" if cue.range_mm is None else f"{cue.range_mm:.0f} mm"
 
 
-def _moved(cue: Cue) -> str:
+def _format_motion(cue: Cue) -> str:
     return "" if cue.moved_mm is None else f"moved {cue.moved_mm:.0f} mm"
 
 
-def _cell(middle_mm: float) -> str:
-    if not NEAREST_MM <= middle_mm <= FARTHEST_MM:
+def _get_bar_glyph(center_mm: float) -> str:
+    if not NEAREST_MM <= center_mm <= FARTHEST_MM:
         return OUTSIDE
-    return BEST if BEST_RANGE_MM[0] <= middle_mm <= BEST_RANGE_MM[1] else WORKING
+    return BEST if BEST_RANGE_MM[0] <= center_mm <= BEST_RANGE_MM[1] else WORKING

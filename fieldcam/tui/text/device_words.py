@@ -5,28 +5,28 @@ from dataclasses import dataclass
 from textwrap import shorten
 
 from fieldcam.calibration.drift import TAG_SIZE_BIAS
-from fieldcam.calibration.stored_drift import MIN_PICTURES, TagSizes
+from fieldcam.calibration.stored_drift import MIN_CAPTURES, TagSizes
 from fieldcam.models import ModelFile, Models
-from fieldcam.session.battery import Battery, is_low
+from fieldcam.session.battery import Battery, is_battery_low
 from fieldcam.session.equipment import Disk
-from fieldcam.session.going_home import HomeFacts
+from fieldcam.session.going_home import SyncSummary
 from fieldcam.values import GpsStatus, LastCamera
-from fieldcam.values.state import CameraState, Homeward
+from fieldcam.values.state import CameraState, SyncProgress
 from fieldcam.values.status import AnalysisState, AnalysisStatus
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
-CAMERA = {
+CAMERA_LABELS = {
     CameraState.OPENING: "opening",
     CameraState.READY: "ready",
     CameraState.EXPOSING: "taking a photo",
     CameraState.LOST: "not responding: check its cable, then press Space on the Walk screen",
 }
-HASH = 12
+HASH_DIGITS = 12
 """The number of hash digits shown, as in the rest of the app."""
 
 
 @dataclass(frozen=True, slots=True)
-class Fact:
+class StatusLine:
     """One status line. `bad` means that it needs attention."""
 
     name: str
@@ -34,108 +34,116 @@ class Fact:
     bad: bool = False
 
 
-def camera_facts(
+def describe_camera(
     state: CameraState, last: LastCamera | None, notes: Sequence[str] = ()
-) -> Iterator[Fact]:
+) -> Iterator[StatusLine]:
     """Yield the camera's status. `notes` are from when it was last opened."""
-    yield Fact("camera", CAMERA[state], state is CameraState.LOST)
-    yield from (Fact("", note) for note in notes)
+    yield StatusLine("camera", CAMERA_LABELS[state], state is CameraState.LOST)
+    yield from (StatusLine("", note) for note in notes)
     if last is not None:
-        eyes = f"left {last.left_serial}, right {last.right_serial}"
-        yield Fact("", f"{last.taken_at:%d %b %H:%M}: {eyes}")
+        serials = f"left {last.left_serial}, right {last.right_serial}"
+        yield StatusLine("", f"{last.taken_at:%d %b %H:%M}: {serials}")
 
 
-def model_facts(models: Models | None) -> Iterator[Fact]:
+def describe_models(models: Models | None) -> Iterator[StatusLine]:
     """Yield the hash, origin and training data of each network."""
     if models is None:
-        yield Fact("networks", "unknown")
+        yield StatusLine("networks", "unknown")
         return
     for model in models.files:
-        yield Fact(model.role, f"{model.sha256[:HASH]}, {model.origin}: {_training(model)}")
-    yield Fact("", models.honesty)
+        yield StatusLine(
+            model.role, f"{model.sha256[:HASH_DIGITS]}, {model.origin}: {_format_training(model)}"
+        )
+    yield StatusLine("", models.notice)
 
 
-def disk_fact(disk: Disk) -> Fact:
+def describe_disk(disk: Disk) -> StatusLine:
     """Return the free space, reserve and remaining capacity."""
     left = disk.captures_left
-    room = "" if left is None else f", room for {number_of(left, 'photo')}"
+    room = "" if left is None else f", room for {format_count(left, 'photo')}"
     reserve = "no reserve"
     if disk.reserve_bytes:
         reserve = f"{disk.reserve_bytes / 1e6:.0f} MB in reserve"
     bad = disk.captures_left == 0 or not disk.reserve_bytes
-    return Fact("disk", f"{disk.free_bytes / 1e9:.1f} GB free, {reserve}{room}", bad)
+    return StatusLine("disk", f"{disk.free_bytes / 1e9:.1f} GB free, {reserve}{room}", bad)
 
 
-def home_lines(home: HomeFacts, sync: Homeward) -> Iterator[Fact]:
+def describe_sync(summary: SyncSummary, sync: SyncProgress) -> Iterator[StatusLine]:
     """Yield the numbers of unsynced and confirmed captures, and the last sync."""
-    pictures = f"{home.waiting:,} of {number_of(home.pictures, 'photo')} only on this disk"
-    yield Fact("home", f"{pictures}; {home.confirmed:,} confirmed by an office")
+    photos = f"{summary.waiting:,} of {format_count(summary.captures, 'photo')} only on this disk"
+    yield StatusLine("home", f"{photos}; {summary.confirmed:,} confirmed by an office")
     if sync.running:
-        yield Fact("", f"syncing to {sync.target}: {sync.done:,} of {sync.of:,}")
-    elif sync.trouble:
-        yield Fact("", sync.trouble, bad=True)
-    if home.reached_at is None:
-        yield Fact("", "never synced: press S to choose a remote")
+        yield StatusLine("", f"syncing to {sync.target}: {sync.done:,} of {sync.total:,}")
+    elif sync.error:
+        yield StatusLine("", sync.error, bad=True)
+    if summary.reached_at is None:
+        yield StatusLine("", "never synced: press S to choose a remote")
     else:
-        yield Fact("", f"{home.target}, last reached {home.reached_at.astimezone():%d %b %H:%M}")
-    yield from (Fact("", f"rejected by the office: {why}", bad=True) for why in home.refused)
+        yield StatusLine(
+            "", f"{summary.target}, last reached {summary.reached_at.astimezone():%d %b %H:%M}"
+        )
+    yield from (
+        StatusLine("", f"rejected by the office: {reason}", bad=True) for reason in summary.refused
+    )
 
 
-def position_facts(found: GpsStatus | None) -> Iterator[Fact]:
+def describe_gps(found: GpsStatus | None) -> Iterator[StatusLine]:
     """Yield the GPS status, or nothing without a receiver."""
     if found is None:
         return
     if found.position is None:
-        yield Fact("position", found.trouble or "waiting for a fix", bad=bool(found.trouble))
+        yield StatusLine("position", found.error or "waiting for a fix", bad=bool(found.error))
     else:
-        yield Fact("position", found.position.told)
+        yield StatusLine("position", found.position.label)
 
 
-def battery_fact(batteries: Sequence[Battery]) -> Fact:
+def describe_battery(batteries: Sequence[Battery]) -> StatusLine:
     """Return the charge and status of the batteries."""
     if not batteries:
-        return Fact("battery", "no battery")
+        return StatusLine("battery", "no battery")
     text = ", ".join(f"{battery.percent} % {battery.status}".rstrip() for battery in batteries)
-    return Fact("battery", text, is_low(batteries))
+    return StatusLine("battery", text, is_battery_low(batteries))
 
 
-def calibration_facts(uncalibrated: str, sizes: TagSizes | None) -> Iterator[Fact]:
+def describe_calibration(uncalibrated: str, sizes: TagSizes | None) -> Iterator[StatusLine]:
     """Yield the comparison of printed and measured tag size. `sizes` is None while loading."""
     if uncalibrated:
-        yield Fact("calibration", uncalibrated, bad=True)
+        yield StatusLine("calibration", uncalibrated, bad=True)
         return
     if sizes is None:
-        yield Fact("calibration", "checking")
+        yield StatusLine("calibration", "checking")
         return
     if sizes.measured_mm is None or sizes.drift is None:
-        yield Fact("calibration", f"checked after {MIN_PICTURES} photos with a tag")
+        yield StatusLine("calibration", f"checked after {MIN_CAPTURES} photos with a tag")
         return
     measured = f"tag printed {sizes.printed_mm:g} mm, measured {sizes.measured_mm:.2f} mm"
-    pictures = number_of(len(sizes.errors), "picture")
-    yield Fact("calibration", f"{measured} in {pictures}", sizes.drifted)
+    photos = format_count(len(sizes.errors), "picture")
+    yield StatusLine("calibration", f"{measured} in {photos}", sizes.drifted)
     if sizes.drifted:
         text = (
             f"DRIFT: sizes are off by about {sizes.drift:+.1%}; check the tag size in"
             " Set-up, then run `fieldcam calibrate`"
         )
-        yield Fact("", text, bad=True)
+        yield StatusLine("", text, bad=True)
     else:
         off = sizes.drift + TAG_SIZE_BIAS
-        usual = f"{TAG_SIZE_BIAS:+.1%} is normal because white bleeds into black"
-        yield Fact("", f"OK: {off:+.1%} off; {usual}")
+        bias_note = f"{TAG_SIZE_BIAS:+.1%} is normal because white bleeds into black"
+        yield StatusLine("", f"OK: {off:+.1%} off; {bias_note}")
 
 
-def analysis_facts(status: AnalysisStatus) -> Iterator[Fact]:
+def describe_worker(status: AnalysisStatus) -> Iterator[StatusLine]:
     """Yield the worker's state and last error."""
     restarts = f"restarts {status.restarts}, pending {status.pending}"
     off = status.state is AnalysisState.STOPPED
-    yield Fact("analysis", f"{status.state}, {restarts}{'; R starts it again' if off else ''}", off)
-    yield Fact("", f"last error: {status.last_error}" if status.last_error else "no error")
+    yield StatusLine(
+        "analysis", f"{status.state}, {restarts}{'; R starts it again' if off else ''}", off
+    )
+    yield StatusLine("", f"last error: {status.last_error}" if status.last_error else "no error")
 
 
-def _training(model: ModelFile) -> str:
+def _format_training(model: ModelFile) -> str:
     """Summarize a network's training data in one line. The manifest has the details."""
-    data = model.facts.get("data")
+    data = model.metadata.get("data")
     if not isinstance(data, str):
         return "training data unknown"
     return shorten(f"trained on {data.partition(' (')[0]}", 150, placeholder=" ...")

@@ -2,72 +2,72 @@
 
 from collections.abc import Iterator, Sequence
 
-from fieldcam.growth.by_sizes.outlook import SizeOutlook
+from fieldcam.growth.by_sizes.outlook import UntaggedReport
 from fieldcam.growth.forecast import FruitletState
 from fieldcam.growth.influence import ClusterInfluence
-from fieldcam.growth.outlook import Outlook
+from fieldcam.growth.outlook import GrowthReport
 from fieldcam.growth.resampling import Interval
-from fieldcam.growth.warnings.doubtful import DoubtfulMatch
+from fieldcam.growth.warnings.doubtful import UncertainMatch
 from fieldcam.report.growth_text import figure_lines, format_recommendation, trend_lines
 from fieldcam.tui.text.letters import BLOCK
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 MAX_TREE_CHARS = 6
 """The number of characters of a tree label that fit."""
-CLUSTERS = ("tag", "tree", "first", "stay", "fall", "without")
-MATCHES = ("tag", "tree", "fruit", "", "sure")
-DOUBTFUL = "Uncertain matches. Enter shows both days, to correct the match."
-WITHOUT = "without: the forecast without that tag. Enter shows its photos."
+CLUSTER_COLUMNS = ("tag", "tree", "first", "stay", "fall", "without")
+MATCH_COLUMNS = ("tag", "tree", "fruit", "", "sure")
+MATCHES_HINT = "Uncertain matches. Enter shows both days, to correct the match."
+CLUSTERS_HINT = "without: the forecast without that tag. Enter shows its photos."
 
 
-def heading(growth: Outlook) -> str:
+def format_heading(growth: GrowthReport) -> str:
     """Format the two visit dates and the time since the last spray."""
-    found, spray, since = growth.found, growth.last_spray, growth.days_since_spray
+    found, spray, since = growth.forecast, growth.last_spray, growth.days_since_spray
     parts = [f"{found.start.first:%d %b} to {found.end.first:%d %b}"]
-    parts.append(number_of(round(found.days), "day"))
+    parts.append(format_count(round(found.days), "day"))
     if spray is not None and since is not None:
-        parts.append(f"{number_of(since, 'day')} after {spray.product}")
+        parts.append(f"{format_count(since, 'day')} after {spray.product}")
     return "   ".join(parts)
 
 
-def verdict_lines(growth: Outlook | SizeOutlook, width: int) -> Iterator[str]:
+def format_verdict(growth: GrowthReport | UntaggedReport, width: int) -> Iterator[str]:
     """Yield the recommendation, its figures, and a gauge that is `width` columns wide."""
-    found, crop = growth.found, growth.crop
+    found, crop = growth.forecast, growth.crop
     yield format_recommendation(growth.recommendation)
     yield from figure_lines(growth)
     if crop is not None:
         target, interval = crop.plan.target_fruit, crop.interval90_fruit
         most = 1.2 * max(crop.fruit, interval[1] if interval else 0.0, target or 0.0)
-        yield gauge(crop.fruit, interval, target, most, width)
+        yield render_gauge(crop.fruit, interval, target, most, width)
     elif found.set_pct is not None and not (
-        isinstance(growth, SizeOutlook) and growth.found.undecided
+        isinstance(growth, UntaggedReport) and growth.forecast.undecided
     ):
-        yield gauge(found.set_pct, found.interval90_pct, None, 100.0, width)
+        yield render_gauge(found.set_pct, found.interval90_pct, None, 100.0, width)
 
 
-def told_lines(growth: Outlook) -> Iterator[str]:
+def format_details(growth: GrowthReport) -> Iterator[str]:
     """Yield the trend over the visits, followed by the warnings."""
     if trend := [*trend_lines(growth)]:
         yield "Visit by visit"
         yield from (f"  {line}" for line in trend)
     yield from (f"! {each.text}" for each in growth.warnings)
-    if growth.by_sizes is not None and growth.by_sizes.warnings:
+    if growth.untagged is not None and growth.untagged.warnings:
         yield "From sizes alone"
-        yield from (f"! {each.text}" for each in growth.by_sizes.warnings)
+        yield from (f"! {each.text}" for each in growth.untagged.warnings)
 
 
-def cluster_lines(growth: Outlook) -> Iterator[str]:
+def format_cluster_table(growth: GrowthReport) -> Iterator[str]:
     """Format a table of the clusters and their influence on the forecast."""
-    return _aligned([CLUSTERS, *map(_cluster, growth.clusters)])
+    return _align_columns([CLUSTER_COLUMNS, *map(_format_cluster, growth.clusters)])
 
 
-def _aligned(table: Sequence[Sequence[str]]) -> Iterator[str]:
+def _align_columns(table: Sequence[Sequence[str]]) -> Iterator[str]:
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     for row in table:
         yield " ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
 
 
-def match_lines(matches: Sequence[DoubtfulMatch]) -> Iterator[str]:
+def format_match_table(matches: Sequence[UncertainMatch]) -> Iterator[str]:
     """Format a table of the block's uncertain matches."""
     states = {FruitletState.PERSIST: "stays", FruitletState.ABSCISE: "falls"}
     rows = (
@@ -80,10 +80,10 @@ def match_lines(matches: Sequence[DoubtfulMatch]) -> Iterator[str]:
         )
         for each in matches
     )
-    return _aligned([MATCHES, *rows])
+    return _align_columns([MATCH_COLUMNS, *rows])
 
 
-def gauge(
+def render_gauge(
     value: float, interval: Interval | None, target: float | None, most: float, width: int
 ) -> str:
     """Render a scale from 0 to `most`: brackets for the interval, a block, and T for target."""
@@ -100,14 +100,14 @@ def gauge(
     return "".join(cells)
 
 
-def more_line(lines_below: int, lines_above: int) -> str:
+def format_scroll_hint(lines_below: int, lines_above: int) -> str:
     """Return a hint that more text is above or below."""
     if lines_below > 0:
-        return f"PgDn: {number_of(lines_below, 'more line')} below"
+        return f"PgDn: {format_count(lines_below, 'more line')} below"
     return "PgUp: back up" if lines_above > 0 else ""
 
 
-def _cluster(each: ClusterInfluence) -> tuple[str, ...]:
+def _format_cluster(each: ClusterInfluence) -> tuple[str, ...]:
     counts = each.counts
     return (
         str(each.tag_id),

@@ -53,17 +53,17 @@ _ART = {
 }
 
 
-def big(text: str, scale: int = 1) -> list[str]:
+def render_large(text: str, scale: int = 1) -> list[str]:
     """Render text as five lines of block letters, with `scale` columns per pixel."""
-    return _join([_ART[letter] for letter in text], scale)
+    return _join_glyphs([_ART[letter] for letter in text], scale)
 
 
-def shape(name: str, scale: int = 1) -> list[str]:
+def render_shape(name: str, scale: int = 1) -> list[str]:
     """Render one of the shapes tick, query, cross, dots and none."""
-    return _join([_ART[name]], scale)
+    return _join_glyphs([_ART[name]], scale)
 
 
-def _join(arts: list[str], scale: int) -> list[str]:
+def _join_glyphs(arts: list[str], scale: int) -> list[str]:
     rows = zip(*(art.split(" ") for art in arts), strict=True)
     table = str.maketrans({"#": BLOCK * scale, ".": " " * scale})
     return [(" " * scale).join(part.translate(table) for part in row) for row in rows]

@@ -4,13 +4,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
-from fieldcam.growth.by_sizes.walked import ENOUGH_CLUSTERS
-from fieldcam.session.summary import left_over, named_tags
-from fieldcam.tui.keys import key
-from fieldcam.values import Action, ClusterReading, ReasonCode, Status, WalkRoute, cluster_name
-from fieldcam.values.state import CameraState, Shown, Stage, WalkState, WalkSummary
+from fieldcam.growth.by_sizes.walked import RECOMMENDED_CLUSTERS
+from fieldcam.session.summary import format_tags, format_unfinished
+from fieldcam.tui.keys import get_key_label
+from fieldcam.values import Action, AnalysisResult, ReasonCode, Status, WalkRoute, cluster_name
+from fieldcam.values.state import CameraState, DisplayedCapture, Stage, WalkState, WalkSummary
 from fieldcam.values.status import AnalysisState
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 
 class Tone(StrEnum):
@@ -27,10 +27,10 @@ class Tone(StrEnum):
 class Banner:
     """A headline in large letters, with a shape and a message."""
 
-    word: str
+    headline: str
     shape: str
     tone: Tone
-    sentence: str
+    message: str
 
 
 LIGHTS = {
@@ -46,7 +46,7 @@ LIGHTS = {
     "depth": (
         ReasonCode.TORN,
         ReasonCode.NO_DEPTH,
-        ReasonCode.SWAPPED_EYES,
+        ReasonCode.SWAPPED_CAMERAS,
         ReasonCode.MISPAIRED,
         ReasonCode.CALIBRATION_DRIFT,
         ReasonCode.OTHER_CAMERA,
@@ -60,102 +60,107 @@ VERDICT_STYLES = {
 }
 
 
-def banner(state: WalkState) -> Banner:
+def build_banner(state: WalkState) -> Banner:
     """Return the banner for the most important thing in a state."""
     if state.camera is CameraState.EXPOSING:
-        what = _here(state).lower()
-        sentence = f"Photographing {what}: hold still. {state.patience}".rstrip()
-        return Banner("TAKING", "dots", Tone.BUSY, sentence)
+        what = _format_current_cluster(state).lower()
+        message = f"Photographing {what}: hold still. {state.delay_notice}".rstrip()
+        return Banner("TAKING", "dots", Tone.BUSY, message)
     if state.tag_id is None and state.shown is None and not state.learning:
-        return all_done(state)
+        return build_done_banner(state)
     if state.shown is None:
-        return _before_the_picture(state)
+        return _build_aim_prompt(state)
     if state.shown.record.action is Action.ACCEPT:
-        return Banner("DONE", "tick", Tone.GOOD, f"{_here(state)} was accepted.")
+        return Banner("DONE", "tick", Tone.GOOD, f"{_format_current_cluster(state)} was accepted.")
     if state.shown.record.action is Action.RETAKE:
         what = "it" if state.tag_id is None else cluster_name(state.tag_id)
         return Banner("AGAIN", "cross", Tone.BAD, f"Retake {what}: press Space.")
-    if state.shown.reading is not None:
-        return _verdict(state, state.shown.reading)
-    return _without_reading(state, state.shown)
+    if state.shown.result is not None:
+        return _build_verdict_banner(state, state.shown.result)
+    return _build_pending_banner(state, state.shown)
 
 
-def all_done(state: WalkState) -> Banner:
+def build_done_banner(state: WalkState) -> Banner:
     """Return the banner for when no cluster is due, listing any unfinished ones."""
-    summary = "" if state.summary is None else summed_up(state.summary)
-    if rest := left_over(state.route):
-        parts = f"{rest} {key('O')} goes there.", summary, "Q quits.", state.afterwards
+    summary = "" if state.summary is None else format_summary(state.summary)
+    if rest := format_unfinished(state.route):
+        parts = (
+            f"{rest} {get_key_label('O')} goes there.",
+            summary,
+            "Q quits.",
+            state.completion_hint,
+        )
         return Banner("DONE", "query", Tone.ASK, " ".join(filter(None, parts)))
     needs = "No cluster on this route needs a photo."
-    following = "" if state.summary is None else what_next(state.summary)
-    told = needs, summary, following, "Q quits.", state.afterwards
-    return Banner("ALL DONE", "tick", Tone.GOOD, " ".join(filter(None, told)))
+    following = "" if state.summary is None else format_next_step(state.summary)
+    segments = needs, summary, following, "Q quits.", state.completion_hint
+    return Banner("ALL DONE", "tick", Tone.GOOD, " ".join(filter(None, segments)))
 
 
-def summed_up(summary: WalkSummary) -> str:
+def format_summary(summary: WalkSummary) -> str:
     """Format the counts of taken, retaken and skipped clusters and of missing fruitlets."""
-    doubtful = (
-        f"kept against the verdict: {named_tags(summary.doubtful)}"
-        if summary.doubtful
+    overridden = (
+        f"kept against the verdict: {format_tags(summary.overridden_tags)}"
+        if summary.overridden_tags
         else "no verdicts overridden"
     )
     missing = f"missing: {summary.fallen} fallen, {summary.hidden} hidden"
     counts = f"Taken {summary.taken}, retaken {summary.retaken}, skipped {summary.skipped}"
-    return f"{counts}; {missing}; {doubtful}."
+    return f"{counts}; {missing}; {overridden}."
 
 
-def what_next(summary: WalkSummary) -> str:
+def format_next_step(summary: WalkSummary) -> str:
     """Return the next step, which depends on whether there are two visits for a forecast."""
     if summary.visited_before:
-        return f"{key('B')}, then G shows the fruit set and whether to thin again."
+        return f"{get_key_label('B')}, then G shows the fruit set and whether to thin again."
     again = "Walk again in three or more days"
-    return f"{again}. Then {key('B')} and G show the fruit set."
+    return f"{again}. Then {get_key_label('B')} and G show the fruit set."
 
 
-def any_cluster(route: WalkRoute) -> str:
+def format_untagged_hint(route: WalkRoute) -> str:
     """Return the instructions for an untagged block."""
-    left = ENOUGH_CLUSTERS - route.taken
-    more = f"{number_of(left, 'more cluster')} needed for" if left > 0 else "Enough for"
+    left = RECOMMENDED_CLUSTERS - route.taken
+    more = f"{format_count(left, 'more cluster')} needed for" if left > 0 else "Enough for"
     return (
         f"Pick any cluster without looking at its fruit, center it and press Space. {more}"
         " a forecast from sizes."
     )
 
 
-def not_saved(sentence: str) -> Banner:
+def build_not_saved_banner(message: str) -> Banner:
     """Return the banner for a failed save, which takes precedence over all others."""
-    return Banner(NOT_SAVED, "cross", Tone.BAD, sentence)
+    return Banner(NOT_SAVED, "cross", Tone.BAD, message)
 
 
-def lights(shown: Shown | None) -> dict[str, bool | None]:
+def get_lights(shown: DisplayedCapture | None) -> dict[str, bool | None]:
     """Return whether each quality of a capture is good, from its verdict, or None if unknown."""
-    if shown is None or shown.reading is None:
+    if shown is None or shown.result is None:
         return dict.fromkeys(LIGHTS)
-    found = {reason.code for reason in shown.reading.verdict.reasons}
-    unknown = _not_measured(found)
+    found = {reason.code for reason in shown.result.verdict.reasons}
+    unknown = _find_unmeasured(found)
     return {
         name: False if found.intersection(codes) else None if name in unknown else True
         for name, codes in LIGHTS.items()
     }
 
 
-def _not_measured(found: set[ReasonCode]) -> set[str]:
+def _find_unmeasured(found: set[ReasonCode]) -> set[str]:
     """Return the unknown qualities: depth without a tag, and also sharpness in bad light."""
     if ReasonCode.NO_TAG not in found:
         return set()
     return {"depth", "sharpness"} if found.intersection(LIGHTS["light"]) else {"depth"}
 
 
-def progress(state: WalkState) -> str:
+def format_progress(state: WalkState) -> str:
     """Format the walk's progress in one line."""
     parts = [] if state.tag_id is None else [cluster_name(state.tag_id)]
-    parts += _so_far(state)
+    parts += _iter_route_progress(state)
     if state.waiting:
         off = ", analysis off" if state.analysis.state is AnalysisState.STOPPED else ""
         parts.append(f"{state.waiting} pending{off}")
     if state.failed:
         parts.append(f"{state.failed} failed")
-    if state.gps is not None and state.gps.trouble:
+    if state.gps is not None and state.gps.error:
         parts.append("no position")
     if state.next_tag not in (None, state.tag_id):
         parts.append(f"next {state.next_tag}")
@@ -164,11 +169,11 @@ def progress(state: WalkState) -> str:
     return "  ".join(parts)
 
 
-def _so_far(state: WalkState) -> Iterator[str]:
+def _iter_route_progress(state: WalkState) -> Iterator[str]:
     """Yield the position on the route and the number of clusters done."""
     route = state.route
     if route.without_tags:
-        yield f"{number_of(route.taken, 'cluster')} taken"
+        yield f"{format_count(route.taken, 'cluster')} taken"
         return
     if (at := state.progress) is not None:
         yield f"tree {at.tree}/{at.trees}, cluster {at.cluster}/{at.clusters}"
@@ -178,95 +183,103 @@ def _so_far(state: WalkState) -> Iterator[str]:
     yield f"{route.taken}/{len(route.stops)} taken{skipped}"
 
 
-def counted(state: WalkState) -> str:
+def format_fruitlet_count(state: WalkState) -> str:
     """Format the fruitlet count against the last visit, as in 5/6, once there is a result."""
     if state.shown is None or state.shown.living is None:
         return ""
     return (
-        f"{state.shown.living}" if state.before is None else f"{state.shown.living}/{state.before}"
+        f"{state.shown.living}"
+        if state.previous_count is None
+        else f"{state.shown.living}/{state.previous_count}"
     )
 
 
-def sizes_heading(state: WalkState) -> str:
+def format_sizes_heading(state: WalkState) -> str:
     """Format the target's fruitlet count with the marks for unseen fruitlets."""
     if state.shown is None or state.shown.living is None:
         return ""
-    before = "" if state.before is None else f", last visit {state.before}"
-    if state.before is not None and state.shown.living > state.before:
-        before = f", {state.shown.living - state.before} more than last visit"
+    before = "" if state.previous_count is None else f", last visit {state.previous_count}"
+    if state.previous_count is not None and state.shown.living > state.previous_count:
+        before = f", {state.shown.living - state.previous_count} more than last visit"
     marks = "".join(f", {mark.count} {mark.mark}" for mark in state.marks)
-    return f"{number_of(state.shown.living, 'fruitlet')}{before}{marks}"
+    return f"{format_count(state.shown.living, 'fruitlet')}{before}{marks}"
 
 
-def _here(state: WalkState) -> str:
+def _format_current_cluster(state: WalkState) -> str:
     if state.tag_id is None and state.route.without_tags:
         return "Another cluster"
     return cluster_name(state.tag_id).capitalize()
 
 
-def _before_the_picture(state: WalkState) -> Banner:
+def _build_aim_prompt(state: WalkState) -> Banner:
     if state.camera is CameraState.LOST:
-        usual = "The camera is not responding. Check its cable, then press Space."
-        sentence = state.camera_trouble or usual
-        return Banner("CAMERA", "cross", Tone.BAD, sentence)
+        default = "The camera is not responding. Check its cable, then press Space."
+        message = state.camera_error or default
+        return Banner("CAMERA", "cross", Tone.BAD, message)
     if state.route.without_tags and state.tag_id is None:
-        return Banner("AIM", "none", Tone.PLAIN, any_cluster(state.route))
+        return Banner("AIM", "none", Tone.PLAIN, format_untagged_hint(state.route))
     if state.learning:
         tree = f" of tree {state.tree}" if state.tree else ""
         known = "No known clusters are left. " if state.route.stops else ""
-        known += f"{summed_up(state.summary)} " if state.summary is not None else ""
-        sentence = f"{known}Aim at a tag{tree} and press Space to add it to the route."
-        sentence += f" {key('W')}: next tree."
-        return Banner("AIM", "none", Tone.PLAIN, sentence)
+        known += f"{format_summary(state.summary)} " if state.summary is not None else ""
+        message = f"{known}Aim at a tag{tree} and press Space to add it to the route."
+        message += f" {get_key_label('W')}: next tree."
+        return Banner("AIM", "none", Tone.PLAIN, message)
     before = ""
-    if state.before is not None:
-        before = f" It had {number_of(state.before, 'fruitlet')} on the last visit."
-    return Banner("AIM", "none", Tone.PLAIN, f"{_here(state)}: aim and press Space.{before}")
+    if state.previous_count is not None:
+        before = f" It had {format_count(state.previous_count, 'fruitlet')} on the last visit."
+    return Banner(
+        "AIM", "none", Tone.PLAIN, f"{_format_current_cluster(state)}: aim and press Space.{before}"
+    )
 
 
-def _verdict(state: WalkState, reading: ClusterReading) -> Banner:
+def _build_verdict_banner(state: WalkState, result: AnalysisResult) -> Banner:
     """Show the stored verdict unchanged, followed by what the operator can do about it."""
-    verdict = reading.verdict
+    verdict = result.verdict
     reasons = (reason.text for reason in verdict.reasons)
-    sentence = " ".join((*reasons, *state.warnings, *_next_steps(state, reading)))
+    message = " ".join((*reasons, *state.warnings, *_iter_next_steps(state, result)))
     shape, tone = VERDICT_STYLES[verdict.status]
-    if not sentence and verdict.status is Status.ACCEPT:
-        sentence = f"Good photo. {key('Enter')} accepts it."
-    return Banner(verdict.status.upper(), shape, tone, sentence)
+    if not message and verdict.status is Status.ACCEPT:
+        message = f"Good photo. {get_key_label('Enter')} accepts it."
+    return Banner(verdict.status.upper(), shape, tone, message)
 
 
-def _next_steps(state: WalkState, reading: ClusterReading) -> Iterator[str]:
-    if reading.verdict.status is Status.RETAKE:
+def _iter_next_steps(state: WalkState, result: AnalysisResult) -> Iterator[str]:
+    if result.verdict.status is Status.RETAKE:
         return
-    codes = {reason.code for reason in reading.verdict.reasons}
+    codes = {reason.code for reason in result.verdict.reasons}
     count = None if state.shown is None else state.shown.living
-    if count not in (None, len(reading.target)):
+    if count not in (None, len(result.target)):
         yield f"Corrected count: {count}."
     if ReasonCode.OTHER_CLUSTER in codes:
-        yield f"{key('C')} selects the other cluster."
+        yield f"{get_key_label('C')} selects the other cluster."
     if state.missing:
-        marked = f", {state.told} marked" if state.told else ""
-        yield f"{state.missing} missing{marked}. Press {key('2')} to compare the days."
+        marked = f", {state.marked_count} marked" if state.marked_count else ""
+        yield f"{state.missing} missing{marked}. Press {get_key_label('2')} to compare the days."
     elif ReasonCode.MORE_THAN_BEFORE in codes:
-        yield f"{key('Enter')} keeps all, {key('X')} strikes one, {key('2')} compares the days."
+        yield (
+            f"{get_key_label('Enter')} keeps all, {get_key_label('X')} strikes one,"
+            f" {get_key_label('2')} compares the days."
+        )
 
 
-def _without_reading(state: WalkState, shown: Shown) -> Banner:
+def _build_pending_banner(state: WalkState, shown: DisplayedCapture) -> Banner:
     if shown.stage is Stage.FAILED:
         return Banner(
             "NO SIZES",
             "query",
             Tone.ASK,
-            f"Analysis failed: {shown.record.failure} {key('I')} then R tries again.",
+            f"Analysis failed: {shown.record.failure} {get_key_label('I')} then R tries again.",
         )
     if state.uncalibrated:
         return Banner("SAVED", "dots", Tone.ASK, state.uncalibrated)
     if state.analysis.state is AnalysisState.STOPPED:
-        sentence = (
-            f"The analysis has stopped. {key('I')} then R restarts it. {state.analysis.last_error}"
+        message = (
+            f"The analysis has stopped. {get_key_label('I')} then R restarts it."
+            f" {state.analysis.last_error}"
         )
-        return Banner("SAVED", "dots", Tone.ASK, sentence.rstrip())
+        return Banner("SAVED", "dots", Tone.ASK, message.rstrip())
     if state.analysis.state is AnalysisState.RESTARTING:
-        sentence = "Saved. It will be analyzed after a restart. You can move on."
-        return Banner("SAVED", "dots", Tone.BUSY, sentence)
+        message = "Saved. It will be analyzed after a restart. You can move on."
+        return Banner("SAVED", "dots", Tone.BUSY, message)
     return Banner("SAVED", "dots", Tone.BUSY, "Saved and being analyzed. You can move on.")

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 from textual.app import ComposeResult
 from textual.containers import Vertical
 
-from fieldcam.tui.text.letters import HEIGHT, big, shape
+from fieldcam.tui.text.letters import HEIGHT, render_large, render_shape
 from fieldcam.tui.text.telling import Banner
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.widgets.steady_text import PlainText
 
 SCALES = ((2, 2), (2, 1), (1, 1))
 """The candidate scales for the headline and for the shape and count, largest first."""
@@ -21,36 +21,40 @@ class BannerView(Vertical):
     _count = ""
 
     def compose(self) -> ComposeResult:
-        yield Words(id="word")
-        yield Words(id="sentence")
+        yield PlainText(id="word")
+        yield PlainText(id="sentence")
 
     def show(self, banner: Banner, count: str) -> None:
         """Display a banner. `count` is the fruitlet count, such as 5/6, or empty."""
         self.set_classes(f"-{banner.tone}")
         self._banner, self._count = banner, count
         self._draw(banner)
-        self.query_one("#sentence", Words).update(banner.sentence)
+        self.query_one("#sentence", PlainText).update(banner.message)
 
     def on_resize(self) -> None:
         if self._banner is not None:
             self._draw(self._banner)
 
     def _draw(self, banner: Banner) -> None:
-        word = self.query_one("#word", Words)
-        if word.content_size.height > 2 * HEIGHT:
+        headline = self.query_one("#word", PlainText)
+        if headline.content_size.height > 2 * HEIGHT:
             lines = [
-                *self._fitting(big(banner.word, scale) for scale, _ in SCALES),
+                *self._choose_fitting(render_large(banner.headline, scale) for scale, _ in SCALES),
                 "",
-                *self._fitting(self._beside(banner, other) for _, other in SCALES),
+                *self._choose_fitting(
+                    self._draw_shape_and_count(banner, other) for _, other in SCALES
+                ),
             ]
         else:
-            lines = self._fitting(
-                _side_by_side(big(banner.word, scale), self._beside(banner, other))
+            lines = self._choose_fitting(
+                _join_columns(
+                    render_large(banner.headline, scale), self._draw_shape_and_count(banner, other)
+                )
                 for scale, other in SCALES
             )
-        word.update("\n".join(lines))
+        headline.update("\n".join(lines))
 
-    def _fitting(self, drawn: Iterable[list[str]]) -> list[str]:
+    def _choose_fitting(self, drawn: Iterable[list[str]]) -> list[str]:
         """Return the first rendering that fits the width, or else the last."""
         lines: list[str] = []
         for lines in drawn:
@@ -58,10 +62,10 @@ class BannerView(Vertical):
                 break
         return lines
 
-    def _beside(self, banner: Banner, scale: int) -> list[str]:
-        drawn = shape(banner.shape, scale)
-        return _side_by_side(drawn, big(self._count, scale)) if self._count else drawn
+    def _draw_shape_and_count(self, banner: Banner, scale: int) -> list[str]:
+        drawn = render_shape(banner.shape, scale)
+        return _join_columns(drawn, render_large(self._count, scale)) if self._count else drawn
 
 
-def _side_by_side(left: list[str], right: list[str]) -> list[str]:
+def _join_columns(left: list[str], right: list[str]) -> list[str]:
     return [GAP.join(row) for row in zip(left, right, strict=True)]

@@ -6,29 +6,29 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 from textual.widgets import Button
 
-from fieldcam.tui.keys import key_of
+from fieldcam.tui.keys import find_action_key
 from fieldcam.tui.text.telling import Tone
 
 
 @dataclass(frozen=True, slots=True)
-class Key:
+class ButtonSpec:
     """The label, action and tone of a large button."""
 
-    word: str
+    label: str
     action: str
     tone: Tone
 
 
-CAPTURE = Key("CAPTURE", "shoot", Tone.BUSY)
-ACCEPT = Key("ACCEPT", "accept", Tone.GOOD)
-RETAKE = Key("RETAKE", "retake", Tone.BAD)
-FALLEN = Key("FALLEN", "fallen", Tone.ASK)
-HIDDEN = Key("HIDDEN", "hidden", Tone.ASK)
-COMPARE = Key("TWO DAYS", "two_days", Tone.PLAIN)
-USUAL = (CAPTURE, ACCEPT, RETAKE)
-QUESTION = (FALLEN, HIDDEN, COMPARE, RETAKE)
+CAPTURE = ButtonSpec("CAPTURE", "shoot", Tone.BUSY)
+ACCEPT = ButtonSpec("ACCEPT", "accept", Tone.GOOD)
+RETAKE = ButtonSpec("RETAKE", "retake", Tone.BAD)
+FALLEN = ButtonSpec("FALLEN", "fallen", Tone.ASK)
+HIDDEN = ButtonSpec("HIDDEN", "hidden", Tone.ASK)
+COMPARE = ButtonSpec("TWO DAYS", "two_days", Tone.PLAIN)
+DEFAULT_BUTTONS = (CAPTURE, ACCEPT, RETAKE)
+QUESTION_BUTTONS = (FALLEN, HIDDEN, COMPARE, RETAKE)
 """The buttons shown for a CONFIRM question."""
-ALL = (CAPTURE, ACCEPT, FALLEN, HIDDEN, COMPARE, RETAKE)
+ALL_BUTTONS = (CAPTURE, ACCEPT, FALLEN, HIDDEN, COMPARE, RETAKE)
 """All buttons from left to right, ordered so that RETAKE never moves."""
 
 
@@ -39,25 +39,25 @@ class BigButton(Button, can_focus=False):
 class KeyButton(BigButton):
     """A large button that shows its key and has the ID `do-ACTION`."""
 
-    def __init__(self, key: Key) -> None:
-        super().__init__(key.word, id=f"do-{key.action}", action=f"screen.{key.action}")
+    def __init__(self, key: ButtonSpec) -> None:
+        super().__init__(key.label, id=f"do-{key.action}", action=f"screen.{key.action}")
         self.add_class(f"-{key.tone}")
-        self._key = key
+        self._spec = key
 
     def on_mount(self) -> None:
         """Add the key to the label now, since it may be a custom one."""
-        self.label = f"{self._key.word}  {key_of(self.screen, self._key.action)}"
+        self.label = f"{self._spec.label}  {find_action_key(self.screen, self._spec.action)}"
 
 
 class BigButtons(Horizontal):
     """The Walk screen's row of buttons."""
 
     def compose(self) -> ComposeResult:
-        for key in ALL:
+        for key in ALL_BUTTONS:
             yield KeyButton(key)
 
     def show(self, question: bool) -> None:
         """Show the buttons for a CONFIRM question, or else the normal ones."""
-        shown = QUESTION if question else USUAL
-        for key in ALL:
+        shown = QUESTION_BUTTONS if question else DEFAULT_BUTTONS
+        for key in ALL_BUTTONS:
             self.query_one(f"#do-{key.action}").display = key in shown

@@ -9,11 +9,11 @@ from textual.geometry import Size
 from textual.reactive import reactive
 
 from fieldcam.session.over_days.days import ClusterDay
-from fieldcam.tui.text.history_words import day_lines
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.text.history_words import format_days
+from fieldcam.tui.widgets.steady_text import PlainText
 
 
-class Past(VerticalScroll, can_focus=False):
+class ScrollPanel(VerticalScroll, can_focus=False):
     """A scrolling panel that never takes the focus, so that the screen keeps the arrow keys."""
 
     room = reactive(Size())
@@ -23,16 +23,16 @@ class Past(VerticalScroll, can_focus=False):
         self.room = event.size
 
 
-class DaysView(Past):
+class DaysView(ScrollPanel):
     """A cluster's sizes by day, scrolled to the last day."""
 
     def __init__(self) -> None:
         super().__init__(id="days")
 
     def compose(self) -> ComposeResult:
-        yield Words(id="day-lines")
+        yield PlainText(id="day-lines")
 
     def show(self, days: Sequence[ClusterDay]) -> None:
         """Display these days."""
-        self.query_one("#day-lines", Words).update("\n".join(day_lines(days)))
+        self.query_one("#day-lines", PlainText).update("\n".join(format_days(days)))
         self.scroll_end(animate=False)

@@ -6,7 +6,7 @@ from textual.screen import Screen
 from textual.style import Style
 from textual.widgets import Static
 
-KEY = "bold $footer-key-foreground"
+KEY_STYLE = "bold $footer-key-foreground"
 
 
 class KeyLine(Static):
@@ -17,15 +17,15 @@ class KeyLine(Static):
     """
 
     def on_mount(self) -> None:
-        self.screen.bindings_updated_signal.subscribe(self, self._name_keys)
+        self.screen.bindings_updated_signal.subscribe(self, self._show_bindings)
 
-    def _name_keys(self, screen: Screen[object]) -> None:
+    def _show_bindings(self, screen: Screen[object]) -> None:
         keys: dict[str, Content] = {}
         for _, binding, _, tooltip in screen.active_bindings.values():
             if binding.show and binding.action not in keys:
-                shown = Content.styled(self.app.get_key_display(binding), KEY)
-                does = Style.from_meta({"key": binding.key, "name": tooltip})
-                keys[binding.action] = (shown + f" {binding.description}").stylize(does)
+                shown = Content.styled(self.app.get_key_display(binding), KEY_STYLE)
+                meta_style = Style.from_meta({"key": binding.key, "name": tooltip})
+                keys[binding.action] = (shown + f" {binding.description}").stylize(meta_style)
         self.update(Content(" ").join(keys.values()))
 
     def on_mouse_move(self, event: MouseMove) -> None:

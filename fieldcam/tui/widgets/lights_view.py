@@ -3,11 +3,11 @@
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from fieldcam.tui.text.telling import LIGHTS, lights
-from fieldcam.tui.widgets.steady_text import Words
-from fieldcam.values.state import Shown
+from fieldcam.tui.text.telling import LIGHTS, get_lights
+from fieldcam.tui.widgets.steady_text import PlainText
+from fieldcam.values.state import DisplayedCapture
 
-WORDS = {True: "good", False: "BAD", None: "-"}
+LIGHT_LABELS = {True: "good", False: "BAD", None: "-"}
 
 
 class LightsView(Horizontal):
@@ -15,12 +15,12 @@ class LightsView(Horizontal):
 
     def compose(self) -> ComposeResult:
         for name in LIGHTS:
-            yield Words(f"{name} -", id=f"light-{name}")
+            yield PlainText(f"{name} -", id=f"light-{name}")
 
-    def show(self, shown: Shown | None) -> None:
+    def show(self, shown: DisplayedCapture | None) -> None:
         """Display the lights for a capture."""
-        for name, good in lights(shown).items():
-            lamp = self.query_one(f"#light-{name}", Words)
-            lamp.update(f"{name} {WORDS[good]}")
+        for name, good in get_lights(shown).items():
+            lamp = self.query_one(f"#light-{name}", PlainText)
+            lamp.update(f"{name} {LIGHT_LABELS[good]}")
             lamp.set_class(good is True, "-good")
             lamp.set_class(good is False, "-bad")

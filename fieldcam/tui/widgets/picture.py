@@ -8,32 +8,32 @@ from typing import TypeVar
 
 import numpy as np
 
-from fieldcam.errors import ImageElsewhere, ImageUnreadable
+from fieldcam.errors import ImageOffloadedError, ImageReadError
 from fieldcam.images.pixels import BAYER_CELLS, as_rgb
-from fieldcam.session.decoding import stored_image
-from fieldcam.values import ClusterReading, Ellipse, Floats, ImageU8, PixelFormat
-from fieldcam.values.state import Shown
+from fieldcam.session.decoding import load_stored_image
+from fieldcam.values import AnalysisResult, Ellipse, Floats, ImageU8, PixelFormat
+from fieldcam.values.state import DisplayedCapture
 
-RESTORE = "Restore it from a backup of the data folder. Its sizes are kept."
-_Places = TypeVar("_Places", float, Floats)
-Colour = tuple[int, int, int]
+RESTORE_HINT = "Restore it from a backup of the data folder. Its sizes are kept."
+_Coordinates = TypeVar("_Coordinates", float, Floats)
+RgbColor = tuple[int, int, int]
 Box = tuple[float, float, float, float]
 """x0, y0, x1, y1 in image pixels."""
-OUTLINE: Colour = (255, 255, 255)
-ASKED: Colour = (255, 215, 95)
-STRUCK: Colour = (255, 90, 90)
-CHOSEN: Colour = (90, 200, 255)
+OUTLINE: RgbColor = (255, 255, 255)
+QUESTIONED: RgbColor = (255, 215, 95)
+EXCLUDED: RgbColor = (255, 90, 90)
+SELECTED: RgbColor = (90, 200, 255)
 """As in the themes: white is normal, yellow is a question, red is excluded, blue is selected."""
 MARGIN = 1.25
 """The size of the crop relative to the cluster's extent."""
 MIN_PX = 240.0
 
 
-def still(
-    shown: Shown,
+def render_capture(
+    shown: DisplayedCapture,
     size: tuple[int, int],
     chosen: int | None = None,
-    frame: Cutout | None = None,
+    frame: Crop | None = None,
 ) -> ImageU8:
     """Render a capture with its outlines as an (h, w, 3) image, where `size` is (w, h).
 
@@ -43,34 +43,36 @@ def still(
         OSError: If the file cannot be read.
         ImageReadError: If it is corrupted or offloaded.
     """
-    raw = stored_image(shown.left)
-    image = colours(raw, shown.record.pixel_format)
-    frame = frame or frame_of(shown.reading, (raw.shape[1], raw.shape[0]), size)
-    shares = image.shape[0] / raw.shape[0]
-    own = Cutout(frame.x0 * shares, frame.y0 * shares, frame.px_per_cell * shares)
-    small = shrink(image, own, size)
+    raw = load_stored_image(shown.left)
+    image = to_preview_rgb(raw, shown.record.pixel_format)
+    frame = frame or choose_crop(shown.result, (raw.shape[1], raw.shape[0]), size)
+    ratio = image.shape[0] / raw.shape[0]
+    scaled = Crop(frame.x0 * ratio, frame.y0 * ratio, frame.px_per_cell * ratio)
+    small = downscale(image, scaled, size)
     living = {seen.id: seen.living for seen in shown.target}
-    for fruitlet in () if shown.reading is None else shown.reading.fruitlets:
+    for fruitlet in () if shown.result is None else shown.result.fruitlets:
         if fruitlet.id in living and fruitlet.outline is not None:
-            draw(small, frame, fruitlet.outline, OUTLINE if living[fruitlet.id] else STRUCK)
+            draw_ellipse(
+                small, frame, fruitlet.outline, OUTLINE if living[fruitlet.id] else EXCLUDED
+            )
             if fruitlet.id == chosen:
-                draw(small, frame, fruitlet.outline, CHOSEN)
+                draw_ellipse(small, frame, fruitlet.outline, SELECTED)
     return small
 
 
-def not_there(error: OSError | ImageUnreadable) -> str:
+def format_image_error(error: OSError | ImageReadError) -> str:
     """Explain why an image is unavailable and what to do."""
-    if isinstance(error, ImageElsewhere):
+    if isinstance(error, ImageOffloadedError):
         return str(error)
     if isinstance(error, FileNotFoundError):
-        return f"This photo's file is missing. {RESTORE}"
+        return f"This photo's file is missing. {RESTORE_HINT}"
     if isinstance(error, OSError):
         return f"Cannot read this photo's file: {error.strerror}."
-    return f"This photo's file is corrupted. {RESTORE}"
+    return f"This photo's file is corrupted. {RESTORE_HINT}"
 
 
 @dataclass(frozen=True, slots=True)
-class Cutout:
+class Crop:
     """The displayed part of an image, in image pixels."""
 
     x0: float
@@ -78,13 +80,13 @@ class Cutout:
     px_per_cell: float
     """The number of image pixels per sketch pixel."""
 
-    def place(self, px: tuple[_Places, _Places]) -> tuple[_Places, _Places]:
+    def to_sketch(self, px: tuple[_Coordinates, _Coordinates]) -> tuple[_Coordinates, _Coordinates]:
         """Convert image coordinates, as scalars or (N,) arrays, to sketch coordinates."""
         x, y = px
         return (x + 0.5 - self.x0) / self.px_per_cell, (y + 0.5 - self.y0) / self.px_per_cell
 
 
-def colours(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
+def to_preview_rgb(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     """Convert a raw image to (H, W, 3) RGB, which halves the resolution of a Bayer image."""
     if image.ndim == 3 or pixel_format not in BAYER_CELLS:
         return as_rgb(image)
@@ -94,56 +96,54 @@ def colours(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     return np.stack([even[r::2, c::2] for r, c in (red, green, blue)], axis=2)
 
 
-def frame_of(
-    reading: ClusterReading | None,
+def choose_crop(
+    result: AnalysisResult | None,
     image_px: tuple[int, int],
     size: tuple[int, int],
     also: Sequence[Box] = (),
-) -> Cutout:
+) -> Crop:
     """Return the crop around the target, its tag and the `also` boxes, or the whole image.
 
     `size` is the sketch's width and height.
     """
-    boxes = [*also] if reading is None else [*also, *boxes_of(reading)]
+    boxes = [*also] if result is None else [*also, *get_target_boxes(result)]
     if not boxes:
-        return _framed((0.0, 0.0), (float(image_px[0]), float(image_px[1])), 1.0, 0.0, size)
-    return frame_around(boxes, size)
+        return _fit_crop((0.0, 0.0), (float(image_px[0]), float(image_px[1])), 1.0, 0.0, size)
+    return crop_around(boxes, size)
 
 
-def boxes_of(reading: ClusterReading) -> list[Box]:
+def get_target_boxes(result: AnalysisResult) -> list[Box]:
     """Return the boxes of the target's fruitlets and of its tag's corners."""
-    corners = () if reading.tag is None else reading.tag.corners_px
-    return [*(f.box_px for f in reading.target), *((*corner, *corner) for corner in corners)]
+    corners = () if result.tag is None else result.tag.corners_px
+    return [*(f.box_px for f in result.target), *((*corner, *corner) for corner in corners)]
 
 
-def box_around(ellipse: Ellipse) -> Box:
+def get_bounding_box(ellipse: Ellipse) -> Box:
     """Return the square that contains an ellipse at any rotation."""
     (x, y), reach = ellipse.center_px, ellipse.major_px / 2
     return x - reach, y - reach, x + reach, y + reach
 
 
-def frame_around(boxes: Sequence[Box], size: tuple[int, int]) -> Cutout:
+def crop_around(boxes: Sequence[Box], size: tuple[int, int]) -> Crop:
     """Return the crop that contains all boxes."""
     low, high = np.array(boxes)[:, :2].min(axis=0), np.array(boxes)[:, 2:].max(axis=0)
-    return _framed(low, high, MARGIN, MIN_PX, size)
+    return _fit_crop(low, high, MARGIN, MIN_PX, size)
 
 
-def _framed(
+def _fit_crop(
     low: Sequence[float],
     high: Sequence[float],
     margin: float,
     least: float,
     size: tuple[int, int],
-) -> Cutout:
+) -> Crop:
     (x0, y0), (x1, y1) = low, high
     scale = max((x1 - x0) * margin / size[0], (y1 - y0) * margin / size[1], least / size[0])
-    middle_x, middle_y = (x0 + x1) / 2, (y0 + y1) / 2
-    return Cutout(
-        float(middle_x - scale * size[0] / 2), float(middle_y - scale * size[1] / 2), scale
-    )
+    center_x, center_y = (x0 + x1) / 2, (y0 + y1) / 2
+    return Crop(float(center_x - scale * size[0] / 2), float(center_y - scale * size[1] / 2), scale)
 
 
-def shrink(image: ImageU8, frame: Cutout, size: tuple[int, int]) -> ImageU8:
+def downscale(image: ImageU8, frame: Crop, size: tuple[int, int]) -> ImageU8:
     """Downscale a crop by block means to (height, width, 3), with black outside the image."""
     width, height = size
     columns = np.round(frame.x0 + np.arange(width + 1) * frame.px_per_cell).astype(int)
@@ -166,17 +166,17 @@ def shrink(image: ImageU8, frame: Cutout, size: tuple[int, int]) -> ImageU8:
     return small
 
 
-def draw(small: ImageU8, frame: Cutout, ellipse: Ellipse, colour: Colour) -> None:
+def draw_ellipse(small: ImageU8, frame: Crop, ellipse: Ellipse, color: RgbColor) -> None:
     """Draw an ellipse on an (h, w, 3) sketch."""
     x, y = ellipse.points_px(160).T
-    _dot(small, *frame.place((x, y)), colour)
+    _set_pixels(small, *frame.to_sketch((x, y)), color)
 
 
 def draw_line(
     small: ImageU8,
     start: tuple[float, float],
     end: tuple[float, float],
-    colour: Colour,
+    color: RgbColor,
     dash: int | None = None,
 ) -> None:
     """Draw a line on an (h, w, 3) sketch. `dash` is the length of dashes and gaps."""
@@ -185,11 +185,11 @@ def draw_line(
     if dash is not None:
         along = along[np.arange(steps + 1) // dash % 2 == 0]
     x, y = (one + along * (other - one) for one, other in zip(start, end, strict=True))
-    _dot(small, x, y, colour)
+    _set_pixels(small, x, y, color)
 
 
-def _dot(small: ImageU8, x: Floats, y: Floats, colour: Colour) -> None:
+def _set_pixels(small: ImageU8, x: Floats, y: Floats, color: RgbColor) -> None:
     """Set the pixels at (N,) coordinates, ignoring those outside the sketch."""
     columns, rows = np.floor(x).astype(int), np.floor(y).astype(int)
     inside = (rows >= 0) & (rows < small.shape[0]) & (columns >= 0) & (columns < small.shape[1])
-    small[rows[inside], columns[inside]] = colour
+    small[rows[inside], columns[inside]] = color

@@ -9,14 +9,14 @@ from textual.message import Message
 from textual.widget import Widget
 from textual.worker import get_current_worker
 
-from fieldcam.errors import ImageUnreadable
-from fieldcam.tui.widgets.picture import not_there
-from fieldcam.tui.widgets.sketch import Painted, Sketch, Still
-from fieldcam.values import Place
-from fieldcam.values.state import Shown
+from fieldcam.errors import ImageReadError
+from fieldcam.tui.widgets.picture import format_image_error
+from fieldcam.tui.widgets.sketch import CaptureSketch, Painted, Sketch
+from fieldcam.values import FruitletRef
+from fieldcam.values.state import DisplayedCapture
 
 
-class PictureView(Widget):
+class CaptureView(Widget):
     """The base of widgets that draw a sketch in a worker thread."""
 
     CELL_PX: ClassVar[tuple[int, int]] = (1, 2)
@@ -25,7 +25,7 @@ class PictureView(Widget):
     class Picked(Message):
         """The message that a fruitlet was clicked."""
 
-        def __init__(self, place: Place) -> None:
+        def __init__(self, place: FruitletRef) -> None:
             super().__init__()
             self.place = place
 
@@ -33,9 +33,9 @@ class PictureView(Widget):
         super().__init__(id="picture")
         self.sketch: Sketch | None = None
 
-    def show(self, shown: Shown | None, chosen: int | None = None) -> None:
+    def show(self, shown: DisplayedCapture | None, chosen: int | None = None) -> None:
         """Display a capture with an optional highlighted fruitlet."""
-        self.draw(None if shown is None else Still(shown, chosen))
+        self.draw(None if shown is None else CaptureSketch(shown, chosen))
 
     def draw(self, sketch: Sketch | None) -> None:
         """Display a sketch, redrawing only if it has changed."""
@@ -51,10 +51,10 @@ class PictureView(Widget):
         columns, rows = self.CELL_PX
         x = (event.screen_x - self.content_region.x + 0.5) * columns
         y = (event.screen_y - self.content_region.y + 0.5) * rows
-        if self.sketch is not None and (place := self.sketch.at(x, y, self._size_px)):
+        if self.sketch is not None and (place := self.sketch.find_at(x, y, self._size_px)):
             self.post_message(self.Picked(place))
 
-    def painting(self, seen: Painted | str) -> Callable[[], None]:
+    def prepare(self, content: Painted | str) -> Callable[[], None]:
         """Prepare an image or error text in a worker thread, and return the function to show it."""
         return lambda: None
 
@@ -66,24 +66,24 @@ class PictureView(Widget):
     def _redraw(self) -> None:
         if self.sketch is None or not all(self._size_px):
             self.workers.cancel_node(self)
-            self.painting("")()
+            self.prepare("")()
             return
         self._draw(self.sketch, self._size_px)
 
     # Without a description, Textual would format the whole result, including its arrays.
     @work(thread=True, exclusive=True, group="picture", exit_on_error=False, description="still")
     def _draw(self, sketch: Sketch, size: tuple[int, int]) -> None:
-        seen: Painted | str
+        content: Painted | str
         try:
-            seen = sketch.paint(size)
-        except (OSError, ImageUnreadable) as error:
-            seen = not_there(error)
-        put = self.painting(seen)
+            content = sketch.paint(size)
+        except (OSError, ImageReadError) as error:
+            content = format_image_error(error)
+        apply = self.prepare(content)
         if not get_current_worker().is_cancelled:
-            self.call_later(put)
+            self.call_later(apply)
 
 
-class NoPicture(PictureView):
+class HiddenCaptureView(CaptureView):
     """A hidden view, for terminals without images."""
 
     def on_mount(self) -> None:

@@ -7,37 +7,39 @@ from PIL import Image
 from textual.app import ComposeResult
 from textual_image.widget import SixelImage, TGPImage
 
-from fieldcam.tui.looks import PictureStyle
-from fieldcam.tui.widgets.picture_view import PictureView
-from fieldcam.tui.widgets.sketch import Painted, stamped
-from fieldcam.tui.widgets.steady_text import Words
+from fieldcam.tui.looks import ImageStyle
+from fieldcam.tui.widgets.picture_view import CaptureView
+from fieldcam.tui.widgets.sketch import Painted, burn_in_labels
+from fieldcam.tui.widgets.steady_text import PlainText
 
 LABEL_SCALE = 2
 """The pixels per label dot, which makes a digit about one cell high."""
 
 
-class PixelPicture(PictureView):
+class PixelCaptureView(CaptureView):
     """A view drawn by textual-image, which scales the image to its cells."""
 
     CELL_PX = (8, 16)
     """At most the cell size of common terminals, so that no time is spent on unseen pixels."""
 
-    def __init__(self, pictures: PictureStyle) -> None:
+    def __init__(self, image_style: ImageStyle) -> None:
         super().__init__()
-        self._image = SixelImage() if pictures is PictureStyle.SIXEL else TGPImage()
+        self._image = SixelImage() if image_style is ImageStyle.SIXEL else TGPImage()
 
     def compose(self) -> ComposeResult:
-        yield Words(id="words")
+        yield PlainText(id="words")
         yield self._image
 
-    def painting(self, seen: Painted | str) -> Callable[[], None]:
+    def prepare(self, content: Painted | str) -> Callable[[], None]:
         """Draw the labels into the image, or prepare the error text."""
-        if isinstance(seen, str):
-            return partial(self._put, None, seen)
-        return partial(self._put, Image.fromarray(stamped(seen, LABEL_SCALE)), "")
+        if isinstance(content, str):
+            return partial(self._show_content, None, content)
+        return partial(
+            self._show_content, Image.fromarray(burn_in_labels(content, LABEL_SCALE)), ""
+        )
 
-    def _put(self, image: Image.Image | None, words: str) -> None:
-        told = self.query_one("#words", Words)
-        told.display = bool(words)
-        told.update(words)
+    def _show_content(self, image: Image.Image | None, text: str) -> None:
+        label = self.query_one("#words", PlainText)
+        label.display = bool(text)
+        label.update(text)
         self._image.image = image

@@ -5,7 +5,7 @@ from typing import ClassVar
 from textual.scrollbar import ScrollBarRender
 
 
-class PlainBar(ScrollBarRender):
+class PlainScrollBar(ScrollBarRender):
     """A scroll bar of whole cells, because Linux console fonts lack eighth blocks."""
 
     VERTICAL_BARS: ClassVar[list[str]] = [" "]

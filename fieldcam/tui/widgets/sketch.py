@@ -10,21 +10,21 @@ from typing import Protocol
 
 import numpy as np
 
-from fieldcam.tui.text.letters import BLOCK, big
+from fieldcam.tui.text.letters import BLOCK, render_large
 from fieldcam.tui.widgets.picture import (
-    ASKED,
-    CHOSEN,
+    EXCLUDED,
     OUTLINE,
-    STRUCK,
-    Colour,
-    Cutout,
-    box_around,
-    draw,
-    frame_of,
-    still,
+    QUESTIONED,
+    SELECTED,
+    Crop,
+    RgbColor,
+    choose_crop,
+    draw_ellipse,
+    get_bounding_box,
+    render_capture,
 )
-from fieldcam.values import Ellipse, Fruitlet, ImageU8, Place
-from fieldcam.values.state import Shown
+from fieldcam.values import Ellipse, Fruitlet, FruitletRef, ImageU8
+from fieldcam.values.state import DisplayedCapture
 
 Size = tuple[int, int]
 """The width and height in sketch pixels."""
@@ -41,7 +41,7 @@ class Label:
     x: float
     y: float
     text: str
-    ground: Colour
+    background: RgbColor
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -64,7 +64,7 @@ class Sketch(Protocol):
         """Paint the sketch, raising OSError or ImageReadError if its image is unavailable."""
         ...
 
-    def at(self, x: float, y: float, size: Size) -> Place | None:
+    def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
         """Return the fruitlet at a sketch pixel."""
         ...
 
@@ -79,10 +79,10 @@ class Unseen:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Still:
+class CaptureSketch:
     """A sketch of one capture with its lettered target fruitlets, one of them highlighted."""
 
-    shown: Shown
+    shown: DisplayedCapture
     chosen: int | None = None
     missing: tuple[Unseen, ...] = ()
     title: str = ""
@@ -101,65 +101,71 @@ class Still:
 
     def paint(self, size: Size) -> Painted:
         """Paint the capture with its outlines and labels."""
-        frame = self._frame(size) if self.missing else None
-        image = still(self.shown, size, self.chosen, frame)
+        frame = self._get_crop(size) if self.missing else None
+        image = render_capture(self.shown, size, self.chosen, frame)
         for each in self.missing:
-            draw(image, self._frame(size), each.outline, ASKED)
-        return Painted(image, tuple(self._labels(size)))
+            draw_ellipse(image, self._get_crop(size), each.outline, QUESTIONED)
+        return Painted(image, tuple(self._iter_labels(size)))
 
-    def at(self, x: float, y: float, size: Size) -> Place | None:
+    def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
         """Return the fruitlet at a sketch pixel."""
-        return nearest(self.shown, self._frame(size), x, y) if targets(self.shown) else None
+        return (
+            find_nearest(self.shown, self._get_crop(size), x, y)
+            if get_target_fruitlets(self.shown)
+            else None
+        )
 
-    def _frame(self, size: Size) -> Cutout:
+    def _get_crop(self, size: Size) -> Crop:
         """Return the crop around the known boxes, which makes the image size irrelevant."""
-        also = [box_around(each.outline) for each in self.missing]
-        return frame_of(self.shown.reading, (1, 1), size, also)
+        also = [get_bounding_box(each.outline) for each in self.missing]
+        return choose_crop(self.shown.result, (1, 1), size, also)
 
-    def _labels(self, size: Size) -> Iterator[Label]:
+    def _iter_labels(self, size: Size) -> Iterator[Label]:
         """Yield the labels. Those of visible fruitlets come last, so they win overlaps."""
         if self.title:
-            yield Label(0.0, 0.0, self.title, ASKED)
+            yield Label(0.0, 0.0, self.title, QUESTIONED)
         for each in self.missing:
-            yield Label(*self._frame(size).place(each.outline.center_px), each.name, ASKED)
-        for fruitlet in targets(self.shown):
-            yield self._label(fruitlet, size)
+            yield Label(
+                *self._get_crop(size).to_sketch(each.outline.center_px), each.name, QUESTIONED
+            )
+        for fruitlet in get_target_fruitlets(self.shown):
+            yield self._make_label(fruitlet, size)
 
-    def _label(self, fruitlet: Fruitlet, size: Size) -> Label:
-        x, y = self._frame(size).place(fruitlet.center_px)
+    def _make_label(self, fruitlet: Fruitlet, size: Size) -> Label:
+        x, y = self._get_crop(size).to_sketch(fruitlet.center_px)
         living = {seen.id: seen.living for seen in self.shown.target}
-        ground = OUTLINE if living[fruitlet.id] else STRUCK
-        ground = CHOSEN if fruitlet.id == self.chosen else ground
-        return Label(x, y, letter_in(self.shown, fruitlet.id), ground)
+        background = OUTLINE if living[fruitlet.id] else EXCLUDED
+        background = SELECTED if fruitlet.id == self.chosen else background
+        return Label(x, y, get_letter(self.shown, fruitlet.id), background)
 
 
-def letter_in(shown: Shown, fruitlet: int) -> str:
+def get_letter(shown: DisplayedCapture, fruitlet: int) -> str:
     """Return a fruitlet's letter in a capture, or an empty string if there is no result."""
-    reading = shown.record.result
-    return "" if reading is None else reading.letter(fruitlet)
+    result = shown.record.result
+    return "" if result is None else result.letter(fruitlet)
 
 
-def targets(shown: Shown) -> tuple[Fruitlet, ...]:
+def get_target_fruitlets(shown: DisplayedCapture) -> tuple[Fruitlet, ...]:
     """Return the fruitlets of the target cluster, after the operator's correction."""
     ids = {seen.id for seen in shown.target}
-    fruitlets = () if shown.reading is None else shown.reading.fruitlets
+    fruitlets = () if shown.result is None else shown.result.fruitlets
     return tuple(fruitlet for fruitlet in fruitlets if fruitlet.id in ids)
 
 
-def living(shown: Shown) -> tuple[Fruitlet, ...]:
+def get_living_fruitlets(shown: DisplayedCapture) -> tuple[Fruitlet, ...]:
     """Return the target's living fruitlets."""
     ids = {seen.id for seen in shown.target if seen.living}
-    return tuple(fruitlet for fruitlet in targets(shown) if fruitlet.id in ids)
+    return tuple(fruitlet for fruitlet in get_target_fruitlets(shown) if fruitlet.id in ids)
 
 
-def nearest(shown: Shown, frame: Cutout, x: float, y: float) -> Place | None:
+def find_nearest(shown: DisplayedCapture, frame: Crop, x: float, y: float) -> FruitletRef | None:
     """Return the target fruitlet at a sketch pixel, if one is close enough."""
-    found = targets(shown)
+    found = get_target_fruitlets(shown)
     if shown.record.result is None or not found:
         return None
 
     def distance(fruitlet: Fruitlet) -> float:
-        column, row = frame.place(fruitlet.center_px)
+        column, row = frame.to_sketch(fruitlet.center_px)
         return hypot(column - x, row - y)
 
     closest = min(found, key=distance)
@@ -167,19 +173,19 @@ def nearest(shown: Shown, frame: Cutout, x: float, y: float) -> Place | None:
     radius = max(x1 - x0, y1 - y0) / 2 / frame.px_per_cell
     if distance(closest) > max(REACH * radius, MIN_REACH):
         return None
-    return Place(shown.record.result.id, closest.id)
+    return FruitletRef(shown.record.result.id, closest.id)
 
 
-def stamped(painted: Painted, scale: int) -> ImageU8:
+def burn_in_labels(painted: Painted, scale: int) -> ImageU8:
     """Return the (h, w, 3) image with its labels drawn in, five `scale`-pixel dots high."""
     image = painted.image.copy()
     for label in painted.labels:
-        dots = np.array([[letter == BLOCK for letter in line] for line in big(label.text)])
+        dots = np.array([[letter == BLOCK for letter in line] for line in render_large(label.text)])
         dots = np.pad(dots.repeat(scale, 0).repeat(scale, 1), scale)
         height, width = dots.shape
         top = int(np.clip(label.y - height / 2, 0, max(0, image.shape[0] - height)))
         left = int(np.clip(label.x - width / 2, 0, max(0, image.shape[1] - width)))
         part = image[top : top + height, left : left + width]
         inside = dots[: part.shape[0], : part.shape[1], None]
-        part[:] = np.where(inside, 0, np.array(label.ground, np.uint8))
+        part[:] = np.where(inside, 0, np.array(label.background, np.uint8))
     return image

@@ -4,7 +4,7 @@ from textual.visual import VisualType
 from textual.widgets import Static
 
 
-class Words(Static):
+class PlainText(Static):
     """A `Static` without markup that is cheap to update with every state.
 
     Textual lays out the whole screen on each update of a `Static`. This one does so only if its

@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass
 
-from fieldcam.calibration.drift import tag_size_error
+from fieldcam.calibration.drift import compute_tag_size_error
 from fieldcam.values import Calibration, DisparityWindow, Expectation, Fruitlet, TagPose
-from fieldcam.vision.judging.eye_matches import EyeMatches
+from fieldcam.vision.judging.eye_matches import PatchMatches
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -17,7 +17,7 @@ class Quality:
     """The 95th percentile around the tag, or in the image center if there is no tag."""
     right_white_ratio: float
     """The white level of the whole right image divided by that of the left."""
-    clipped_share: float
+    clipped_fraction: float
     """The fraction of saturated pixels on the fruitlets, or on all lit areas if there are none."""
     tag_blur_px: float | None
     """Standard deviation of the blur across the tag's edges, in its worst direction."""
@@ -26,9 +26,9 @@ class Quality:
 
     None if the tag's blur is known or the image is blank, and infinite if it has no edges.
     """
-    depth_share: float
+    depth_fraction: float
     """The fraction of fruitlet pixels that have a disparity."""
-    eyes: EyeMatches
+    matches: PatchMatches
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -60,7 +60,9 @@ class Evidence:
         """The tag side's (measured - printed) / printed, or None if it was not triangulated."""
         if self.tag is None or self.right_tag is None:
             return None
-        return tag_size_error((self.tag, self.right_tag), self.calibration, self.tag_size_mm)
+        return compute_tag_size_error(
+            (self.tag, self.right_tag), self.calibration, self.tag_size_mm
+        )
 
     @property
     def target(self) -> tuple[Fruitlet, ...]:

@@ -9,14 +9,14 @@ from collections.abc import Iterator
 from fieldcam.calibration.drift import (
     DRIFT_SIZE,
     TagMatch,
+    compute_excess_size_error,
+    remove_size_bias,
     row_disagreement_px,
-    size_off,
     tag_disparity_px,
-    unbiased,
 )
 from fieldcam.values import FARTHEST_MM, NEAREST_MM, ReasonCode, TagPose
 from fieldcam.vision.judging.evidence import Evidence
-from fieldcam.vision.judging.eye_matches import EyeMatches
+from fieldcam.vision.judging.eye_matches import PatchMatches
 from fieldcam.vision.judging.findings import Finding, confirm, retake
 
 DRIFT_ROWS_PX, BAD_DRIFT_ROWS_PX = 1.2, 2.0
@@ -33,18 +33,18 @@ MISPAIRED_SIZE = 0.08
 MIN_MATCHES = 6
 MIN_FOUND = 0.4
 """If a smaller fraction of patches is matched, the two images show different scenes."""
-SWAPPED_SHARE = 0.7
+SWAPPED_FRACTION = 0.7
 MISPAIRED_SPREAD_PX = 4.0
 
 SWAPPED = retake(
-    ReasonCode.SWAPPED_EYES,
+    ReasonCode.SWAPPED_CAMERAS,
     "Left and right are swapped: check the cables and the names (USB camera: camera.toml).",
 )
 MISPAIRED = retake(ReasonCode.MISPAIRED, "The left and right images are out of sync: retake.")
 DRIFT_TEXT = "The cameras have shifted: recalibrate with `fieldcam calibrate`."
 
 
-def judge_eyes(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
+def judge_stereo(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
     """Check that the images are in order, synchronized and consistent with the calibration.
 
     If the images are `degraded`, they are too poor for patch matching.
@@ -53,29 +53,29 @@ def judge_eyes(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
         match = (evidence.tag, evidence.right_tag)
         if tag_disparity_px(match) < 0:
             yield SWAPPED
-        elif _in_range(evidence.tag):
+        elif _is_in_range(evidence.tag):
             # Light bleed and blur alone can shift the tag's corners.
-            found = _eyes_by_tag(evidence, match)
-            yield from (f for f in found if f[1].code is ReasonCode.MISPAIRED or not spoiled)
-    elif not spoiled:
-        yield from _eyes_by_spots(evidence)
+            found = _judge_stereo_by_tag(evidence, match)
+            yield from (f for f in found if f[1].code is ReasonCode.MISPAIRED or not degraded)
+    elif not degraded:
+        yield from _judge_stereo_by_patches(evidence)
 
 
-def _in_range(tag: TagPose) -> bool:
+def _is_in_range(tag: TagPose) -> bool:
     """Return whether the tag is in the range where its corners are accurate enough."""
     return tag.range_mm is not None and NEAREST_MM <= tag.range_mm <= FARTHEST_MM
 
 
-def _eyes_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
+def _judge_stereo_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
     rows_px = row_disagreement_px(match)
     error = evidence.tag_size_error
-    size = size_off(error)
-    resized = error is None or abs(unbiased(error)) > MOVED_SIZE
-    moved = resized or evidence.quality.eyes.nearer_is_farther_off
+    size = compute_excess_size_error(error)
+    resized = error is None or abs(remove_size_bias(error)) > MOVED_SIZE
+    moved = resized or evidence.quality.matches.has_vertical_parallax
     far_off = rows_px > MISPAIRED_ROWS_PX or size > MISPAIRED_SIZE
     card = ""
     if rows_px <= DRIFT_ROWS_PX and error is not None:
-        card = _about_the_card(error, evidence.tag_size_mm)
+        card = _format_tag_size_hint(error, evidence.tag_size_mm)
     if far_off or (rows_px > DRIFT_ROWS_PX and moved):
         yield retake(ReasonCode.MISPAIRED, card + MISPAIRED[1].text)
     elif rows_px > BAD_DRIFT_ROWS_PX or size > BAD_DRIFT_SIZE:
@@ -84,38 +84,40 @@ def _eyes_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
         yield confirm(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
 
 
-def _about_the_card(size_error: float, printed_mm: float) -> str:
+def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
     """Suggest that the printed tag may have a different size than the configured one."""
-    measured_mm = printed_mm * (1 + unbiased(size_error))
+    measured_mm = printed_mm * (1 + remove_size_bias(size_error))
     return (
         f"The tag measures {measured_mm:.1f} mm but is set to {printed_mm:g} mm. If its"
         " printed size differs, correct it in Set-up. Otherwise: "
     )
 
 
-def _eyes_by_spots(evidence: Evidence) -> Iterator[Finding]:
-    eyes = evidence.quality.eyes
-    if (out_of_order := eyes_out_of_order(eyes)) is not None:
+def _judge_stereo_by_patches(evidence: Evidence) -> Iterator[Finding]:
+    matches = evidence.quality.matches
+    if (out_of_order := judge_pairing(matches)) is not None:
         yield out_of_order
-    elif eyes.looked_for < MIN_MATCHES or eyes.rows_px is None or eyes.rows_spread_px is None:
+    elif (
+        matches.searched < MIN_MATCHES or matches.rows_px is None or matches.rows_spread_px is None
+    ):
         return
-    elif abs(eyes.rows_px) > MISPAIRED_ROWS_PX or eyes.rows_spread_px > MISPAIRED_SPREAD_PX:
+    elif abs(matches.rows_px) > MISPAIRED_ROWS_PX or matches.rows_spread_px > MISPAIRED_SPREAD_PX:
         yield MISPAIRED
-    elif abs(eyes.rows_px) > BAD_DRIFT_ROWS_PX:
-        nearer = eyes.nearer_is_farther_off
+    elif abs(matches.rows_px) > BAD_DRIFT_ROWS_PX:
+        nearer = matches.has_vertical_parallax
         yield MISPAIRED if nearer else retake(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
-    elif abs(eyes.rows_px) > DRIFT_ROWS_PX:
+    elif abs(matches.rows_px) > DRIFT_ROWS_PX:
         yield confirm(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
 
 
-def eyes_out_of_order(eyes: EyeMatches) -> Finding | None:
+def judge_pairing(matches: PatchMatches) -> Finding | None:
     """Check an unrectified pair for swapped or unsynchronized images.
 
     Returns:
         `SWAPPED`, `MISPAIRED`, or None if the pair is fine or has too little texture.
     """
-    if eyes.looked_for < MIN_MATCHES:
+    if matches.searched < MIN_MATCHES:
         return None
-    if eyes.found_share < MIN_FOUND:
+    if matches.matched_fraction < MIN_FOUND:
         return MISPAIRED
-    return SWAPPED if eyes.swapped_share > SWAPPED_SHARE else None
+    return SWAPPED if matches.swapped_fraction > SWAPPED_FRACTION else None

@@ -25,13 +25,17 @@ def confirm(code: ReasonCode, text: str) -> Finding:
 NO_DEPTH = retake(ReasonCode.NO_DEPTH, "No depth was measured: wipe both lenses and retake.")
 
 
-def judge_range(what: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
+def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
     """Check that an object, named by `subject`, is at a range where sizing works."""
     if range_mm < NEAREST_MM:
-        yield retake(ReasonCode.TOO_NEAR, f"The {what} is {range_mm / 10:.0f} cm away: step back.")
+        yield retake(
+            ReasonCode.TOO_NEAR, f"The {subject} is {range_mm / 10:.0f} cm away: step back."
+        )
     if range_mm > FARTHEST_MM:
-        yield retake(ReasonCode.TOO_FAR, f"The {what} is {range_mm / 10:.0f} cm away: move closer.")
+        yield retake(
+            ReasonCode.TOO_FAR, f"The {subject} is {range_mm / 10:.0f} cm away: move closer."
+        )
     elif calibration.focal_px < MIN_PX_PER_MM * range_mm:
-        fine = calibration.px_per_mm(range_mm)
-        text = f"Low resolution: {fine:.1f} px/mm, need {MIN_PX_PER_MM}."
+        resolution = calibration.px_per_mm(range_mm)
+        text = f"Low resolution: {resolution:.1f} px/mm, need {MIN_PX_PER_MM}."
         yield retake(ReasonCode.TOO_COARSE, f"{text} Move closer or turn binning off.")

@@ -17,7 +17,7 @@ import math
 import cv2
 import numpy as np
 
-from fieldcam.images.grey import as_grey
+from fieldcam.images.grey import as_gray
 from fieldcam.values import (
     DisparityWindow,
     Fruitlet,
@@ -27,16 +27,16 @@ from fieldcam.values import (
     TagPose,
 )
 from fieldcam.vision.judging.evidence import Quality
-from fieldcam.vision.judging.eye_matches import match_eyes
-from fieldcam.vision.judging.sharpness import edge_blur_px, tag_blur_px
+from fieldcam.vision.judging.eye_matches import match_patches
+from fieldcam.vision.judging.sharpness import measure_edge_blur_px, measure_tag_blur_px
 
 CLIPPED = 250
 LIT = 100
 """A gray level that flash-lit surfaces reach in a good image and a night sky does not."""
 WHITE_QUANTILE = 0.95
-SEEN = 15
+MIN_CONTRAST = 15
 """The minimum gray level range of an image that is not blank."""
-MIDDLE = 0.6
+CENTER_FRACTION = 0.6
 """The fraction of each image side that is evaluated if there is no tag."""
 
 
@@ -48,54 +48,56 @@ def measure_quality(
     fruitlets: tuple[Fruitlet, ...],
 ) -> Quality:
     """Measure the quality of a pair. `region` is the area that was searched for fruitlets."""
-    left, right = as_grey(pair.left), as_grey(pair.right)
-    looked_at = middle(*pair.size_px) if tag is None else region
-    around = left[looked_at.slices]
+    left, right = as_gray(pair.left), as_gray(pair.right)
+    evaluated = get_central_region(*pair.size_px) if tag is None else region
+    around = left[evaluated.slices]
     fruit = _fruit_pixels(left, fruitlets) if fruitlets else None
     # Fruit far behind the target is dark even when the flash works.
     target = tuple(f for f in fruitlets if f.in_target)
     lit = _fruit_pixels(left, target) if target else fruit
-    tag_blur = None if tag is None else tag_blur_px(left, tag)
+    tag_blur = None if tag is None else measure_tag_blur_px(left, tag)
     return Quality(
         fruit_brightness=None if lit is None else float(np.median(lit)),
-        white_level=white_level(around),
-        right_white_ratio=white_level(right) / max(white_level(left), 1.0),
-        clipped_share=clipped_share(around[around >= LIT] if fruit is None else fruit),
+        white_level=measure_white_level(around),
+        right_white_ratio=measure_white_level(right) / max(measure_white_level(left), 1.0),
+        clipped_fraction=measure_clipped_fraction(
+            around[around >= LIT] if fruit is None else fruit
+        ),
         tag_blur_px=tag_blur,
-        edge_blur_px=_edge_blur_px(around) if tag_blur is None else None,
-        depth_share=_depth_share(window, fruitlets),
-        eyes=match_eyes(left, right, looked_at),
+        edge_blur_px=_measure_region_blur_px(around) if tag_blur is None else None,
+        depth_fraction=_measure_depth_fraction(window, fruitlets),
+        matches=match_patches(left, right, evaluated),
     )
 
 
-def _edge_blur_px(around: ImageU8) -> float | None:
+def _measure_region_blur_px(around: ImageU8) -> float | None:
     """Measure edge blur, returning infinity if the image has contrast but no edges."""
-    found = edge_blur_px(around)
+    found = measure_edge_blur_px(around)
     if found is not None:
         return found
     dark, light = np.quantile(around, (1 - WHITE_QUANTILE, WHITE_QUANTILE))
-    return math.inf if light - dark >= SEEN else None
+    return math.inf if light - dark >= MIN_CONTRAST else None
 
 
-def middle(width_px: int, height_px: int) -> Region:
+def get_central_region(width_px: int, height_px: int) -> Region:
     """Return the central region of an image, where the operator aims."""
-    x, y = (round(side * (1 - MIDDLE) / 2) for side in (width_px, height_px))
+    x, y = (round(side * (1 - CENTER_FRACTION) / 2) for side in (width_px, height_px))
     return Region(x, y, width_px - x, height_px - y)
 
 
-def white_level(grey: ImageU8) -> float:
+def measure_white_level(gray: ImageU8) -> float:
     """Return the 95th percentile of an (H, W) grayscale image."""
-    counts = np.cumsum(cv2.calcHist([grey], [0], None, [256], [0, 256]), dtype=np.float64)
+    counts = np.cumsum(cv2.calcHist([gray], [0], None, [256], [0, 256]), dtype=np.float64)
     return float(np.searchsorted(counts, WHITE_QUANTILE * counts[-1]))
 
 
-def clipped_share(grey: ImageU8) -> float:
+def measure_clipped_fraction(gray: ImageU8) -> float:
     """Return the fraction of saturated pixels in an array of any shape."""
-    return float((grey >= CLIPPED).mean()) if grey.size else 0.0
+    return float((gray >= CLIPPED).mean()) if gray.size else 0.0
 
 
-def _depth_share(window: DisparityWindow, fruitlets: tuple[Fruitlet, ...]) -> float:
-    depths = [window.over(f.mask.region)[f.mask.window] for f in fruitlets]
+def _measure_depth_fraction(window: DisparityWindow, fruitlets: tuple[Fruitlet, ...]) -> float:
+    depths = [window.crop_to(f.mask.region)[f.mask.window] for f in fruitlets]
     return float(np.isfinite(np.concatenate(depths)).mean()) if depths else 0.0
 
 

@@ -9,12 +9,12 @@ import numpy as np
 
 from fieldcam.values import FloatMap, Floats, ImageU8, TagPose
 
-REACH = 0.11
+PROFILE_FRACTION = 0.11
 """A fraction of the tag's shortest side. The black border and white margin are each about 1/8."""
 STEP_PX = 0.25
 MARGIN = 0.12
 """The fraction skipped at each end of a side, where the adjacent sides distort the profile."""
-PARTS = 8
+SIDE_SEGMENTS = 8
 """The number of segments per side, so that a bend or stain in one can be ignored."""
 LOW, HIGH = 0.2, 0.8
 NORMAL_WIDTH = 1.683
@@ -33,7 +33,7 @@ MIN_SLOPE = 2.0
 """In gray levels per pixel."""
 
 
-def tag_blur_px(grey: ImageU8, tag: TagPose) -> float | None:
+def measure_tag_blur_px(gray: ImageU8, tag: TagPose) -> float | None:
     """Measure the blur of the worse pair of opposite tag sides in an (H, W) image.
 
     Returns:
@@ -41,21 +41,21 @@ def tag_blur_px(grey: ImageU8, tag: TagPose) -> float | None:
     """
     corners = np.array(tag.corners_px, np.float64)
     ends = np.roll(corners, -1, axis=0)
-    reach_px = REACH * float(np.linalg.norm(ends - corners, axis=1).min())
-    sides = [_side_blur_px(grey, corners[i], ends[i], reach_px) for i in range(4)]
+    reach_px = PROFILE_FRACTION * float(np.linalg.norm(ends - corners, axis=1).min())
+    sides = [_side_blur_px(gray, corners[i], ends[i], reach_px) for i in range(4)]
     pairs = [[s for s in (sides[i], sides[i + 2]) if s is not None] for i in range(2)]
     blurs = [min(pair) for pair in pairs if pair]
     return max(blurs) if len(blurs) == 2 else None
 
 
-def edge_blur_px(grey: ImageU8) -> float | None:
+def measure_edge_blur_px(gray: ImageU8) -> float | None:
     """Measure the blur of an (H, W) image's sharpest edges, or return None if too few.
 
     After Gaussian smoothing by 1 and 2 px, the slopes of an edge with blur s have the ratio
     sqrt((s^2 + 4) / (s^2 + 1)).
     """
-    image = grey.astype(np.float32)
-    fine, coarse = _slopes(image, FINE_PX), _slopes(image, COARSE_PX)
+    image = gray.astype(np.float32)
+    fine, coarse = _compute_gradients(image, FINE_PX), _compute_gradients(image, COARSE_PX)
     steepness = cv2.magnitude(*fine)
     clear = steepness > MIN_SLOPE
     clear &= steepness >= cv2.dilate(steepness, np.ones((3, 3), np.uint8)) * 0.95
@@ -63,19 +63,19 @@ def edge_blur_px(grey: ImageU8) -> float | None:
     sector = np.round(angle / (np.pi / DIRECTIONS)).astype(int) % DIRECTIONS
     both = (steepness[clear], cv2.magnitude(*coarse)[clear])
     slopes = np.stack(both).astype(np.float32)
-    blurs = [_blur_of(slopes[:, sector == k]) for k in range(DIRECTIONS)]
+    blurs = [_estimate_blur(slopes[:, sector == k]) for k in range(DIRECTIONS)]
     known = [b for b in blurs if b is not None]
     return max(known) if known else None
 
 
-def _slopes(image: FloatMap, blur_px: float) -> tuple[FloatMap, FloatMap]:
+def _compute_gradients(image: FloatMap, blur_px: float) -> tuple[FloatMap, FloatMap]:
     soft = cv2.GaussianBlur(image, (0, 0), blur_px)
     columns = np.asarray(cv2.Sobel(soft, cv2.CV_32F, 1, 0, scale=1 / 8), np.float32)
     rows = np.asarray(cv2.Sobel(soft, cv2.CV_32F, 0, 1, scale=1 / 8), np.float32)
     return columns, rows
 
 
-def _blur_of(slopes: FloatMap) -> float | None:
+def _estimate_blur(slopes: FloatMap) -> float | None:
     """Estimate blur from (2, N) edge slopes after the fine and the coarse Gaussian."""
     if slopes.shape[1] < MIN_EDGES:
         return None
@@ -85,19 +85,23 @@ def _blur_of(slopes: FloatMap) -> float | None:
     return float(np.sqrt((COARSE_PX**2 - squared * FINE_PX**2) / (squared - 1)))
 
 
-def _side_blur_px(grey: ImageU8, start: Floats, end: Floats, reach_px: float) -> float | None:
+def _side_blur_px(gray: ImageU8, start: Floats, end: Floats, reach_px: float) -> float | None:
     """Return the median blur of the segments of one side."""
     length_px = float(np.linalg.norm(end - start))
     along = (end - start) / length_px
     outward = np.array([-along[1], along[0]])
     offsets_px = np.arange(-reach_px, reach_px + STEP_PX / 2, STEP_PX)
-    shares = np.linspace(MARGIN, 1 - MARGIN, PARTS * max(2, int(length_px / PARTS)))
-    points = (start + shares[:, None] * (end - start))[:, None] + offsets_px[:, None] * outward
+    fractions = np.linspace(
+        MARGIN, 1 - MARGIN, SIDE_SEGMENTS * max(2, int(length_px / SIDE_SEGMENTS))
+    )
+    points = (start + fractions[:, None] * (end - start))[:, None] + offsets_px[:, None] * outward
     columns, rows = (np.ascontiguousarray(points[..., i], np.float32) for i in range(2))
-    grey_levels = cv2.remap(grey, columns, rows, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
-    profiles = grey_levels.astype(np.float64).reshape(PARTS, -1, len(offsets_px)).mean(axis=1)
+    gray_levels = cv2.remap(gray, columns, rows, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+    profiles = (
+        gray_levels.astype(np.float64).reshape(SIDE_SEGMENTS, -1, len(offsets_px)).mean(axis=1)
+    )
     blurs = [b for b in map(_profile_blur_px, profiles) if b is not None]
-    return float(np.median(blurs)) if len(blurs) > PARTS // 2 else None
+    return float(np.median(blurs)) if len(blurs) > SIDE_SEGMENTS // 2 else None
 
 
 def _profile_blur_px(profile: Floats) -> float | None:

@@ -16,11 +16,16 @@ from collections.abc import Iterable, Iterator, Sequence
 from statistics import median
 
 from fieldcam.values import Flag, Fruitlet, ReasonCode, Status, TagPose, Verdict
-from fieldcam.vision.judging.doubt import Middle, judge_cluster, judge_doubt, lacks_only_depth
+from fieldcam.vision.judging.doubt import (
+    PointPx,
+    judge_cluster,
+    judge_missed_fruit,
+    lacks_only_depth,
+)
 from fieldcam.vision.judging.evidence import Evidence, Quality
-from fieldcam.vision.judging.eyes import judge_eyes
+from fieldcam.vision.judging.eyes import judge_stereo
 from fieldcam.vision.judging.findings import NO_DEPTH, Finding, confirm, judge_range, retake
-from fieldcam.words import number_of
+from fieldcam.words import format_count
 
 MIN_FRUIT_BRIGHTNESS = 50.0
 MIN_WHITE_LEVEL = 50.0
@@ -45,7 +50,7 @@ OTHER_CAMERA = confirm(
 )
 
 
-def judge(evidence: Evidence, unsure_px: Sequence[Middle]) -> Verdict:
+def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
     """Compute the verdict on a capture, with every reason that applies.
 
     No finding hides another. The exception is the stereo alignment, which cannot be measured in a
@@ -59,15 +64,15 @@ def judge(evidence: Evidence, unsure_px: Sequence[Middle]) -> Verdict:
         The most severe status. Causes are listed before their consequences, so the fruitlet count
         comes last.
     """
-    torn, light = list(_torn(evidence)), list(_light(evidence.quality))
-    findings = [*torn, *light, *judge_eyes(evidence, spoiled=bool(light))]
+    torn, light = list(_judge_completeness(evidence)), list(_judge_image_quality(evidence.quality))
+    findings = [*torn, *light, *judge_stereo(evidence, degraded=bool(light))]
     if evidence.other_camera:
         findings.append(OTHER_CAMERA)
     if evidence.expectation.untagged:
-        findings += _untagged(evidence)
+        findings += _judge_untagged(evidence)
     else:
-        findings += [*_tag(evidence, spoiled=bool(torn or light)), *_fruit(evidence)]
-    findings += [*judge_cluster(evidence), *judge_doubt(evidence, unsure_px)]
+        findings += [*_judge_tag(evidence, degraded=bool(torn or light)), *_judge_fruit(evidence)]
+    findings += [*judge_cluster(evidence), *judge_missed_fruit(evidence, unsure_px)]
     if evidence.target:
         findings += judge_count(len(evidence.target), evidence.expectation.fruitlets)
     return combine_findings(findings)
@@ -81,16 +86,16 @@ def combine_findings(findings: Iterable[Finding]) -> Verdict:
     return Verdict(next(worst, Status.ACCEPT), tuple(reason for _, reason in found))
 
 
-def _torn(evidence: Evidence) -> Iterator[Finding]:
+def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
     if evidence.torn:
-        eyes = f"The {evidence.torn[0]} image is"
+        subject = f"The {evidence.torn[0]} image is"
         if len(evidence.torn) > 1:
-            eyes = "Both images are"
-        yield retake(ReasonCode.TORN, f"{eyes} incomplete (corrupted file): retake the photo.")
+            subject = "Both images are"
+        yield retake(ReasonCode.TORN, f"{subject} incomplete (corrupted file): retake the photo.")
 
 
-def _light(quality: Quality) -> Iterator[Finding]:
-    if _too_dark(quality):
+def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
+    if _is_too_dark(quality):
         what = "picture" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
         yield retake(
             ReasonCode.TOO_DARK,
@@ -99,33 +104,33 @@ def _light(quality: Quality) -> Iterator[Finding]:
         )
     elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
         yield retake(ReasonCode.TOO_DARK, "The right image is too dark: check its lens and flash.")
-    if quality.clipped_share > _most_clipped(quality):
+    if quality.clipped_fraction > _get_clipping_limit(quality):
         yield retake(ReasonCode.OVEREXPOSED, "The photo is overexposed: lower the exposure.")
-    if _blurred(quality):
+    if _is_blurred(quality):
         yield retake(ReasonCode.BLURRED, "The photo is blurred: hold still and wipe the lens.")
 
 
-def _too_dark(quality: Quality) -> bool:
+def _is_too_dark(quality: Quality) -> bool:
     if quality.fruit_brightness is not None:
         return quality.fruit_brightness < MIN_FRUIT_BRIGHTNESS
     return quality.white_level < MIN_WHITE_LEVEL
 
 
-def _most_clipped(quality: Quality) -> float:
+def _get_clipping_limit(quality: Quality) -> float:
     return MAX_CLIPPED_AROUND if quality.fruit_brightness is None else MAX_CLIPPED
 
 
-def _blurred(quality: Quality) -> bool:
+def _is_blurred(quality: Quality) -> bool:
     if quality.tag_blur_px is not None:
         return quality.tag_blur_px > MAX_TAG_BLUR_PX
     return quality.edge_blur_px is not None and quality.edge_blur_px > MAX_EDGE_BLUR_PX
 
 
-def _tag(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
+def _judge_tag(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
     """Check the tag. `degraded` means that the image is too poor to detect one."""
     tag, expected = evidence.tag, evidence.expectation.tag_id
     if tag is None:
-        yield retake(ReasonCode.NO_TAG, _no_tag(evidence, spoiled))
+        yield retake(ReasonCode.NO_TAG, _explain_missing_tag(evidence, degraded))
         return
     if expected is not None and tag.id != expected:
         yield retake(
@@ -140,27 +145,27 @@ def _tag(evidence: Evidence, spoiled: bool) -> Iterator[Finding]:
         yield from judge_range("tag", tag.range_mm, evidence.calibration)
 
 
-def _no_tag(evidence: Evidence, spoiled: bool) -> str:
+def _explain_missing_tag(evidence: Evidence, degraded: bool) -> str:
     """Return a message that names the likely reason why no tag was detected."""
-    if spoiled:
+    if degraded:
         return "No tag could be detected in it."
     if evidence.other_family:
         return f"Found a {evidence.other_family} tag, but only tag36h11 works: print new tags."
     return "No tag found: aim at it, turn it to the camera, clear leaves."
 
 
-def _fruit(evidence: Evidence) -> Iterator[Finding]:
+def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
     """Check that the tagged cluster is in the image and has depth."""
     tag, target = evidence.tag, evidence.target
     if tag is None:
         return
-    if _at_border(evidence, tag):
+    if _is_at_border(evidence, tag):
         yield retake(
             ReasonCode.CUT_BY_BORDER, "The cluster is cut off at the edge: aim at its center."
         )
     elif not target:
-        yield _nothing(evidence, tag)
-    if target and _lost(evidence, tag) >= len(target):
+        yield _explain_empty_target(evidence, tag)
+    if target and _count_without_depth(evidence, tag) >= len(target):
         yield NO_DEPTH
 
 
@@ -173,7 +178,7 @@ def judge_count(found: int, before: int | None) -> Iterator[Finding]:
     """
     if before is None:
         return
-    counts = f"{number_of(found, 'fruitlet')}, last visit {before}"
+    counts = f"{format_count(found, 'fruitlet')}, last visit {before}"
     if found < before:
         yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}: dropped, or hidden by a leaf?")
     elif found > before:
@@ -182,7 +187,7 @@ def judge_count(found: int, before: int | None) -> Iterator[Finding]:
         )
 
 
-def _untagged(evidence: Evidence) -> Iterator[Finding]:
+def _judge_untagged(evidence: Evidence) -> Iterator[Finding]:
     """Check that the central cluster is present, complete and in range."""
     target = evidence.target
     if not target:
@@ -200,14 +205,14 @@ def _untagged(evidence: Evidence) -> Iterator[Finding]:
         yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized: try another angle.")
 
 
-def _nothing(evidence: Evidence, tag: TagPose) -> Finding:
-    near = any(_near(evidence, f, tag) for f in evidence.fruitlets)
-    if near and evidence.quality.depth_share < MIN_DEPTH:
+def _explain_empty_target(evidence: Evidence, tag: TagPose) -> Finding:
+    near = any(_is_near_tag(evidence, f, tag) for f in evidence.fruitlets)
+    if near and evidence.quality.depth_fraction < MIN_DEPTH:
         return NO_DEPTH
     return retake(ReasonCode.NO_FRUITLETS, "No fruitlets were found: aim at the tag's cluster.")
 
 
-def _at_border(evidence: Evidence, tag: TagPose) -> bool:
+def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:
     """Return whether the tagged cluster touches the border of either image."""
     if tag.range_mm is None:
         return False
@@ -217,17 +222,17 @@ def _at_border(evidence: Evidence, tag: TagPose) -> bool:
     tag_border_mm = TAG_BORDER_MM if sized else EMPTY_TAG_BORDER_MM
     if _border_gap_px(evidence, tag, (x, y, x, y)) < tag_border_mm * px_per_mm:
         return True
-    own = (f for f in evidence.fruitlets if f.in_target or _near(evidence, f, tag))
-    return any(_border_gap_px(evidence, tag, f.box_px) < BORDER_MM * px_per_mm for f in own)
+    nearby = (f for f in evidence.fruitlets if f.in_target or _is_near_tag(evidence, f, tag))
+    return any(_border_gap_px(evidence, tag, f.box_px) < BORDER_MM * px_per_mm for f in nearby)
 
 
-def _lost(evidence: Evidence, tag: TagPose) -> int:
+def _count_without_depth(evidence: Evidence, tag: TagPose) -> int:
     """Count the fruitlets near the tag that lack depth and so cannot be clustered."""
-    beside = (f for f in evidence.fruitlets if f.in_target or _near(evidence, f, tag))
-    return sum(map(lacks_only_depth, beside))
+    nearby = (f for f in evidence.fruitlets if f.in_target or _is_near_tag(evidence, f, tag))
+    return sum(map(lacks_only_depth, nearby))
 
 
-def _near(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:
+def _is_near_tag(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:
     """Return whether a fruitlet could belong to the tag's cluster, ignoring its depth."""
     if tag.range_mm is None:
         return True

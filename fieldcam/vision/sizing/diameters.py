@@ -32,13 +32,13 @@ from fieldcam.vision.sizing.ellipse import EllipseFit, fit_ellipse
 from fieldcam.vision.sizing.observations import Observation
 from fieldcam.vision.sizing.outline import (
     Outline,
-    hidden_arc,
-    pixel_outline,
-    true_edge,
-    zero_outline,
+    find_occluded_arc,
+    find_true_edge,
+    trace_pixel_outline,
+    trace_zero_contour,
 )
 from fieldcam.vision.sizing.parameters import Corrections, SizingParameters
-from fieldcam.vision.sizing.surface import Surface, diameter_and_spread
+from fieldcam.vision.sizing.surface import Surface, compute_diameter
 
 NO_POINTS: Floats = np.zeros((0, 2))
 
@@ -64,24 +64,24 @@ def size_fruitlet(
 ) -> SizedOutline:
     """Size a fruitlet with the default method."""
     parameters, corrections = parameters or SizingParameters(), corrections or Corrections()
-    surface = Surface.of(observed)
+    surface = Surface.from_observation(observed)
     median = surface.median_px
-    fit = _fit(observed, parameters, corrections)
-    doubts = [Flag.CUT_BY_BORDER] if observed.is_cut else []
-    doubts += [Flag.NO_DEPTH] if median is None else []
+    fit = _fit_outline(observed, parameters, corrections)
+    problems = [Flag.CUT_BY_BORDER] if observed.is_cut else []
+    problems += [Flag.NO_DEPTH] if median is None else []
     if fit is None:
-        return SizedOutline(None, None, None, median, 1.0, (*doubts, Flag.BAD_OUTLINE))
+        return SizedOutline(None, None, None, median, 1.0, (*problems, Flag.BAD_OUTLINE))
     ellipse = fit.ellipse
     visible = _visible_fraction(observed.instance, ellipse.area_px)
-    doubts += _outline_flags(fit, visible, observed.instance.score, parameters)
+    problems += _outline_flags(fit, visible, observed.instance.score, parameters)
     diameter = sd = None
     if median is not None:
         calibration = observed.calibration
-        diameter, spread = diameter_and_spread(fit, surface, calibration, corrections)
+        diameter, spread = compute_diameter(fit, surface, calibration, corrections)
         outline_sd = fit.minor_sd_px * calibration.baseline_mm / median
         sd = parameters.uncertainty.sd_mm(diameter, outline_sd, observed.instance.width_sd)
-        doubts += _value_flags(diameter, sd, spread, parameters)
-    flags = tuple(dict.fromkeys(doubts))
+        problems += _value_flags(diameter, sd, spread, parameters)
+    flags = tuple(dict.fromkeys(problems))
     return SizedOutline(None if flags else diameter, sd, ellipse, median, visible, flags)
 
 
@@ -97,8 +97,8 @@ def _visible_fraction(instance: Instance, outline_area_px: float) -> float:
 
 def size_by_paper(observed: Observation) -> SizedOutline:
     """Size a fruitlet as in the paper: fitEllipse, then baseline * minor / median disparity."""
-    points = pixel_outline(observed.instance.visible)
-    surface = Surface.of(observed)
+    points = trace_pixel_outline(observed.instance.visible)
+    surface = Surface.from_observation(observed)
     median = surface.median_px
     if len(points) < 5:
         return SizedOutline(None, None, None, median, 1.0, (Flag.BAD_OUTLINE,))
@@ -109,37 +109,37 @@ def size_by_paper(observed: Observation) -> SizedOutline:
     return SizedOutline(diameter, None, ellipse, median, 1.0, ())
 
 
-def _fit(
+def _fit_outline(
     observed: Observation, parameters: SizingParameters, corrections: Corrections
 ) -> EllipseFit | None:
     instance = observed.instance
     mask = instance.visible
-    outline = zero_outline(instance.visible_logits, mask.x0, mask.y0)
-    hidden = NO_POINTS
-    own = np.ones(len(outline.points_px), dtype=np.bool_)
+    outline = trace_zero_contour(instance.visible_logits, mask.x0, mask.y0)
+    occluded = NO_POINTS
+    is_edge = np.ones(len(outline.points_px), dtype=np.bool_)
     if corrections.own_edge:
-        own = true_edge(outline, instance, observed.cover)
+        is_edge = find_true_edge(outline, instance, observed.occluders)
         if instance.whole_logits is not None:
-            silhouette = zero_outline(instance.whole_logits, mask.x0, mask.y0)
-            hidden = hidden_arc(outline, silhouette)
+            silhouette = trace_zero_contour(instance.whole_logits, mask.x0, mask.y0)
+            occluded = find_occluded_arc(outline, silhouette)
     points = outline.points_px - parameters.edge_bias_px * outline.outward
     if not corrections.subpixel:
-        points = pixel_outline(mask)
-        own = _as_nearest(points, outline, own)
+        points = trace_pixel_outline(mask)
+        is_edge = _label_from_nearest(points, outline, is_edge)
     if corrections.robust:
-        return fit_ellipse(points[own], hidden, parameters.fit)
-    return _plain_fit(points[own])
+        return fit_ellipse(points[is_edge], occluded, parameters.fit)
+    return _fit_with_opencv(points[is_edge])
 
 
-def _as_nearest(points: Floats, outline: Outline, own: BoolMask) -> BoolMask:
+def _label_from_nearest(points: Floats, outline: Outline, is_edge: BoolMask) -> BoolMask:
     """Give each point the `is_edge` value of its nearest outline point."""
-    if len(points) == 0 or len(own) == 0:
+    if len(points) == 0 or len(is_edge) == 0:
         return np.zeros(len(points), dtype=np.bool_)
     gaps = ((points[:, None] - outline.points_px[None]) ** 2).sum(axis=2)
-    return np.asarray(own[gaps.argmin(axis=1)], dtype=np.bool_)
+    return np.asarray(is_edge[gaps.argmin(axis=1)], dtype=np.bool_)
 
 
-def _plain_fit(points: Floats) -> EllipseFit | None:
+def _fit_with_opencv(points: Floats) -> EllipseFit | None:
     if len(points) < 6:
         return None
     ellipse = _opencv_ellipse(points)
@@ -164,7 +164,7 @@ def _outline_flags(
     if fit.coverage < parameters.min_coverage or visible < parameters.min_visible_fraction:
         yield Flag.HIDDEN
     minor = fit.ellipse.minor_px
-    rough = max(parameters.max_residual_px, parameters.max_residual_share * minor)
+    rough = max(parameters.max_residual_px, parameters.max_residual_fraction * minor)
     flat = minor < parameters.min_axis_ratio * fit.ellipse.major_px
     if fit.residual_px > rough or flat or score < parameters.min_score:
         yield Flag.BAD_OUTLINE
@@ -173,7 +173,7 @@ def _outline_flags(
 def _value_flags(
     diameter_mm: float, sd_mm: float, spread_mm: float, parameters: SizingParameters
 ) -> Iterator[Flag]:
-    if sd_mm > min(parameters.max_sd_mm, parameters.max_sd_share * diameter_mm):
+    if sd_mm > min(parameters.max_sd_mm, parameters.max_sd_fraction * diameter_mm):
         yield Flag.HIDDEN
     plausible = parameters.min_diameter_mm <= diameter_mm <= parameters.max_diameter_mm
     if spread_mm > parameters.max_depth_spread_mm or not plausible:

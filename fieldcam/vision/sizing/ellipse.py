@@ -15,10 +15,10 @@ import numpy as np
 
 from fieldcam.values import BoolMask, Ellipse, Floats
 
-ROUNDS = 15
-STILL = 1e-4
+MAX_ITERATIONS = 15
+TOLERANCE = 1e-4
 """The step size at which the fit has converged, relative to the outline's size."""
-REACH = 3.0
+ROBUST_SCALE = 3.0
 """The residual in standard deviations at which a point's weight falls to 25% (Geman-McClure)."""
 SECTORS = 36
 
@@ -28,7 +28,7 @@ class FitParameters:
     """The noise model of an outline."""
 
     edge_sd_px: float = 0.2
-    hidden_sd_share: float = 0.05
+    occluded_sd_fraction: float = 0.05
     """The standard deviation of the predicted occluded arc, as a fraction of the width."""
     correlation_px: float = 8.0
     """Outline points closer than this have correlated errors."""
@@ -68,7 +68,7 @@ def to_ellipse(center_px: tuple[float, float], shape: Floats) -> Ellipse:
 
 
 def fit_ellipse(
-    edge: Floats, hidden: Floats, parameters: FitParameters | None = None
+    edge: Floats, occluded: Floats, parameters: FitParameters | None = None
 ) -> EllipseFit | None:
     """Fit an ellipse to (N, 2) edge points and, with low weight, (M, 2) occluded points.
 
@@ -76,7 +76,7 @@ def fit_ellipse(
         The fit, or None if the points are degenerate.
     """
     parameters = parameters or FitParameters()
-    points = np.concatenate([edge, hidden])
+    points = np.concatenate([edge, occluded])
     if len(edge) < 6:
         return None
     origin = points.mean(axis=0)
@@ -107,35 +107,35 @@ class _Problem:
     is_edge: BoolMask
     sd: Floats
     """(N,) standard deviations of the points' distances to the ellipse."""
-    share: Floats
+    effective_count: Floats
     """(N,) effective numbers of independent observations per point."""
     shape_sd: float
 
     @classmethod
     def build(cls, points: Floats, edges: int, size: float, parameters: FitParameters) -> _Problem:
         is_edge = np.arange(len(points)) < edges
-        hidden_sd = max(parameters.hidden_sd_share * 2, parameters.edge_sd_px / size)
+        occluded_sd = max(parameters.occluded_sd_fraction * 2, parameters.edge_sd_px / size)
         return cls(
             points,
             is_edge,
-            np.where(is_edge, parameters.edge_sd_px / size, hidden_sd),
+            np.where(is_edge, parameters.edge_sd_px / size, occluded_sd),
             # A contour has 4 / pi zero crossings per pixel on average.
             np.full(len(points), np.pi / 4 / parameters.correlation_px),
             parameters.shape_sd,
         )
 
     def solve(self) -> Floats | None:
-        state = self._start()
-        for k in range(ROUNDS):
+        state = self._initial_guess()
+        for k in range(MAX_ITERATIONS):
             # Start with a wide tolerance so that the fit can recover from a poor initial guess.
             widen = max(1.0, 8.0 * 0.4**k)
             distance, jacobian = _distances(self.points, state)
-            normal, gradient = self._normal(state, distance, jacobian, self.sd * widen)
+            normal, gradient = self._normal_equations(state, distance, jacobian, self.sd * widen)
             step = np.linalg.solve(normal, -gradient)
             state = state + step * min(1.0, 0.3 / max(float(np.abs(step).max()), 1e-12))
-            if not _plausible(state):
+            if not _is_plausible(state):
                 return None
-            if widen == 1.0 and float(np.abs(step).max()) < STILL:
+            if widen == 1.0 and float(np.abs(step).max()) < TOLERANCE:
                 break
         return state
 
@@ -147,18 +147,18 @@ class _Problem:
     def minor_sd(self, state: Floats, spread: float) -> float:
         distance, jacobian = _distances(self.points, state)
         sd = np.where(self.is_edge, np.maximum(self.sd, spread), self.sd)
-        normal, _ = self._normal(state, distance, jacobian, sd)
+        normal, _ = self._normal_equations(state, distance, jacobian, sd)
         values, axes = np.linalg.eigh(_matrix(state))
         v = axes[:, 1]
         slope = np.array([0.0, 0.0, v[0] ** 2, 2 * v[0] * v[1], v[1] ** 2])
         slope *= 2 / values[1] ** 2
         return float(np.sqrt(slope @ np.linalg.solve(normal, slope)))
 
-    def _normal(
+    def _normal_equations(
         self, state: Floats, distance: Floats, jacobian: Floats, sd: Floats
     ) -> tuple[Floats, Floats]:
         """Return the (5, 5) normal matrix and (5,) gradient of the weighted least squares."""
-        weight = self.share / sd**2 / (1.0 + (distance / (REACH * sd)) ** 2) ** 2
+        weight = self.effective_count / sd**2 / (1.0 + (distance / (ROBUST_SCALE * sd)) ** 2) ** 2
         normal = (jacobian * weight[:, None]).T @ jacobian
         gradient = jacobian.T @ (weight * distance)
         mean = (state[2] + state[4]) / 2
@@ -168,7 +168,7 @@ class _Problem:
             gradient += row * (row @ state)
         return normal + np.eye(5) * 1e-9, gradient
 
-    def _start(self) -> Floats:
+    def _initial_guess(self) -> Floats:
         """Return the least-squares circle through all points (Kåsa) as the initial guess."""
         design = np.column_stack([self.points, np.ones(len(self.points))])
         weight = np.sqrt(np.where(self.is_edge, 1.0, 0.5))[:, None]
@@ -203,13 +203,13 @@ def _matrix(state: Floats) -> Floats:
     return np.array([[state[2], state[3]], [state[3], state[4]]])
 
 
-def _plausible(state: Floats) -> bool:
+def _is_plausible(state: Floats) -> bool:
     """Return whether both eigenvalues of the matrix are positive and within bounds."""
     a, b, d = (float(v) for v in state[2:])
     if not math.isfinite(a + b + d + float(state[0]) + float(state[1])):
         return False
-    middle, half = (a + d) / 2, math.hypot((a - d) / 2, b)
-    return middle - half > 0.05 and middle + half < 50.0
+    mean, half = (a + d) / 2, math.hypot((a - d) / 2, b)
+    return mean - half > 0.05 and mean + half < 50.0
 
 
 def _coverage(edge: Floats, center: Floats, shape: Floats, tolerance_px: float) -> float:

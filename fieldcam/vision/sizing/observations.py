@@ -9,7 +9,7 @@ import numpy as np
 from fieldcam.values import BoolMask, Calibration, DisparityWindow, Instance, Mask
 from fieldcam.vision.clouds import FruitletCloud
 from fieldcam.vision.segmentation import is_cut
-from fieldcam.vision.sizing.outline import window_around
+from fieldcam.vision.sizing.outline import get_occluder_region
 
 TIE_PX = 0.5
 """A neighbor whose disparity is larger by this much is in front of a fruitlet."""
@@ -26,13 +26,13 @@ class Observation:
     calibration: Calibration
     known: BoolMask
     """The pixels of the mask's window that have a reliable disparity."""
-    cover: Mask
+    occluders: Mask
     """The pixels around the fruitlet that belong to nearer objects."""
     is_cut: bool
     """Whether the mask touches the border of the searched region."""
 
 
-def observations(
+def build_observations(
     instances: Sequence[Instance],
     clouds: Sequence[FruitletCloud],
     window: DisparityWindow,
@@ -50,20 +50,20 @@ def observations(
             for other, disparity_px in zip(instances, disparities_px, strict=True)
             if other is not own and not disparity_px <= own_px + TIE_PX
         ]
-        cover = _cover(own, own_px, nearer, window, calibration)
+        occluders = _find_occluders(own, own_px, nearer, window, calibration)
         cut = is_cut(own, window.region)
-        found.append(Observation(own, window, calibration, cloud.known, cover, cut))
+        found.append(Observation(own, window, calibration, cloud.known, occluders, cut))
     return found
 
 
 def _median_disparity(instance: Instance, cloud: FruitletCloud, window: DisparityWindow) -> float:
     """Return the median raw disparity of an instance's reliable pixels, or NaN if none."""
-    values = window.over(instance.visible.region)[cloud.known]
+    values = window.crop_to(instance.visible.region)[cloud.known]
     values = values[np.isfinite(values)]
     return float(np.median(values)) if values.size else math.nan
 
 
-def _cover(
+def _find_occluders(
     own: Instance,
     own_px: float,
     nearer: Sequence[Instance],
@@ -71,11 +71,11 @@ def _cover(
     calibration: Calibration,
 ) -> Mask:
     """Return a mask of the nearer fruitlets and all other nearer surfaces."""
-    region = window_around(own)
+    region = get_occluder_region(own)
     front_px = _front_disparity(own.visible.area_px, own_px, calibration)
-    blocked = window.over(region) > front_px + FRONT_MARGIN_PX
+    blocked = window.crop_to(region) > front_px + FRONT_MARGIN_PX
     for other in nearer:
-        blocked |= other.visible.over(region)
+        blocked |= other.visible.crop_to(region)
     return Mask(region.x0, region.y0, blocked)
 
 

@@ -13,10 +13,10 @@ import numpy.typing as npt
 
 from fieldcam.values import BoolMask, FloatMap, Floats, Instance, Mask, Region
 
-MIN_PIECE_SHARE = 0.05
+MIN_COMPONENT_FRACTION = 0.05
 """Smaller components of a mask are specks rather than parts split off by an occluder."""
 INSIDE_PX = 1.0
-INSIDE_SHARE = 0.03
+INSIDE_FRACTION = 0.03
 """A fraction of the width that is added to `INSIDE_PX`.
 
 An edge further inside the silhouette than their sum belongs to an occluder.
@@ -38,7 +38,7 @@ class Outline:
     """(N, 2) outward unit normals."""
 
 
-def pixel_outline(mask: Mask) -> Floats:
+def trace_pixel_outline(mask: Mask) -> Floats:
     """Return the paper's outline: the (N, 2) border pixels of the largest component."""
     contours, _ = cv2.findContours(
         mask.window.astype(np.uint8), cv2.RETR_EXTERNAL, cv2.CHAIN_APPROX_NONE
@@ -49,19 +49,19 @@ def pixel_outline(mask: Mask) -> Floats:
     return np.asarray(largest.reshape(-1, 2) + np.array([mask.x0, mask.y0]), dtype=np.float64)
 
 
-def zero_outline(logits: FloatMap, x0: int, y0: int) -> Outline:
+def trace_zero_contour(logits: FloatMap, x0: int, y0: int) -> Outline:
     """Find the zero crossings of (h, w) logits by linear interpolation between pixels."""
-    values = without_specks(logits)
+    values = remove_specks(logits)
     down, across = (np.asarray(g, dtype=np.float64) for g in np.gradient(values))
     found = []
     for axis in (0, 1):
-        first, second = _neighbours(values, axis)
+        first, second = _neighbor_pairs(values, axis)
         at = np.nonzero((first > 0) != (second > 0))
-        part = first[at] / (first[at] - second[at])
-        step = np.zeros((len(part), 2))
-        step[:, 1 - axis] = part
+        fraction = first[at] / (first[at] - second[at])
+        step = np.zeros((len(fraction), 2))
+        step[:, 1 - axis] = fraction
         points = np.stack([at[1], at[0]], axis=1) + step
-        slope = np.stack([_between(g, axis, at, part) for g in (across, down)], axis=1)
+        slope = np.stack([_interpolate(g, axis, at, fraction) for g in (across, down)], axis=1)
         found.append((points, -slope))
     points = np.concatenate([p for p, _ in found]) + np.array([x0, y0])
     outward = np.concatenate([o for _, o in found])
@@ -69,7 +69,7 @@ def zero_outline(logits: FloatMap, x0: int, y0: int) -> Outline:
     return Outline(points, outward / np.maximum(length, 1e-9))
 
 
-def without_specks(logits: FloatMap) -> Floats:
+def remove_specks(logits: FloatMap) -> Floats:
     """Make the (h, w) logits of a mask's small components negative."""
     values = logits.astype(np.float64)
     values[values == 0] = -1e-6
@@ -77,47 +77,49 @@ def without_specks(logits: FloatMap) -> Floats:
     if count <= 2:
         return values
     areas = np.bincount(labels.ravel(), minlength=count)
-    specks = np.flatnonzero(areas < MIN_PIECE_SHARE * areas[1:].sum())
+    specks = np.flatnonzero(areas < MIN_COMPONENT_FRACTION * areas[1:].sum())
     return np.where(np.isin(labels, specks) & (labels > 0), -np.abs(values), values)
 
 
-def true_edge(outline: Outline, instance: Instance, cover: Mask | None) -> BoolMask:
+def find_true_edge(outline: Outline, instance: Instance, occluders: Mask | None) -> BoolMask:
     """Return an (N,) mask of the outline points that lie on the fruitlet's true edge.
 
     A point belongs to an occluder instead if it is inside the amodal silhouette, inside the convex
     hull of the visible part, or next to a nearer surface (`occluders`).
     """
     width = 2 * np.sqrt(instance.visible.area_px / np.pi)
-    tolerance = INSIDE_PX + INSIDE_SHARE * width
-    own = _depth_in_hull(outline.points_px) <= tolerance
+    tolerance = INSIDE_PX + INSIDE_FRACTION * width
+    is_edge = _depth_in_hull(outline.points_px) <= tolerance
     if instance.whole_logits is not None:
         in_window = outline.points_px - (instance.visible.x0, instance.visible.y0)
-        own &= _depth_in(instance.whole_logits, in_window) <= tolerance
-    if cover is not None:
-        own &= ~_faces(outline, cover)
-    own &= _gap(outline.points_px, outline.points_px[~own]) > CORNER_PX
-    return np.asarray(own, dtype=np.bool_)
+        is_edge &= _depth_in(instance.whole_logits, in_window) <= tolerance
+    if occluders is not None:
+        is_edge &= ~_is_next_to_occluder(outline, occluders)
+    is_edge &= _nearest_distance(outline.points_px, outline.points_px[~is_edge]) > CORNER_PX
+    return np.asarray(is_edge, dtype=np.bool_)
 
 
-def hidden_arc(outline: Outline, silhouette: Outline) -> Floats:
+def find_occluded_arc(outline: Outline, silhouette: Outline) -> Floats:
     """Return the (M, 2) silhouette points that are far from the visible outline."""
-    return silhouette.points_px[_gap(silhouette.points_px, outline.points_px) > CORNER_PX]
+    return silhouette.points_px[
+        _nearest_distance(silhouette.points_px, outline.points_px) > CORNER_PX
+    ]
 
 
-def window_around(instance: Instance) -> Region:
+def get_occluder_region(instance: Instance) -> Region:
     """Return the mask's window with a margin in which to search for occluders."""
-    return instance.visible.region.grown(MARGIN_PX)
+    return instance.visible.region.expand(MARGIN_PX)
 
 
-def _faces(outline: Outline, cover: Mask) -> BoolMask:
+def _is_next_to_occluder(outline: Outline, occluders: Mask) -> BoolMask:
     """Return whether at least two of three probes outside each point hit an occluder."""
-    height, width = cover.window.shape
+    height, width = occluders.window.shape
     hits = np.zeros(len(outline.points_px), dtype=np.int64)
     for distance in PROBES_PX:
         at = np.rint(outline.points_px + distance * outline.outward).astype(np.int64)
-        columns = np.clip(at[:, 0] - cover.x0, 0, width - 1)
-        rows = np.clip(at[:, 1] - cover.y0, 0, height - 1)
-        hits += cover.window[rows, columns]
+        columns = np.clip(at[:, 0] - occluders.x0, 0, width - 1)
+        rows = np.clip(at[:, 1] - occluders.y0, 0, height - 1)
+        hits += occluders.window[rows, columns]
     return hits >= 2
 
 
@@ -145,7 +147,7 @@ def _depth_in_hull(points: Floats) -> Floats:
     return np.asarray(np.abs(cross).min(axis=1), dtype=np.float64)
 
 
-def _gap(points: Floats, others: Floats) -> Floats:
+def _nearest_distance(points: Floats, others: Floats) -> Floats:
     """Return the distance in pixels from each of (N, 2) points to the nearest of (M, 2) others."""
     if len(points) == 0 or len(others) == 0:
         return np.full(len(points), np.inf)
@@ -153,12 +155,12 @@ def _gap(points: Floats, others: Floats) -> Floats:
     return np.asarray(np.sqrt(np.maximum(squares.min(axis=1), 0.0)), dtype=np.float64)
 
 
-def _neighbours(values: Floats, axis: int) -> tuple[Floats, Floats]:
+def _neighbor_pairs(values: Floats, axis: int) -> tuple[Floats, Floats]:
     return (values[:-1], values[1:]) if axis == 0 else (values[:, :-1], values[:, 1:])
 
 
-def _between(
-    values: Floats, axis: int, at: tuple[npt.NDArray[np.intp], ...], part: Floats
+def _interpolate(
+    values: Floats, axis: int, at: tuple[npt.NDArray[np.intp], ...], fraction: Floats
 ) -> Floats:
-    first, second = _neighbours(values, axis)
-    return np.asarray(first[at] * (1 - part) + second[at] * part, dtype=np.float64)
+    first, second = _neighbor_pairs(values, axis)
+    return np.asarray(first[at] * (1 - fraction) + second[at] * fraction, dtype=np.float64)

@@ -35,11 +35,11 @@ class SizingParameters:
     """
     max_sd_mm: float = 0.5
     """A diameter with a larger standard deviation is not reported."""
-    max_sd_share: float = 0.12
+    max_sd_fraction: float = 0.12
     min_coverage: float = 0.35
     min_visible_fraction: float = 0.35
     max_residual_px: float = 1.0
-    max_residual_share: float = 0.03
+    max_residual_fraction: float = 0.03
     min_axis_ratio: float = 0.65
     max_depth_spread_mm: float = 6.0
     min_diameter_mm: float = 2.0

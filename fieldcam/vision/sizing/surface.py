@@ -45,10 +45,10 @@ class Surface:
     """(N,)."""
 
     @classmethod
-    def of(cls, observed: Observation) -> Self:
+    def from_observation(cls, observed: Observation) -> Self:
         """Sample the pixels that are known to lie on the fruitlet."""
         mask = observed.instance.visible
-        values = observed.window.over(mask.region)
+        values = observed.window.crop_to(mask.region)
         rows, columns = np.nonzero(observed.known & np.isfinite(values))
         step = len(rows) // MAX_PIXELS + 1
         rows, columns = rows[::step], columns[::step]
@@ -62,7 +62,7 @@ class Surface:
         return float(np.median(self.disparity_px)) if enough else None
 
 
-def diameter_and_spread(
+def compute_diameter(
     fit: EllipseFit, surface: Surface, calibration: Calibration, corrections: Corrections
 ) -> tuple[float, float]:
     """Return the equatorial diameter and the robust spread of the depth estimates, in mm."""
@@ -72,7 +72,7 @@ def diameter_and_spread(
     if corrections.perspective:
         offset = (np.array(ray) - (calibration.cx_px, calibration.cy_px)) / focal
         oblique = float(np.sqrt(1 + offset @ offset))
-        short_px = to_ellipse(ray, _facing(fit.shape, offset)).minor_px
+        short_px = to_ellipse(ray, _correct_obliqueness(fit.shape, offset)).minor_px
     s = fit.radius_at(surface.points_px)
     used = s < RIM if (s < RIM).sum() >= MIN_PIXELS else np.ones(len(s), dtype=np.bool_)
     depth = calibration.range_mm(surface.disparity_px[used])
@@ -90,7 +90,7 @@ def _radius(distance_mm: float, tangent: float, perspective: bool) -> float:
     return distance_mm * (tangent / np.sqrt(1 + tangent**2) if perspective else tangent)
 
 
-def _facing(shape: Floats, offset: Floats) -> Floats:
+def _correct_obliqueness(shape: Floats, offset: Floats) -> Floats:
     """Transform an ellipse matrix to the plane perpendicular to its line of sight.
 
     `offset` is the (2,) distance of the center from the principal point, divided by the focal

@@ -14,7 +14,7 @@ from fieldcam.values import DisparityWindow, FloatMap, ImageU8, Region, StereoPa
 
 TILE_PX = 512
 TILE_OVERLAP_PX = 64
-MIN_LAYER_SHARE = 0.01
+MIN_LAYER_FRACTION = 0.01
 """A depth layer that covers a smaller fraction of a tile keeps its coarse disparity."""
 
 
@@ -35,7 +35,7 @@ class StereoMatcher(Protocol):
         """Return the (H, W) residual disparity of two equal-size crops, with NaN if unknown."""
         ...
 
-    def spanning(self, search_px: float) -> Self:
+    def with_search_range(self, search_px: float) -> Self:
         """Return a matcher with a different search window, at the resolution that it needs."""
         ...
 
@@ -50,14 +50,14 @@ def match_region(
 ) -> DisparityWindow:
     """Compute the disparity of a region of the left image, searching around an offset."""
     left = pair.left[region.slices]
-    residual = matcher.match(left, right_crop(pair.right, region, offset_px))
+    residual = matcher.match(left, crop_right(pair.right, region, offset_px))
     disparity = residual + np.float32(offset_px)
     columns = np.arange(region.x0, region.x1, dtype=np.float32)[None, :] - disparity
     inside = (columns > -0.5) & (columns < pair.right.shape[1] - 0.5) & (disparity > 0)
     return DisparityWindow(region, np.where(inside, disparity, np.nan).astype(np.float32))
 
 
-def right_crop(right: ImageU8, region: Region, offset_px: int) -> ImageU8:
+def crop_right(right: ImageU8, region: Region, offset_px: int) -> ImageU8:
     """Crop the right image `offset_px` to the left of a region, repeating border pixels.
 
     The result is (region.height, region.width), with a channel axis if the image has one.
@@ -71,7 +71,7 @@ def match_coarse(pair: StereoPair, matcher: StereoMatcher, max_disparity: int) -
     """Compute the whole image's disparity between 0 and a limit in a single pass."""
     width, height = pair.size_px
     half = math.ceil(max_disparity / 2)
-    found = match_region(pair, Region.whole(width, height), half, matcher.spanning(half))
+    found = match_region(pair, Region.whole(width, height), half, matcher.with_search_range(half))
     disparity = found.disparity_px
     bounded = np.where(disparity <= max_disparity, disparity, np.nan).astype(np.float32)
     return DisparityWindow(found.region, bounded)
@@ -87,18 +87,18 @@ def match_whole(
     of the target, because the coarse pass misses objects as small as fruitlets.
     """
     coarse = match_coarse(pair, matcher, max_disparity)
-    if matcher.spanning(max_disparity / 2).scale >= matcher.scale:
+    if matcher.with_search_range(max_disparity / 2).scale >= matcher.scale:
         return coarse
     refined = coarse.disparity_px.copy()
-    for tile in _tiles(*pair.size_px):
-        inner = _inner(tile, *pair.size_px)
-        better = _refine(pair, tile, coarse, matcher, likely_px)[inner.slices_in(tile)]
+    for tile in _make_tiles(*pair.size_px):
+        inner = _trim_overlap(tile, *pair.size_px)
+        better = _refine_tile(pair, tile, coarse, matcher, likely_px)[inner.slices_in(tile)]
         known = np.isfinite(better) & (better <= max_disparity)
         refined[inner.slices][known] = better[known]
     return DisparityWindow(coarse.region, refined)
 
 
-def _refine(
+def _refine_tile(
     pair: StereoPair,
     tile: Region,
     coarse: DisparityWindow,
@@ -110,7 +110,7 @@ def _refine(
     refined = np.full_like(guess, np.nan)
     if likely_px is not None:
         refined = match_region(pair, tile, likely_px, matcher).disparity_px.copy()
-    for offset in _layers(guess, matcher.search_px):
+    for offset in _find_layer_offsets(guess, matcher.search_px):
         near = np.abs(guess - offset) <= matcher.search_px
         found = match_region(pair, tile, offset, matcher).disparity_px
         # Use a layer only for pixels whose coarse disparity is near it.
@@ -119,10 +119,10 @@ def _refine(
     return refined
 
 
-def _layers(guess: FloatMap, search_px: float) -> list[int]:
+def _find_layer_offsets(guess: FloatMap, search_px: float) -> list[int]:
     """Return offsets whose windows cover a tile's coarse disparities, most common first."""
     known = guess[np.isfinite(guess)]
-    least = max(1, round(MIN_LAYER_SHARE * guess.size))
+    least = max(1, round(MIN_LAYER_FRACTION * guess.size))
     offsets: list[int] = []
     while known.size >= least:
         offset = round(float(np.median(known)))
@@ -136,21 +136,21 @@ def _layers(guess: FloatMap, search_px: float) -> list[int]:
     return offsets
 
 
-def _tiles(width: int, height: int) -> list[Region]:
+def _make_tiles(width: int, height: int) -> list[Region]:
     return [
         Region(x, y, min(x + TILE_PX, width), min(y + TILE_PX, height))
-        for y in _starts(height)
-        for x in _starts(width)
+        for y in _tile_starts(height)
+        for x in _tile_starts(width)
     ]
 
 
-def _starts(length: int) -> list[int]:
+def _tile_starts(length: int) -> list[int]:
     step = TILE_PX - TILE_OVERLAP_PX
     last = max(length - TILE_PX, 0)
     return [*range(0, last, step), last]
 
 
-def _inner(tile: Region, width: int, height: int) -> Region:
+def _trim_overlap(tile: Region, width: int, height: int) -> Region:
     """Return a tile without half of its overlap, except at the image border."""
     margin = TILE_OVERLAP_PX // 2
     return Region(
@@ -161,8 +161,8 @@ def _inner(tile: Region, width: int, height: int) -> Region:
     )
 
 
-def resized(image: ImageU8, size: tuple[int, int]) -> ImageU8:
+def resize_image(image: ImageU8, size: tuple[int, int]) -> ImageU8:
     """Resize to (width, height), using area averaging to shrink and bicubic to enlarge."""
     down = size[0] <= image.shape[1]
-    way = cv2.INTER_AREA if down else cv2.INTER_CUBIC
-    return np.asarray(cv2.resize(image, size, interpolation=way), dtype=np.uint8)
+    interpolation = cv2.INTER_AREA if down else cv2.INTER_CUBIC
+    return np.asarray(cv2.resize(image, size, interpolation=interpolation), dtype=np.uint8)

@@ -9,11 +9,11 @@ import numpy.typing as npt
 
 from fieldcam.models import StereoModel
 from fieldcam.values import BoolMask, FloatMap, ImageU8
-from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, network_image
-from fieldcam.vision.stereo.matching import resized
+from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
+from fieldcam.vision.stereo.matching import resize_image
 
 SIGNATURE = Signature(
-    frozenset({"left", "right"}), frozenset({"disparity", "confidence"}), channels_at=1
+    frozenset({"left", "right"}), frozenset({"disparity", "confidence"}), channel_axis=1
 )
 COARSEST = 0.125
 FINEST = 2.0
@@ -47,7 +47,7 @@ class RaftMatcher:
         """The search radius in full-resolution pixels."""
         return self.network_search_px / self.scale
 
-    def spanning(self, search_px: float) -> Self:
+    def with_search_range(self, search_px: float) -> Self:
         """Return the matcher at the resolution where its window spans ±search_px."""
         scale = float(np.clip(self.network_search_px / search_px, COARSEST, FINEST))
         return replace(self, scale=scale)
@@ -59,8 +59,8 @@ class RaftMatcher:
         offset = self.offset_px
         output = self.network.run(
             {
-                "left": self._input(resized(left, small), before=offset),
-                "right": self._input(resized(right, small), after=offset),
+                "left": self._prepare_input(resize_image(left, small), before=offset),
+                "right": self._prepare_input(resize_image(right, small), after=offset),
             }
         )
         seen = (0, 0, slice(small[1]), slice(offset, offset + small[0]))
@@ -70,9 +70,11 @@ class RaftMatcher:
         # Matches outside the right crop were never compared.
         columns = np.arange(small[0])[None, :] - residual
         matched &= (columns > -0.5) & (columns < small[0] - 0.5)
-        return enlarged(residual * (width / small[0]), matched, (width, height))
+        return upsample_disparity(residual * (width / small[0]), matched, (width, height))
 
-    def _input(self, image: ImageU8, before: int = 0, after: int = 0) -> npt.NDArray[np.float32]:
+    def _prepare_input(
+        self, image: ImageU8, before: int = 0, after: int = 0
+    ) -> npt.NDArray[np.float32]:
         """Pad an image to the graph's size multiple and convert it to (1, 3, h, w) float32.
 
         `before` and `after` are extra columns on the left and right. Border pixels are repeated.
@@ -81,10 +83,10 @@ class RaftMatcher:
         below = -height % self.multiple
         after += -(before + width + after) % self.multiple
         padded = cv2.copyMakeBorder(image, 0, below, before, after, cv2.BORDER_REPLICATE)
-        return network_image(np.asarray(padded, dtype=np.uint8))[None]
+        return to_network_input(np.asarray(padded, dtype=np.uint8))[None]
 
 
-def enlarged(disparity: FloatMap, known: BoolMask, size: tuple[int, int]) -> FloatMap:
+def upsample_disparity(disparity: FloatMap, known: BoolMask, size: tuple[int, int]) -> FloatMap:
     """Resize a disparity map to (width, height) without rescaling its values.
 
     Pixel centers stay aligned. Interpolation is linear within a surface and nearest-neighbor across
@@ -92,12 +94,12 @@ def enlarged(disparity: FloatMap, known: BoolMask, size: tuple[int, int]) -> Flo
     """
     filled = np.where(known, disparity, 0).astype(np.float32)
     weight = cv2.resize(known.astype(np.float32), size, interpolation=cv2.INTER_LINEAR)
-    nearest_known = _nearest(known.astype(np.float32), size) > 0.5
+    nearest_known = _resize_nearest(known.astype(np.float32), size) > 0.5
     linear = cv2.resize(filled, size, interpolation=cv2.INTER_LINEAR) / np.maximum(weight, 1e-6)
-    nearest = _nearest(filled, size)
+    nearest = _resize_nearest(filled, size)
     smooth = (np.abs(linear - nearest) < EDGE_STEP_PX) & (weight > 0.25)
     return np.where(nearest_known, np.where(smooth, linear, nearest), np.nan).astype(np.float32)
 
 
-def _nearest(values: FloatMap, size: tuple[int, int]) -> FloatMap:
+def _resize_nearest(values: FloatMap, size: tuple[int, int]) -> FloatMap:
     return np.asarray(cv2.resize(values, size, interpolation=cv2.INTER_NEAREST_EXACT), np.float32)

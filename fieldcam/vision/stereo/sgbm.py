@@ -7,7 +7,7 @@ import math
 import cv2
 import numpy as np
 
-from fieldcam.images.grey import as_grey
+from fieldcam.images.grey import as_gray
 from fieldcam.values import FloatMap, ImageU8
 
 BLOCK_PX = 3
@@ -48,7 +48,7 @@ class SgbmMatcher:
         """The search radius in pixels."""
         return self._search_px
 
-    def spanning(self, search_px: float) -> SgbmMatcher:
+    def with_search_range(self, search_px: float) -> SgbmMatcher:
         """Return a matcher with a different search radius."""
         return SgbmMatcher(search_px)
 
@@ -57,8 +57,8 @@ class SgbmMatcher:
         margin = -self._lowest
         # SGBM leaves a strip as wide as its search window empty on both sides.
         padded = [
-            cv2.copyMakeBorder(as_grey(eye), 0, 0, margin, margin, cv2.BORDER_REPLICATE)
-            for eye in (left, right)
+            cv2.copyMakeBorder(as_gray(image), 0, 0, margin, margin, cv2.BORDER_REPLICATE)
+            for image in (left, right)
         ]
         fixed = self._matcher.compute(padded[0], padded[1])[:, margin:-margin]
         disparity = fixed.astype(np.float32) / SUBPIXELS

@@ -31,7 +31,7 @@ def is_refinable(corners_px: Floats) -> bool:
     return bool(sides_px.min() >= MIN_TAG_SIDE_PX)
 
 
-def refine_corners(grey: ImageU8, corners_px: Floats) -> Floats:
+def refine_corners(gray: ImageU8, corners_px: Floats) -> Floats:
     """Refine (4, 2) corners by intersecting subpixel edge lines in an (H, W) image.
 
     The corners are returned unchanged if the tag is small or its edges cannot be traced, such as at
@@ -39,10 +39,10 @@ def refine_corners(grey: ImageU8, corners_px: Floats) -> Floats:
     """
     if not is_refinable(corners_px):
         return corners_px
-    patch, origin = _patch(grey, corners_px)
+    patch, origin = _crop_around(gray, corners_px)
     refined = corners_px - origin
     for _ in range(PASSES):
-        lines = [_edge_line(patch, refined[i], refined[(i + 1) % 4]) for i in range(4)]
+        lines = [_fit_edge(patch, refined[i], refined[(i + 1) % 4]) for i in range(4)]
         crossings = np.array([np.cross(lines[i - 1], lines[i]) for i in range(4)])
         if not (np.isfinite(crossings).all() and (crossings[:, 2] != 0).all()):
             return corners_px
@@ -51,22 +51,22 @@ def refine_corners(grey: ImageU8, corners_px: Floats) -> Floats:
     return refined + origin if moved_px.max() < REACH_PX else corners_px
 
 
-def _patch(grey: ImageU8, corners_px: Floats) -> tuple[FloatMap, Floats]:
+def _crop_around(gray: ImageU8, corners_px: Floats) -> tuple[FloatMap, Floats]:
     """Return a float32 crop around the tag, and the crop's origin."""
     reach = int(2 * REACH_PX) + 1
     x0, y0 = np.maximum(np.floor(corners_px.min(axis=0)).astype(int) - reach, 0)
     x1, y1 = np.ceil(corners_px.max(axis=0)).astype(int) + reach
-    return grey[y0:y1, x0:x1].astype(np.float32), np.array([x0, y0], np.float64)
+    return gray[y0:y1, x0:x1].astype(np.float32), np.array([x0, y0], np.float64)
 
 
-def _edge_line(patch: FloatMap, start: Floats, end: Floats) -> Floats:
+def _fit_edge(patch: FloatMap, start: Floats, end: Floats) -> Floats:
     """Fit a (3,) homogeneous line to a black-to-white edge, or return NaN if there is none."""
     length_px = float(np.linalg.norm(end - start))
     along = (end - start) / length_px
     outward = np.array([-along[1], along[0]])
-    shares = np.linspace(MARGIN, 1 - MARGIN, max(8, int(length_px)))
+    fractions = np.linspace(MARGIN, 1 - MARGIN, max(8, int(length_px)))
     offsets_px = np.arange(-REACH_PX, REACH_PX + STEP_PX, STEP_PX)
-    bases = start + shares[:, None] * (end - start)
+    bases = start + fractions[:, None] * (end - start)
     points = bases[:, None, :] + offsets_px[:, None] * outward
     rise = np.diff(_sample(patch, points), axis=1).clip(min=0)
     strength = rise.sum(axis=1)

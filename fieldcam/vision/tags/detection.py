@@ -14,7 +14,7 @@ import cv2
 import numpy as np
 from pupil_apriltags import Detection, Detector
 
-from fieldcam.images.grey import as_grey
+from fieldcam.images.grey import as_gray
 from fieldcam.values import TAG_SIZE_MM, Calibration, Floats, ImageU8, TagPose
 from fieldcam.vision.tags.corners import is_refinable, refine_corners
 
@@ -51,7 +51,7 @@ class _SafeDetector(Detector):
 class SharedDetector:
     """A thread-safe detector. The C code processes one image at a time."""
 
-    def __init__(self, families: str, shrunk: float = 1.0) -> None:
+    def __init__(self, families: str, decimation: float = 1.0) -> None:
         """Create a detector for space-separated `families` that searches at 1 / `decimation`.
 
         Decoding and corner positions use the full-resolution image.
@@ -60,26 +60,26 @@ class SharedDetector:
         # The library occasionally crashes with more threads, because its worker pool starts before
         # its mutexes are initialized (AprilRobotics/apriltag issue 339).
         self._detector = _SafeDetector(
-            families=families, nthreads=1, quad_decimate=shrunk, refine_edges=0
+            families=families, nthreads=1, quad_decimate=decimation, refine_edges=0
         )
 
-    def detect(self, grey: ImageU8) -> list[Detection]:
+    def detect(self, gray: ImageU8) -> list[Detection]:
         """Return all candidates in an (H, W) image, with the library's (4, 2) corners."""
         with self._lock:
-            return self._detector.detect(grey)
+            return self._detector.detect(gray)
 
 
 @lru_cache
-def _shared_detector(shrunk: float) -> SharedDetector:
-    return SharedDetector(FAMILY, shrunk)
+def _shared_detector(decimation: float) -> SharedDetector:
+    return SharedDetector(FAMILY, decimation)
 
 
-def _detections(grey: ImageU8) -> list[Detection]:
+def _detect_multiscale(gray: ImageU8) -> list[Detection]:
     """Detect at half resolution, which is five times faster, unless a tag is too small."""
-    for shrunk in (2.0, 1.0):
+    for decimation in (2.0, 1.0):
         found = [
             detection
-            for detection in _shared_detector(shrunk).detect(grey)
+            for detection in _shared_detector(decimation).detect(gray)
             if detection.decision_margin >= LOWEST_DECISION_MARGIN
         ]
         if found and all(is_refinable(detection.corners) for detection in found):
@@ -98,9 +98,10 @@ def detect_tags(
     """
     if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
         return ()
-    grey = np.ascontiguousarray(as_grey(image))
+    gray = np.ascontiguousarray(as_gray(image))
     return tuple(
-        _tag_pose(detection, grey, calibration, tag_size_mm) for detection in _detections(grey)
+        _make_tag_pose(detection, gray, calibration, tag_size_mm)
+        for detection in _detect_multiscale(gray)
     )
 
 
@@ -120,11 +121,11 @@ def choose_tag(
     return min(tags, key=rank, default=None)
 
 
-def _tag_pose(
-    detection: Detection, grey: ImageU8, calibration: Calibration | None, tag_size_mm: float
+def _make_tag_pose(
+    detection: Detection, gray: ImageU8, calibration: Calibration | None, tag_size_mm: float
 ) -> TagPose:
-    corners = refine_corners(grey, detection.corners - HALF_PIXEL)
-    center = _diagonals_crossing(corners)
+    corners = refine_corners(gray, detection.corners - HALF_PIXEL)
+    center = _intersect_diagonals(corners)
     pose = None if calibration is None else _solve_pose(corners, calibration, tag_size_mm)
     translation, rotation = pose or (None, None)
     return TagPose(
@@ -137,11 +138,11 @@ def _tag_pose(
     )
 
 
-def _diagonals_crossing(corners: Floats) -> Floats:
+def _intersect_diagonals(corners: Floats) -> Floats:
     """Return the (2,) intersection of the diagonals, which is the tag's projected center."""
     first, second = corners[2] - corners[0], corners[3] - corners[1]
-    share = np.linalg.solve(np.column_stack((first, -second)), corners[1] - corners[0])[0]
-    return np.asarray(corners[0] + share * first)
+    fraction = np.linalg.solve(np.column_stack((first, -second)), corners[1] - corners[0])[0]
+    return np.asarray(corners[0] + fraction * first)
 
 
 Pose = tuple[tuple[float, float, float], tuple[tuple[float, float, float], ...]]

@@ -5,8 +5,8 @@ from functools import lru_cache
 import cv2
 import numpy as np
 
-from fieldcam.calibration.aruco_families import marker_counts
-from fieldcam.images.grey import as_grey
+from fieldcam.calibration.aruco_families import count_markers
+from fieldcam.images.grey import as_gray
 from fieldcam.values import ImageU8
 from fieldcam.vision.tags.detection import (
     LOWEST_DECISION_MARGIN,
@@ -14,18 +14,18 @@ from fieldcam.vision.tags.detection import (
     SharedDetector,
 )
 
-APRILTAGS = ("tag25h9", "tagStandard41h12", "tagCircle21h7")
+OTHER_APRILTAG_FAMILIES = ("tag25h9", "tagStandard41h12", "tagCircle21h7")
 """These gave no false positives in 50 orchard photos. tag16h5 is omitted because leaves trigger it.
 """
-NOT_ASKED = ("tag36h11", "tag16h5", "ArUco 4x4")
+IGNORED_FAMILIES = ("tag36h11", "tag16h5", "ArUco 4x4")
 """The supported family, and those with so few cells that leaves trigger them."""
-SHRUNK = 0.5
+ARUCO_SCALE = 0.5
 """The scale for ArUco detection. A tag in range is still 40 px wide, and detection is 4x faster."""
-MIN_SIDE_PX = 25
+MIN_ARUCO_SIDE_PX = 25
 """The minimum side in the downscaled image. Smaller detections are usually false."""
 
 
-def other_family(image: ImageU8) -> str:
+def detect_other_family(image: ImageU8) -> str:
     """Identify an unsupported tag in an (H, W, 3) or (H, W) image.
 
     Returns:
@@ -33,22 +33,22 @@ def other_family(image: ImageU8) -> str:
     """
     if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
         return ""
-    whole = np.ascontiguousarray(as_grey(image))
+    whole = np.ascontiguousarray(as_gray(image))
     clear = [
         detection.tag_family.decode()
-        for detection in _apriltags().detect(whole)
+        for detection in _other_family_detector().detect(whole)
         if detection.decision_margin >= LOWEST_DECISION_MARGIN
     ]
-    return clear[0] if clear else _aruco_family(whole)
+    return clear[0] if clear else _detect_aruco_family(whole)
 
 
-def _aruco_family(grey: ImageU8) -> str:
-    small = cv2.resize(grey, None, fx=SHRUNK, fy=SHRUNK, interpolation=cv2.INTER_AREA)
-    counts = marker_counts(np.asarray(small, np.uint8), MIN_SIDE_PX)
-    seen = {name: count for name, count in counts.items() if count and name not in NOT_ASKED}
+def _detect_aruco_family(gray: ImageU8) -> str:
+    small = cv2.resize(gray, None, fx=ARUCO_SCALE, fy=ARUCO_SCALE, interpolation=cv2.INTER_AREA)
+    counts = count_markers(np.asarray(small, np.uint8), MIN_ARUCO_SIDE_PX)
+    seen = {name: count for name, count in counts.items() if count and name not in IGNORED_FAMILIES}
     return max(seen, key=lambda name: seen[name], default="")
 
 
 @lru_cache(maxsize=1)
-def _apriltags() -> SharedDetector:
-    return SharedDetector(" ".join(APRILTAGS))
+def _other_family_detector() -> SharedDetector:
+    return SharedDetector(" ".join(OTHER_APRILTAG_FAMILIES))

@@ -9,7 +9,7 @@ CELLS = 8
 """The number of cells along the black square's side, including the border."""
 
 
-def tag_cells(tag_id: int) -> ImageU8:
+def render_tag_cells(tag_id: int) -> ImageU8:
     """Return an upright tag's (8, 8) pattern, with 0 for black and 255 for white."""
     family = cv2.aruco.getPredefinedDictionary(cv2.aruco.DICT_APRILTAG_36h11)
     # OpenCV draws the family upside down.

@@ -33,35 +33,35 @@ def find_in_right(
     if tag is None:
         return None
     everywhere = Region.whole(right.shape[1], right.shape[0])
-    for region in (expected_region(tag, calibration, everywhere), everywhere):
+    for region in (predict_right_region(tag, calibration, everywhere), everywhere):
         if region is None:
             continue
         found = read_tags(np.ascontiguousarray(right[region.slices]), None)
-        same = [_moved(t, region) for t in found if t.id == tag.id]
+        same = [_to_image_coordinates(t, region) for t in found if t.id == tag.id]
         if same:
             return choose_tag(same, tag.id, (everywhere.width, everywhere.height))
     return None
 
 
-def expected_region(tag: TagPose, calibration: Calibration, image: Region) -> Region | None:
+def predict_right_region(tag: TagPose, calibration: Calibration, image: Region) -> Region | None:
     """Return the tag's expected region in the right image, with a margin of one tag width."""
     if tag.range_mm is None:
         return None
     columns = [x for x, _ in tag.corners_px]
     rows = [y for _, y in tag.corners_px]
-    spare = max(max(columns) - min(columns), max(rows) - min(rows))
+    margin = max(max(columns) - min(columns), max(rows) - min(rows))
     shift = calibration.disparity_px(tag.range_mm)
     region = Region(
-        math.floor(min(columns) - shift - spare),
-        math.floor(min(rows) - spare),
-        math.ceil(max(columns) - shift + spare),
-        math.ceil(max(rows) + spare),
-    ).overlap(image)
+        math.floor(min(columns) - shift - margin),
+        math.floor(min(rows) - margin),
+        math.ceil(max(columns) - shift + margin),
+        math.ceil(max(rows) + margin),
+    ).intersect(image)
     large_enough = min(region.width, region.height) >= MIN_CROP_PX
     return region if large_enough else None
 
 
-def _moved(tag: TagPose, region: Region) -> TagPose:
+def _to_image_coordinates(tag: TagPose, region: Region) -> TagPose:
     """Convert a tag detected in a crop to whole-image coordinates."""
     x, y = tag.center_px
     return replace(
