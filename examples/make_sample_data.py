@@ -9,9 +9,9 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.app.season_rows import write_season
-from fieldcam.calibration.rectified_file import rectified_file
-from fieldcam.exchange.images import write_png
+from fieldcam.calibration.rig import rectified_file
+from fieldcam.dataset.demo_season import write_season
+from fieldcam.io.images import write_png
 from fieldcam.simulator import BlockPlan, capture
 
 DAYS = (0, 4, 8)

@@ -18,13 +18,18 @@ import numpy as np
 from export.evaluate import Outcome, figures
 from export.render_orchard import VALIDATION, pairs_in
 from export.rendered import RenderedPair, read_truth
-from fieldcam.models import find_models
-from fieldcam.report.documents.reading_report import result_document
-from fieldcam.values import Expectation, Matcher, Method, Settings
+from fieldcam.report.documents.result import result_document
+from fieldcam.types import Expectation, Matcher, Method, Settings
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.outline import Observation
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
-from fieldcam.vision.sizing.observations import Observation
-from fieldcam.vision.sizing.parameters import Corrections, SizingParameters
+from fieldcam.vision.sizing import (
+    Corrections,
+    SizedOutline,
+    SizingParameters,
+    size_by_paper,
+    size_fruitlet,
+)
 
 Sizing = Callable[[Observation], SizedOutline]
 Rows = dict[str, list[Outcome]]

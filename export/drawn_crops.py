@@ -28,7 +28,7 @@ from export.scenes.drawn_objects import (
     rgb_of,
 )
 from export.segmentation.window import Window
-from fieldcam.values import BoolMask, ImageU8, Region
+from fieldcam.types import BoolMask, ImageU8, Region
 
 WINDOW_PX = 512
 MAX_FRUIT = 60

@@ -15,8 +15,8 @@ import numpy.typing as npt
 
 from export.render_orchard import VALIDATION, pairs_in
 from export.rendered import PixelTruth, RenderedPair, read_truth
-from fieldcam.models import find_models
-from fieldcam.values import AnalysisResult, Expectation, Matcher, Settings
+from fieldcam.types import AnalysisResult, Expectation, Matcher, Settings
+from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
 MIN_VISIBLE_PX = 60

@@ -22,7 +22,6 @@ import numpy as np
 
 from export.render_orchard import DAYS, Order, write
 from export.rendered import RenderedPair, read_truth
-from fieldcam.models import find_models
 from fieldcam.simulator import BlockPlan, FaultKind, Faults, SimulatedCapture
 from fieldcam.simulator.capture import (
     FRAMING,
@@ -33,7 +32,8 @@ from fieldcam.simulator.capture import (
     render_views,
 )
 from fieldcam.simulator.scene import CARD_MM, build_scene
-from fieldcam.values import AnalysisResult, Expectation, ReasonCode, Status
+from fieldcam.types import AnalysisResult, Expectation, ReasonCode, Status
+from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
 CACHE = Path("export/.cache/verdict")

@@ -23,7 +23,7 @@ from export.stereo.data import SEARCH_PX, SHRINK
 from export.stereo.state import load_network
 from fieldcam.errors import FieldcamError
 from fieldcam.vision.onnx_session import OnnxModel
-from fieldcam.vision.stereo.raft import SIGNATURE
+from fieldcam.vision.stereo import SIGNATURE
 
 OPSET = 17
 PARITY_PX = 1e-3

@@ -6,8 +6,8 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from fieldcam.disk.durable import write_durably
-from fieldcam.models import MANIFEST_NAME, MANIFEST_SCHEMA
+from fieldcam.io.atomic import write_durably
+from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA
 
 
 def update_manifest(network: Path, role: str, facts: Mapping[str, Any]) -> None:

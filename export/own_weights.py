@@ -14,12 +14,12 @@ from typing import Any, TypeVar
 from warnings import catch_warnings, simplefilter
 
 from export.manifest import json_bytes
+from fieldcam._util.text import format_optional
 from fieldcam.cli.arguments import parse_positive_count
 from fieldcam.cli.console import format_table
-from fieldcam.disk.durable import to_storage_error, write_durably
 from fieldcam.errors import ExitCode, FieldcamError, InputError
-from fieldcam.models import get_sidecar_path
-from fieldcam.words import format_optional
+from fieldcam.io.atomic import to_storage_error, write_durably
+from fieldcam.vision.model_registry import get_sidecar_path
 
 WEIGHTS = Path(__file__).parent / "weights"
 """Of the shipped networks, to begin with."""

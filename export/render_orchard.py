@@ -17,7 +17,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam.calibration.rectified_file import format_rectified_calibration
+from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.simulator import (
     BlockPlan,
     FaultKind,
@@ -26,7 +26,7 @@ from fieldcam.simulator import (
     TrueFruitlet,
     render_capture,
 )
-from fieldcam.values import ImageU8
+from fieldcam.types import ImageU8
 
 DAYS = (0.0, 2.0, 4.0)
 TUNING, VALIDATION = Path("export/.cache/tuning"), Path("export/.cache/validation")

@@ -20,14 +20,13 @@ import numpy as np
 
 from export.scenes.wild_scenes import wild_light, wild_plan, wild_scene
 from fieldcam.simulator.capture import RandomExposure, draw_shot, expose, get_calibration
-from fieldcam.simulator.faults import Faults
-from fieldcam.simulator.mesh import F32
-from fieldcam.simulator.plan import BlockPlan
+from fieldcam.simulator.meshes import F32
+from fieldcam.simulator.plan import BlockPlan, Faults
 from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.simulator.scene import SceneFruitlet, build_scene
 from fieldcam.simulator.sensor import Sensor
 from fieldcam.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
-from fieldcam.values import Calibration, Floats, Region
+from fieldcam.types import Calibration, Floats, Region
 
 SIDE_PX, CLOSE_SIDE_PX = 448, 208
 DAYS = (0.0, 1.0, 2.0, 4.0, 6.0, 8.0)

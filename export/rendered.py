@@ -9,8 +9,8 @@ import numpy as np
 import numpy.typing as npt
 
 from fieldcam.calibration.formats.readers import load_rectified
-from fieldcam.exchange.images import read_pair
-from fieldcam.values import BoolMask, Calibration, FloatMap, Region, StereoPair
+from fieldcam.io.images import read_pair
+from fieldcam.types import BoolMask, Calibration, FloatMap, Region, StereoPair
 
 Json = dict[str, Any]
 

@@ -18,11 +18,11 @@ import numpy as np
 from export.evaluate import Outcome, measure
 from export.render_orchard import Order, pairs_in, write
 from fieldcam.report.scoring import WELL_VISIBLE
-from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture, shapes
+from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture
+from fieldcam.simulator import meshes as shapes
 from fieldcam.simulator.capture import develop_capture, frame_cluster, render_both_sides
-from fieldcam.simulator.light import SceneLight
-from fieldcam.simulator.mesh import F32, Mesh, MeshPart
-from fieldcam.simulator.render import Renderer
+from fieldcam.simulator.meshes import F32, Mesh, MeshPart
+from fieldcam.simulator.render import Renderer, SceneLight
 from fieldcam.simulator.scene import Scene
 
 CACHE = Path("export/.cache/strange")

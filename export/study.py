@@ -16,18 +16,18 @@ from export.study_captures import CLUSTERS, DAYS, STUDY, VIEWS, StudySet
 from export.study_sets.data import StudyCluster, day_of, study_clusters, with_counts
 from export.study_sets.truth import StudyTruth, study_truth
 from fieldcam.errors import InputError
-from fieldcam.growth.evaluation.evaluating import (
+from fieldcam.growth.evaluation import (
+    NO_FATES,
     Evaluation,
     ResultSetScore,
     TrackingScore,
     aapd,
     score_results,
 )
-from fieldcam.growth.evaluation.following_scores import NO_FATES
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.places import Association
+from fieldcam.growth.tracks import Association
 from fieldcam.report.evaluation_page import render_evaluation_page
-from fieldcam.values import BlockRecord
+from fieldcam.types import BlockRecord
 
 ONLY_GEOMETRY = (Association.GEOMETRY,)
 OPERATOR = "RAFT and operator"

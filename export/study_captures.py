@@ -20,11 +20,11 @@ from typing import Any
 import cv2
 
 from export.study_sets.pictures import photograph
-from fieldcam.codec.readings import dump_result
-from fieldcam.models import find_models
 from fieldcam.report.scoring import score_capture
 from fieldcam.simulator import BlockPlan, TrueFruitlet, Truth, Variety, get_calibration
-from fieldcam.values import AnalysisResult, Expectation, Matcher, Settings, Status
+from fieldcam.types import AnalysisResult, Expectation, Matcher, Settings, Status
+from fieldcam.types.serialization import dump_result
+from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
 FOLDER = Path("export/.cache/study")

@@ -3,7 +3,7 @@
 `python -m export.tune_sizing [--folder DIR]` renders the tuning orchard where it
 is missing, runs the shipped networks once on each pair, and prints the figures
 for other values of one setting at a time. `edge_bias_px` stands in the networks'
-manifest, the rest in `fieldcam.vision.sizing.parameters`.
+manifest, the rest in `fieldcam.vision.sizing`.
 """
 
 import argparse
@@ -16,11 +16,10 @@ from typing import Any
 from export.ablation import ObservedPipeline, analyse, with_sizes
 from export.evaluate import Outcome, figures
 from export.render_orchard import TUNING, pairs_in
-from fieldcam.models import find_models
-from fieldcam.values import Settings
-from fieldcam.vision.sizing.diameters import size_fruitlet
-from fieldcam.vision.sizing.observations import Observation
-from fieldcam.vision.sizing.parameters import SizingParameters
+from fieldcam.types import Settings
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.outline import Observation
+from fieldcam.vision.sizing import SizingParameters, size_fruitlet
 
 GRID: Mapping[str, Sequence[float]] = {
     "edge_bias_px": (-0.2, -0.1, 0.0, 0.1, 0.2, 0.3),

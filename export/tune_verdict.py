@@ -19,6 +19,7 @@ import numpy as np
 
 from export.render_orchard import TUNING, pairs_in
 from export.rendered import PixelTruth, RenderedPair, read_truth
+from fieldcam._util.color import as_gray
 from fieldcam.calibration.drift import (
     DRIFT_SIZE,
     compute_excess_size_error,
@@ -26,10 +27,8 @@ from fieldcam.calibration.drift import (
     row_disagreement_px,
     tag_disparity_px,
 )
-from fieldcam.exchange.images import read_image
-from fieldcam.images.grey import as_gray
-from fieldcam.models import find_models
-from fieldcam.values import (
+from fieldcam.io.images import read_image
+from fieldcam.types import (
     FARTHEST_MM,
     NEAREST_MM,
     BoolMask,
@@ -38,19 +37,20 @@ from fieldcam.values import (
     ImageU8,
     StereoPair,
 )
-from fieldcam.vision.judging import eyes, verdicts
-from fieldcam.vision.judging.eye_matches import match_patches
-from fieldcam.vision.judging.quality import (
+from fieldcam.vision import verdict
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.quality import (
     LIT,
     get_central_region,
+    match_patches,
     measure_clipped_fraction,
+    measure_edge_blur_px,
+    measure_tag_blur_px,
     measure_white_level,
 )
-from fieldcam.vision.judging.sharpness import measure_edge_blur_px, measure_tag_blur_px
-from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.regions import get_tag_region
-from fieldcam.vision.tags.detection import choose_tag, detect_tags
-from fieldcam.vision.tags.right_eye import find_in_right
+from fieldcam.vision.tags import choose_tag, detect_tags, find_in_right
 
 PHOTOGRAPHS = Path("../shared/real")
 TONE = 2.0
@@ -76,21 +76,21 @@ class GoodPair:
 
 
 BEYOND: dict[str, Callable[[float], bool]] = {
-    "fruit_brightness": lambda v: v < verdicts.MIN_FRUIT_BRIGHTNESS,
-    "white_level": lambda v: v < verdicts.MIN_WHITE_LEVEL,
-    "fruit_clipped": lambda v: v > verdicts.MAX_CLIPPED,
-    "around_clipped": lambda v: v > verdicts.MAX_CLIPPED_AROUND,
-    "tag_blur_px": lambda v: v > verdicts.MAX_TAG_BLUR_PX,
-    "edge_blur_px": lambda v: v > verdicts.MAX_EDGE_BLUR_PX,
-    "tag_rows_px": lambda v: v > eyes.DRIFT_ROWS_PX,
+    "fruit_brightness": lambda v: v < verdict.MIN_FRUIT_BRIGHTNESS,
+    "white_level": lambda v: v < verdict.MIN_WHITE_LEVEL,
+    "fruit_clipped": lambda v: v > verdict.MAX_CLIPPED,
+    "around_clipped": lambda v: v > verdict.MAX_CLIPPED_AROUND,
+    "tag_blur_px": lambda v: v > verdict.MAX_TAG_BLUR_PX,
+    "edge_blur_px": lambda v: v > verdict.MAX_EDGE_BLUR_PX,
+    "tag_rows_px": lambda v: v > verdict.DRIFT_ROWS_PX,
     "tag_size_off": lambda v: v > DRIFT_SIZE,
     "tag_disparity_px": lambda v: v < 0,
-    "found_share": lambda v: v < eyes.MIN_FOUND,
-    "swapped_share": lambda v: v > eyes.SWAPPED_FRACTION,
-    "spots_rows_px": lambda v: v > eyes.BAD_DRIFT_ROWS_PX,
-    "spots_spread_px": lambda v: v > eyes.MISPAIRED_SPREAD_PX,
+    "found_share": lambda v: v < verdict.MIN_FOUND,
+    "swapped_share": lambda v: v > verdict.SWAPPED_FRACTION,
+    "spots_rows_px": lambda v: v > verdict.BAD_DRIFT_ROWS_PX,
+    "spots_spread_px": lambda v: v > verdict.MISPAIRED_SPREAD_PX,
     "nearer_is_farther_off": lambda v: v > 0.5,
-    "right_white_ratio": lambda v: v < verdicts.MIN_RIGHT_WHITE_RATIO,
+    "right_white_ratio": lambda v: v < verdict.MIN_RIGHT_WHITE_RATIO,
     "tag_range_mm": lambda v: not NEAREST_MM <= v <= FARTHEST_MM,
 }
 """For each measure: whether a value speaks against the pair."""

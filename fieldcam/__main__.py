@@ -1,9 +1,9 @@
 """`python -m fieldcam` is the `fieldcam` command."""
 
-from fieldcam.safe_path import remove_cwd_from_path
+from fieldcam._util.processes import remove_cwd_from_path
 
 remove_cwd_from_path()
 
-from fieldcam.cli import entry_point  # noqa: E402 (nothing else may be imported before)
+from fieldcam.cli import entry_point  # noqa: E402
 
 entry_point()

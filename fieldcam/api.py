@@ -22,10 +22,8 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar
 import numpy as np
 
 from fieldcam.errors import InputError, PairMismatchError
-from fieldcam.growth.places import Association
-from fieldcam.growth.size_rule import SizeRule
-from fieldcam.models import Models, find_models, verify_model
-from fieldcam.values import (
+from fieldcam.growth.tracks import Association, SizeRule
+from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
     TAG_SIZE_MM,
@@ -43,10 +41,11 @@ from fieldcam.values import (
     StereoPair,
     Verdict,
 )
+from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
-    from fieldcam.exchange.calipers.caliper_tables import CaliperTable
-    from fieldcam.session.over_days.stored_forecast import BlockForecast, Progress
+    from fieldcam.dataset.block_report import BlockForecast, Progress
+    from fieldcam.io.calipers.tables import CaliperTable
     from fieldcam.store.read_only import ReadOnlyStore
     from fieldcam.vision.pipeline import Pipeline
 
@@ -86,7 +85,7 @@ class SizeResult:
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam size --json` prints."""
-        from fieldcam.report.documents.reading_report import result_document
+        from fieldcam.report.documents.result import result_document
 
         return _to_plain(result_document(self.analysis))
 
@@ -112,7 +111,7 @@ class SizeResult:
         return f"<SizeResult {self.verdict.status}, {where}, {sized} of {len(target)} sized>"
 
     def _repr_html_(self) -> str:
-        from fieldcam.exchange.images import encode_png
+        from fieldcam.io.images import encode_png
 
         png = b64encode(encode_png(self.overlay())).decode()
         return f'<img alt="{escape(repr(self))}" width="720" src="data:image/png;base64,{png}">'
@@ -233,8 +232,8 @@ class Forecast:
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam growth --json` prints."""
-        from fieldcam.growth.outlook import GrowthReport
-        from fieldcam.report.documents.growth_report import growth_document, untagged_document
+        from fieldcam.growth.report import GrowthReport
+        from fieldcam.report.documents.growth import growth_document, untagged_document
 
         report, notes = self.details.report, self.details.notes
         if isinstance(report, GrowthReport):
@@ -252,9 +251,8 @@ class Forecast:
 
     def to_html(self) -> str:
         """Return the printable page of `fieldcam growth --report`; it needs the `report` extra."""
-        from fieldcam.growth.outlook import GrowthReport
-        from fieldcam.report.growth_page import render_growth_page
-        from fieldcam.report.untagged_page import render_untagged_page
+        from fieldcam.growth.report import GrowthReport
+        from fieldcam.report.growth_page import render_growth_page, render_untagged_page
 
         each = self.details
         if isinstance(each.report, GrowthReport):
@@ -346,10 +344,10 @@ class Calipers:
             >>> forecast.recommendation.code
             'thin_again'
         """
+        from fieldcam.dataset.block_report import BlockForecast
         from fieldcam.growth.crop import CropPlan, trunk_cm2
-        from fieldcam.growth.outlook import compute_table_report
-        from fieldcam.session.over_days.stored_forecast import BlockForecast
-        from fieldcam.session.set_up.trunks import check_load
+        from fieldcam.growth.report import compute_table_report
+        from fieldcam.session.setup import check_load
 
         bloom = _check_optional("bloom_clusters", bloom_clusters)
         fruit, density = _check_optional("target", target), _check_optional("per_cm2", per_cm2)
@@ -402,9 +400,9 @@ def read_calipers(
         >>> list(calipers.to_records()[0])
         ['tree', 'cluster', 'fruit', 'date', 'state', 'diameter_mm']
     """
-    from fieldcam.exchange.calipers import caliper_tables
+    from fieldcam.io.calipers import tables
 
-    table = caliper_tables.read_calipers(
+    table = tables.read_calipers(
         _check_path("path", path),
         _check_days("dates", dates),
         block=None if block is None else str(block),
@@ -432,8 +430,8 @@ class Block:
         that count, keep the rows with `decision == "accept"` and `in_target`. docs/tables.md
         describes the columns.
         """
-        from fieldcam.exchange.block_tables import FRUITLET_COLUMNS
-        from fieldcam.session.over_days.exported import iter_fruitlet_rows, list_block_captures
+        from fieldcam.dataset.export import iter_fruitlet_rows, list_block_captures
+        from fieldcam.io.block_tables import FRUITLET_COLUMNS
 
         database = self._folder.store.database
         captures = list_block_captures(database, self._summary.id)
@@ -466,7 +464,7 @@ class Block:
         Raises:
             InputError: If an argument is invalid, or no fruitlet has a size on both visits.
         """
-        from fieldcam.session.over_days.stored_forecast import forecast_stored_block
+        from fieldcam.dataset.block_report import forecast_stored_block
 
         details = forecast_stored_block(
             self._folder.store,
@@ -562,8 +560,7 @@ def _load_pair(
     """Return the rectified pair and its camera."""
     from fieldcam.calibration.formats.readers import load_rectified, load_stereo_rig
     from fieldcam.calibration.rectification import Rectifier
-    from fieldcam.exchange.holes import find_incomplete_sides
-    from fieldcam.exchange.images import check_matches_calibration
+    from fieldcam.io.images import check_matches_calibration, find_incomplete_sides
 
     sides = {"left": _load_image("left", left), "right": _load_image("right", right)}
     (_, left_image), (_, right_image) = sides.values()
@@ -585,8 +582,8 @@ def _load_pair(
 
 def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
     """Return the image's file, or its argument name for an array, and its RGB pixels."""
-    from fieldcam.exchange.images import read_image
-    from fieldcam.images.pixels import as_rgb
+    from fieldcam._util.pixels import as_rgb
+    from fieldcam.io.images import read_image
 
     if not isinstance(source, np.ndarray):
         path = _check_path(name, source, "a path or a NumPy array")

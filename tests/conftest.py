@@ -26,7 +26,7 @@ from processes import stop_inheriting_signal_handling
 from watched_analysis import HERE, PATIENT, Watch, Watched
 
 from fieldcam import api
-from fieldcam.values.status import WorkerConfig, WorkerLimits
+from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
 
 if TYPE_CHECKING:

@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.values import ImageU8
+from fieldcam.types import ImageU8
 
 Array = npt.NDArray[np.float64]
 

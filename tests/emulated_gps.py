@@ -15,9 +15,8 @@ from queue import Queue
 from threading import Event, Thread
 from time import monotonic, sleep
 
-from fieldcam.positioning.fixes import Fix, Source
-from fieldcam.positioning.receiver import Receiver
-from fieldcam.values import GeoPoint, GpsStatus
+from fieldcam.camera.gps import Fix, Receiver, Source
+from fieldcam.types import GeoPoint, GpsStatus
 
 PATIENCE_S = 10.0
 TRACK = tuple(GeoPoint(42.2531 + n * 9e-6, -72.3601 - n * 2e-6) for n in range(8))

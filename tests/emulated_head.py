@@ -13,9 +13,9 @@ from emulated_camera.pictures import PictureSource, gradients
 from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import Shape, StereoHead, stereo_head
 
-from fieldcam.camera.finding import RigFinder
-from fieldcam.camera.head.device import UsbStereoRig
-from fieldcam.camera.head.opening import Usb
+from fieldcam.camera.discovery import RigFinder
+from fieldcam.camera.rig.device import UsbStereoRig
+from fieldcam.camera.rig.opening import Usb
 from fieldcam.camera.usb3vision.devices import list_cameras, open_attached
 
 WIDTH, HEIGHT, DISPARITY = 320, 240, 32

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from made.readings import made_reading
 
-from fieldcam.values import AnalysisResult, Calibration, Expectation, Settings, StereoPair
+from fieldcam.types import AnalysisResult, Calibration, Expectation, Settings, StereoPair
 
 
 class Asked(NamedTuple):

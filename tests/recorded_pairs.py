@@ -11,11 +11,9 @@ import cv2
 import numpy as np
 from made.readings import TAG, encoded, made_fruitlet, made_reading
 
-from fieldcam.analysis.work import CaptureAnalyzer
-from fieldcam.codec.readings import EncodedResult
 from fieldcam.errors import FieldcamError
 from fieldcam.store.store import open_store
-from fieldcam.values import (
+from fieldcam.types import (
     DataKind,
     Expectation,
     PixelFormat,
@@ -27,6 +25,8 @@ from fieldcam.values import (
     StereoPair,
     Verdict,
 )
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.worker.analyzer import CaptureAnalyzer
 
 WIDTH, HEIGHT = 64, 48
 CAMERA_INFO = """\

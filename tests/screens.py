@@ -20,14 +20,14 @@ from textual.pilot import Pilot
 from textual.widgets import Input
 from textual.worker import WorkerCancelled
 
-from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.session.setup import WalkSetup
 from fieldcam.tui.app import DEFAULT_APPEARANCE, FieldcamApp
-from fieldcam.tui.looks import Appearance
+from fieldcam.tui.appearance import Appearance
+from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.sound import Tune
-from fieldcam.tui.trick import ExtraCommand
-from fieldcam.tui.widgets import machine_view
-from fieldcam.values.events import Changed, Listener, LiveEvent
-from fieldcam.values.state import WalkState
+from fieldcam.tui.widgets import basic
+from fieldcam.types.events import Changed, Listener, LiveEvent
+from fieldcam.types.state import WalkState
 
 SMALL, LARGE = (80, 24), (120, 40)
 GOLDEN = Path(__file__).parent / "golden"
@@ -97,7 +97,7 @@ async def _finished(app: App[Any]) -> None:
 _share_style_sheets()
 for module in (textual.app, textual.pilot):
     vars(module)["wait_for_idle"] = until_still
-machine_view.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
+basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 
 @dataclass

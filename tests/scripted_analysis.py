@@ -12,11 +12,11 @@ from threading import Event, Timer
 import numpy as np
 from made.readings import TAG, made_fruitlet, made_reading
 
-from fieldcam.analysis.child import serve
-from fieldcam.codec.readings import dump_result
 from fieldcam.errors import ImageReadError, ModelError
-from fieldcam.values import AnalysisResult, Expectation, SavedCapture, TagPose
-from fieldcam.values.status import WorkerConfig
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture, TagPose
+from fieldcam.types.serialization import dump_result
+from fieldcam.types.state import WorkerConfig
+from fieldcam.worker.main import serve
 
 REPLIES = 4
 """The descriptor on which the process answers: after the standard ones and the requests."""

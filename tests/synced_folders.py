@@ -16,10 +16,10 @@ from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.rows.walk import CapturePosition
 from fieldcam.store.store import Store
 from fieldcam.sync.office import ingest_inbox
-from fieldcam.sync.sending import PushProgress, push_folder
-from fieldcam.sync.standing import SyncStatus, compute_sync_status
-from fieldcam.sync.taking import PullResult, pull_remote
-from fieldcam.sync.targets import open_inbox, open_remote
+from fieldcam.sync.pull import PullResult, pull_remote
+from fieldcam.sync.push import PushProgress, push_folder
+from fieldcam.sync.remotes import open_inbox, open_remote
+from fieldcam.sync.status import SyncStatus, compute_sync_status
 
 
 def give_each_folder_its_disk(patch: MonkeyPatch) -> None:

@@ -18,7 +18,7 @@ from called_commands import Capture, run
 
 import fieldcam
 from fieldcam import api
-from fieldcam.exchange.images import read_image
+from fieldcam.io.images import read_image
 from fieldcam.vision.pipeline import Pipeline
 
 ROOT = Path(__file__).parents[1]

@@ -13,10 +13,10 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
-APP = ("app", "tui", "session", "camera", "store", "sync")
-"""Rooms that the app's own process loads."""
-LOADED_LATER = ("app.season_rows", "session.over_days.", "tui.widgets.pixel_picture")
-"""Of those, what is only checked where another module imports it at its top."""
+UI_PACKAGES = ("tui", "session", "camera", "store", "sync")
+"""The packages that the UI process loads."""
+LOADED_LATER = ("tui.widgets.pixel_view",)
+"""Modules of those packages that are imported only on demand."""
 HEAVY = {
     "cv2",
     "onnxruntime",
@@ -43,7 +43,9 @@ def imports() -> grimp.ImportGraph:
 
 
 def test_the_apps_own_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
-    modules = (name for room in APP for name in imports.find_descendants(f"fieldcam.{room}"))
+    modules = (
+        name for room in UI_PACKAGES for name in imports.find_descendants(f"fieldcam.{room}")
+    )
     at_once = (name for name in modules if not name.partition(".")[2].startswith(LOADED_LATER))
     assert loaded_by(f"import {', '.join(sorted(at_once))}") & HEAVY == {"textual"}
 
@@ -64,9 +66,9 @@ def test_no_modules_import_each_other_in_a_circle(imports: grimp.ImportGraph) ->
     [
         (r"\b(SELECT|INSERT INTO|UPDATE|DELETE FROM) ", {"store"}),
         (r"\b(database|db)(\[|\.(execute|query|conn|table))", {"store"}),
-        (r"sys\.executable", {"safe_path.py"}),
+        (r"sys\.executable", {"_util"}),
         (r"look_up\(\s*[\w.]+,\s*lambda", set()),
-        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"tui", "cli", "app"}),
+        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"tui", "cli"}),
     ],
 )
 def test_what_belongs_to_one_room_is_written_there_alone(pattern: str, only_in: set[str]) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fieldcam.words import normalize_name
+from fieldcam._util.text import normalize_name
 
 NAME = "S\u00fcdhang 2"
 

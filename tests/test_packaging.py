@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.cli.cameras.commands import RULE
+from fieldcam.cli.camera.commands import RULE
 from fieldcam.cli.main import main
-from fieldcam.models import BUNDLED_FOLDER, Precision, find_models, verify_model
+from fieldcam.vision.model_registry import BUNDLED_FOLDER, Precision, find_models, verify_model
 
 PAGES = ("phone.html", "phone.js", "code.html")
 ROOT = Path(__file__).resolve().parents[1]

@@ -2,9 +2,9 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam import models
-from fieldcam.models import Precision, select_precision
-from fieldcam.processor import detect_cpu_class
+from fieldcam._util.processes import detect_cpu_class
+from fieldcam.vision import model_registry
+from fieldcam.vision.model_registry import Precision, select_precision
 
 
 @pytest.mark.parametrize(
@@ -40,6 +40,6 @@ def test_a_machine_that_does_not_describe_itself_has_no_class(tmp_path: Path) ->
 def test_networks_have_8_bits_where_those_are_fast(
     processor: str, precision: Precision, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(models, "detect_cpu_class", lambda: processor)
+    monkeypatch.setattr(model_registry, "detect_cpu_class", lambda: processor)
 
     assert select_precision() is precision

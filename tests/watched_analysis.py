@@ -4,11 +4,11 @@ import threading
 from pathlib import Path
 from typing import Protocol
 
-from fieldcam.analysis.supervisor import Supervisor
+from fieldcam._util.processes import PYTHON
 from fieldcam.errors import FieldcamError
-from fieldcam.safe_path import PYTHON
-from fieldcam.values import Expectation, SavedCapture
-from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
+from fieldcam.types import Expectation, SavedCapture
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
+from fieldcam.worker.supervisor import Supervisor
 
 HERE = Path(__file__).resolve().parent
 LONG_S = 60.0

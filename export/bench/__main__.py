@@ -21,17 +21,10 @@ from pathlib import Path
 from typing import Any
 
 from export.bench.machine import Played, machine, playable
-from export.bench.tables import (
-    CONTENDERS,
-    PUBLISHED_ITERATIONS,
-    QUESTIONS,
-    described,
-    plain,
-    times,
-)
+from export.bench.tables import CONTENDERS, PUBLISHED_ITERATIONS, QUESTIONS, described, plain, times
+from fieldcam._util.processes import FAST_INT8_CPU_CLASSES
 from fieldcam.cli.arguments import Parser, parse_positive_count
-from fieldcam.models import Precision
-from fieldcam.processor import FAST_INT8_CPU_CLASSES
+from fieldcam.vision.model_registry import Precision
 
 # Nothing heavy is imported here: a child's peak memory starts at its parent's.
 CACHE = Path("export/.cache")

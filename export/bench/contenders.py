@@ -18,13 +18,12 @@ import numpy as np
 
 from export.bench.pairs import open_pipeline, scaled
 from export.rendered import RenderedPair
-from fieldcam.models import Precision, find_models
-from fieldcam.values import ImageU8, Matcher, Method, Settings
+from fieldcam.types import ImageU8, Matcher, Method, Settings
 from fieldcam.vision import segmentation
+from fieldcam.vision import stereo as raft
+from fieldcam.vision.model_registry import Precision, find_models
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input
-from fieldcam.vision.stereo import raft
-from fieldcam.vision.stereo.matching import match_whole, resize_image
-from fieldcam.vision.stereo.sgbm import SgbmMatcher
+from fieldcam.vision.stereo import SgbmMatcher, match_whole, resize_image
 
 MAX_DISPARITY = 360
 PAD = 32

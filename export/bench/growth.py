@@ -18,8 +18,8 @@ from export.bench.pairs import open_pipeline, scaled
 from export.evaluate import figures, measure
 from export.render_orchard import TUNING, VALIDATION, pairs_in
 from export.rendered import RenderedPair
-from fieldcam.models import Precision
-from fieldcam.values import AnalysisResult, Settings
+from fieldcam.types import AnalysisResult, Settings
+from fieldcam.vision.model_registry import Precision
 from fieldcam.vision.pipeline import Pipeline
 
 Row = Mapping[str, Any]

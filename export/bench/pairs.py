@@ -3,10 +3,10 @@
 from dataclasses import replace
 
 from export.rendered import RenderedPair
-from fieldcam.models import Precision, find_models, verify_model
-from fieldcam.values import StereoPair
+from fieldcam.types import StereoPair
+from fieldcam.vision.model_registry import Precision, find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.stereo.matching import resize_image
+from fieldcam.vision.stereo import resize_image
 
 
 def scaled(pair: RenderedPair, scale: float) -> RenderedPair:

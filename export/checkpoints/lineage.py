@@ -6,7 +6,7 @@ from typing import Any
 
 from export.checkpoints.weights_file import load_tensors
 from export.own_weights import WEIGHTS
-from fieldcam.models import MANIFEST_NAME, Precision
+from fieldcam.vision.model_registry import MANIFEST_NAME, Precision
 
 INHERITED = ("edge_bias_px", "uncertainty", "max_width_sd", "least_confidence", "attribution")
 """How sure its answers are, and whose pictures taught it."""

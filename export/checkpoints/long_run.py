@@ -13,8 +13,8 @@ import torch
 
 from export.checkpoints.foreign_weights import load_checkpoint
 from export.checkpoints.weights_file import WeightsError
-from fieldcam.disk.durable import write_durably
 from fieldcam.errors import StorageError
+from fieldcam.io.atomic import write_durably
 
 
 @contextmanager

@@ -13,8 +13,8 @@ from safetensors import SafetensorError, safe_open
 from safetensors.torch import save
 from torch import Tensor, nn
 
-from fieldcam.disk.durable import write_durably
 from fieldcam.errors import InputError
+from fieldcam.io.atomic import write_durably
 
 Model = TypeVar("Model", bound=nn.Module)
 

@@ -6,10 +6,9 @@ from pathlib import Path
 import cv2
 import numpy as np
 
+from fieldcam._util.limits import IMAGE, read_untrusted
 from fieldcam.errors import InputError
-from fieldcam.foreign.bounds import IMAGE
-from fieldcam.foreign.files import read_untrusted
-from fieldcam.values import FloatMap
+from fieldcam.types import FloatMap
 
 SUFFIXES = (".png", ".pfm")
 PNG_STEPS = 256

@@ -17,17 +17,16 @@ import numpy as np
 
 from export.own_pairs.disparity_files import SUFFIXES, read_disparity
 from export.stereo.sample import StereoSample, visible_in_right
+from fieldcam.dataset.export import list_accepted_captures
+from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.errors import FieldcamError, InputError
-from fieldcam.exchange.board_pairs import read_pair_folder
-from fieldcam.exchange.eye_names import NAMINGS, Naming
-from fieldcam.exchange.images import read_pair
-from fieldcam.session.over_days.exported import list_accepted_captures
-from fieldcam.session.over_days.left_images import load_rectified_pair
+from fieldcam.io.capture_folders import NAMINGS, Naming, read_pair_folder
+from fieldcam.io.images import read_pair
 from fieldcam.store.folder import MARKER_NAME
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.readings import fetch_result
-from fieldcam.values import EntryId, FloatMap, StereoPair
+from fieldcam.store.results import fetch_result
+from fieldcam.types import EntryId, FloatMap, StereoPair
 
 EXPECTED = (
     "Pairs are expected as <n>_left.png and <n>_right.png, or of the same names in the folders"

@@ -18,8 +18,8 @@ from export.own_weights import MEASURED, compared, hand_over, in_folds, keep_to_
 from export.raft import RaftStereo
 from export.stereo.run import Batch, Judged, StereoRecipe, StereoRun
 from export.stereo.state import load_network
+from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
-from fieldcam.words import format_count
 
 PATIENCE = 3
 NO_BETTER = (

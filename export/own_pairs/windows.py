@@ -24,14 +24,14 @@ from export.stereo.data import (
 )
 from export.stereo.sample import StereoSample, shrink
 from export.stereo.scenes import LayeredScenes
-from fieldcam.values import FloatMap, Region, StereoPair
-from fieldcam.vision.stereo.matching import (
+from fieldcam.types import FloatMap, Region, StereoPair
+from fieldcam.vision.stereo import (
+    SgbmMatcher,
     crop_right,
     default_max_disparity,
     match_coarse,
     resize_image,
 )
-from fieldcam.vision.stereo.sgbm import SgbmMatcher
 
 if TYPE_CHECKING:
     from export.own_pairs.reading import OwnPair

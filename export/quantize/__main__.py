@@ -22,12 +22,12 @@ from export.manifest import update_manifest
 from export.own_weights import run_command
 from export.quantize.graph import quantize
 from export.render_orchard import TUNING, pairs_in
-from fieldcam.models import Models, NetworkRole, Precision, find_models
-from fieldcam.values import Matcher, Settings
+from fieldcam.types import Matcher, Settings
 from fieldcam.vision import segmentation
+from fieldcam.vision import stereo as raft
+from fieldcam.vision.model_registry import Models, NetworkRole, Precision, find_models
 from fieldcam.vision.onnx_session import Arrays, Network, OnnxModel
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.stereo import raft
 
 PAIRS = 12
 

@@ -19,8 +19,8 @@ from onnxruntime.quantization import (
 from onnxruntime.quantization.shape_inference import quant_pre_process
 
 from export.quantize.rounding import rounded, second_moments
-from fieldcam.disk.durable import write_durably
-from fieldcam.values import FloatMap
+from fieldcam.io.atomic import write_durably
+from fieldcam.types import FloatMap
 from fieldcam.vision.onnx_session import Arrays
 
 LAYERS = ("Conv", "Gemm")

@@ -10,7 +10,7 @@ import numpy as np
 import numpy.typing as npt
 from numpy.lib.stride_tricks import sliding_window_view
 
-from fieldcam.values import FloatMap
+from fieldcam.types import FloatMap
 
 MAX_STEPS = 64
 """Seven bits: without VNNI, sums of two products are cut off at 16 bits."""

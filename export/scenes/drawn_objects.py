@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.values import Region
+from fieldcam.types import Region
 
 F32 = npt.NDArray[np.float32]
 Colour = npt.NDArray[np.float32]

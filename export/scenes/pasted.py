@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 
 from export.segmentation.window import F32, Placement, Window, read_window
-from fieldcam.values import BoolMask, ImageU8
+from fieldcam.types import BoolMask, ImageU8
 
 BEHIND_PX = (1.0, 25.0)
 """How much less disparity than the farthest fruit the front still has: 2 to 50 mm."""

@@ -10,12 +10,12 @@ from dataclasses import replace
 
 import numpy as np
 
-from fieldcam.simulator import shapes
-from fieldcam.simulator.light import SceneLight, Sun
-from fieldcam.simulator.mesh import F32, Mesh, MeshPart, normalize
+from fieldcam.simulator import meshes as shapes
+from fieldcam.simulator.materials import jitter_color
+from fieldcam.simulator.meshes import F32, Mesh, MeshPart, normalize
 from fieldcam.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
+from fieldcam.simulator.render import SceneLight, Sun
 from fieldcam.simulator.scene import Scene, build_scene
-from fieldcam.simulator.style import jitter_color
 
 BULGE_SD = 0.05
 """Of each of the waves that deform a fruitlet, as a share of its radius."""

@@ -15,7 +15,7 @@ from pycocotools.cocoeval import COCOeval
 
 from export.segmentation.mask_rcnn import Detections, FruitletMaskRCNN
 from export.segmentation.window import Window, seen_enough
-from fieldcam.values import BoolMask, Region
+from fieldcam.types import BoolMask, Region
 from fieldcam.vision.segmentation import resample
 
 SIZES = ("all", "small", "medium", "large")

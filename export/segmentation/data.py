@@ -25,14 +25,7 @@ from export.scenes.shards import list_shards
 from export.segmentation.own_labels import OwnPicture
 from export.segmentation.photometric import jitter
 from export.segmentation.roi_ignore import IGNORED
-from export.segmentation.window import (
-    CropSettings,
-    Sample,
-    Window,
-    cut,
-    place,
-    read_window,
-)
+from export.segmentation.window import CropSettings, Sample, Window, cut, place, read_window
 
 Item = TypeVar("Item")
 

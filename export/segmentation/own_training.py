@@ -24,8 +24,8 @@ from export.segmentation.own_labels import OwnPicture, has_masks, own_pictures, 
 from export.segmentation.run import Recipe, Run, train_until_stopped
 from export.segmentation.state import load_weights
 from export.segmentation.window import CropSettings
+from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
-from fieldcam.words import format_count
 
 SHIPPED = WEIGHTS / "segmentation.safetensors"
 COOLING_STEPS = 200

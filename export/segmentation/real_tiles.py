@@ -14,8 +14,8 @@ import cv2
 import numpy as np
 
 from export.segmentation.window import Box, Window, boxes_array
-from fieldcam.values import ImageU8
-from fieldcam.words import format_count
+from fieldcam._util.text import format_count
+from fieldcam.types import ImageU8
 
 PICTURES = {".jpg", ".jpeg", ".png"}
 HELD_BACK_OF = 12

@@ -26,25 +26,13 @@ from export.checkpoints.long_run import (
     told_to_stop,
 )
 from export.learning import Muon, fix_norms, update_average
-from export.segmentation.data import (
-    Batch,
-    CropStream,
-    Kind,
-    Sources,
-    batches,
-    has_pictures,
-)
+from export.segmentation.data import Batch, CropStream, Kind, Sources, batches, has_pictures
 from export.segmentation.mask_rcnn import FruitletMaskRCNN, NetworkShape, Stage
 from export.segmentation.own_labels import has_masks
-from export.segmentation.state import (
-    EMA_DECAY,
-    Progress,
-    load_weights,
-    save_weights,
-)
+from export.segmentation.state import EMA_DECAY, Progress, load_weights, save_weights
 from export.segmentation.validation import deciding, validated
 from export.segmentation.window import CropSettings
-from fieldcam.cli.progress import format_time_left
+from fieldcam.cli.console import format_time_left
 from fieldcam.errors import InputError
 
 WARMUP_STEPS = 100

@@ -13,7 +13,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.values import BoolMask, ImageU8
+from fieldcam.types import BoolMask, ImageU8
 
 F32 = npt.NDArray[np.float32]
 Box = tuple[float, float, float, float]

@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 
 from export.stereo.sample import StereoSample
-from fieldcam.values import ImageU8
+from fieldcam.types import ImageU8
 
 MISALIGNED_PX = 0.7
 """Largest vertical error of a worn calibration, in px of the network's input."""

@@ -17,7 +17,7 @@ from export.raft import RaftStereo
 from export.stereo.data import StereoBatch
 from export.stereo.loss import StereoLoss, stereo_loss
 from export.stereo.state import EMA_DECAY, TrainingState, load_network, save_network
-from fieldcam.cli.progress import format_time_left
+from fieldcam.cli.console import format_time_left
 
 SAVE_EVERY_S = 120.0
 TELL_EVERY = 10

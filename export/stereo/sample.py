@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.values import BoolMask, FloatMap, ImageU8
+from fieldcam.types import BoolMask, FloatMap, ImageU8
 
 AGREEMENT_PX = 1.0
 """Truth is taken where the source pixels around a sample differ by no more."""

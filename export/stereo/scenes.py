@@ -13,7 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from export.stereo.sample import StereoSample
-from fieldcam.values import FloatMap, ImageU8
+from fieldcam.types import FloatMap, ImageU8
 
 ATLAS_PX = 768
 

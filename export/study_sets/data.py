@@ -9,12 +9,12 @@ from typing import Any
 
 from export.study_captures import DAYS, VIEWS, Job, StudySet
 from export.study_sets.sights import sights
-from fieldcam.codec.readings import load_result
-from fieldcam.growth.evaluation.named import NamedCluster
-from fieldcam.growth.places import ClusterVisit, View
+from fieldcam.growth.evaluation import NamedCluster
+from fieldcam.growth.tracks import ClusterVisit, View
 from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.simulator import ClusterPlan
-from fieldcam.values import FruitletRef
+from fieldcam.types import FruitletRef
+from fieldcam.types.serialization import load_result
 
 FIRST_DAY = date(2026, 5, 21)
 Json = dict[str, Any]

@@ -10,7 +10,7 @@ from fieldcam.simulator import BlockPlan, Faults, Truth
 from fieldcam.simulator.capture import expose, frame_cluster
 from fieldcam.simulator.render import Renderer
 from fieldcam.simulator.truth import compute_truth
-from fieldcam.values import Calibration, ImageU8, Region, StereoPair
+from fieldcam.types import Calibration, ImageU8, Region, StereoPair
 from fieldcam.vision.regions import REGION_MM
 
 MARGIN_PX = 64

@@ -13,10 +13,10 @@ from math import inf
 import numpy as np
 
 from export.study_captures import VIEWS, Job, write_document
-from fieldcam.growth.fate import disk_points
+from fieldcam.growth.missing import disk_points
 from fieldcam.simulator import Faults
 from fieldcam.simulator.capture import frame_cluster
-from fieldcam.simulator.mesh import F32
+from fieldcam.simulator.meshes import F32
 from fieldcam.simulator.scene import build_scene
 
 POINTS = 200

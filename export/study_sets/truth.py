@@ -8,9 +8,9 @@ import numpy as np
 
 from export.study_captures import DAYS, StudySet
 from export.study_sets.data import day_of
-from fieldcam.growth.noise import NOISE
+from fieldcam.growth.rates import NOISE
 from fieldcam.simulator import ClusterPlan, FruitletPlan
-from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,17 +7,24 @@ During guidance the camera is not yet calibrated, so distances and tilts assume 
 is accurate enough to say closer or farther.
 """
 
+import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from enum import StrEnum
 from typing import NamedTuple
 
+import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.calibration.boards import Pixels
-from fieldcam.calibration.poses import BoardPose, Tilt
-from fieldcam.values import FARTHEST_MM, NEAREST_MM
+from fieldcam.calibration.boards import BoardView, Pixels
+from fieldcam.calibration.formats.document import Array
+from fieldcam.calibration.rig import make_camera_matrix
+from fieldcam.types import FARTHEST_MM, NEAREST_MM
 
+TYPICAL_FOCAL_RATIO = 1.2
+"""A typical focal length in image widths, used before calibration."""
+FLAT_DEG, TILTED_DEG = 10.0, 15.0
 COLUMN_EDGES, ROW_EDGES = (0.0, 0.2, 0.5, 0.8, 1.0), (0.0, 0.25, 0.75, 1.0)
 """The edges of the coverage cells, as fractions of the image size.
 
@@ -31,9 +38,99 @@ MIN_CORNERS = 4
 THIRD_MM = (FARTHEST_MM - NEAREST_MM) / 3
 NEAR_MM, FAR_MM = NEAREST_MM + THIRD_MM, FARTHEST_MM - THIRD_MM
 """The working range in thirds. Views are needed in both the nearest and the farthest third."""
-TILTS = (Tilt.UPPER, Tilt.LOWER, Tilt.LEFT, Tilt.RIGHT)
-
 Counts = npt.NDArray[np.intp]
+ENOUGH_VIEWS = 20
+MIN_MOVE_FRACTION = 0.04
+"""The corner movement that makes a view new, as a fraction of the image width."""
+
+
+class Tilt(StrEnum):
+    """The edge of the board that is nearer to the camera, as seen in the image."""
+
+    FLAT = "flat"
+    UPPER = "upper edge nearer"
+    LOWER = "lower edge nearer"
+    LEFT = "left edge nearer"
+    RIGHT = "right edge nearer"
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class BoardPose:
+    """A board's pose in a camera frame: `rotation @ point + translation_mm`."""
+
+    rotation: Array
+    """(3, 3)"""
+    translation_mm: Array
+    """(3,)"""
+    center_mm: Array
+    """The (3,) centroid of the visible corners."""
+
+    @property
+    def range_mm(self) -> float:
+        """The depth of the board's center in the left camera."""
+        return float(self.center_mm[2])
+
+    @property
+    def normal(self) -> Array:
+        """The (3,) unit normal, pointing toward the camera."""
+        normal = self.rotation[:, 2]
+        return -normal if normal @ self.center_mm > 0 else normal
+
+    @property
+    def tilt_deg(self) -> float:
+        """The angle between the board's normal and the optical axis."""
+        return math.degrees(math.acos(min(1.0, abs(float(self.normal[2])))))
+
+    @property
+    def tilt(self) -> Tilt | None:
+        """The tilt direction, or None if the board is neither flat nor clearly tilted."""
+        if self.tilt_deg < FLAT_DEG:
+            return Tilt.FLAT
+        if self.tilt_deg < TILTED_DEG:
+            return None
+        x, y, _ = self.normal
+        if abs(x) > abs(y):
+            return Tilt.RIGHT if x < 0 else Tilt.LEFT
+        return Tilt.LOWER if y < 0 else Tilt.UPPER
+
+
+def make_board_pose(board_mm: Pixels, rotation: Array, translation_mm: Array) -> BoardPose:
+    """Build a pose from a rotation vector and a translation, each reshapable to (3,)."""
+    matrix = np.asarray(cv2.Rodrigues(rotation.reshape(3))[0], np.float64)
+    translation = translation_mm.reshape(3)
+    return BoardPose(matrix, translation, matrix @ board_mm.mean(axis=0) + translation)
+
+
+def find_pose(
+    board_mm: Pixels, corners_px: Pixels, camera_matrix: Array, distortion: Array
+) -> BoardPose | None:
+    """Estimate the pose from (N, 3) corners seen at (N, 2) pixels, or return None."""
+    try:
+        found, rotation, translation = cv2.solvePnP(board_mm, corners_px, camera_matrix, distortion)
+    except cv2.error:
+        return None
+    if not found:
+        return None
+    return make_board_pose(
+        board_mm, np.asarray(rotation, np.float64), np.asarray(translation, np.float64)
+    )
+
+
+def estimate_rough_pose(
+    board_mm: Pixels, corners_px: Pixels, size_px: tuple[int, int]
+) -> BoardPose | None:
+    """Estimate a rough pose from (N, 3) corners at (N, 2) pixels, assuming a typical lens."""
+    matrix = make_centered_matrix(TYPICAL_FOCAL_RATIO * size_px[0], size_px)
+    return find_pose(board_mm, corners_px, matrix, np.zeros(5))
+
+
+def make_centered_matrix(focal_px: float, size_px: tuple[int, int]) -> Array:
+    """Return a (3, 3) camera matrix with the principal point at the image center."""
+    width, height = size_px
+    return make_camera_matrix(focal_px, (width - 1) / 2, (height - 1) / 2)
+
+
+TILTS = (Tilt.UPPER, Tilt.LOWER, Tilt.LEFT, Tilt.RIGHT)
 
 
 class Cell(NamedTuple):
@@ -137,3 +234,74 @@ def _count_corners(views_px: Iterable[Pixels], size_px: tuple[int, int]) -> Coun
         row, column = np.digitize(y, ROW_EDGES[1:-1]), np.digitize(x, COLUMN_EDGES[1:-1])
         np.add.at(counts, (row, column), 1)
     return counts
+
+
+@dataclass(frozen=True, slots=True)
+class Advice:
+    """Whether to keep a view, with a message for the operator."""
+
+    keep: bool
+    text: str
+
+
+class Guide:
+    """A collector of views that tells the operator how to hold the board next."""
+
+    def __init__(self, size_px: tuple[int, int], enough: int = ENOUGH_VIEWS) -> None:
+        """Require at least `enough` views, even if fewer give full coverage."""
+        self._size_px, self._enough = size_px, enough
+        self._seen: list[PosedView] = []
+
+    @property
+    def kept(self) -> int:
+        """The number of views kept."""
+        return len(self._seen)
+
+    @property
+    def coverage(self) -> Coverage:
+        """The coverage of the views so far."""
+        return compute_coverage(self._seen, self._size_px)
+
+    @property
+    def done(self) -> bool:
+        """Whether there are enough views and their coverage is complete."""
+        return self.kept >= self._enough and not self.coverage.missing_hints
+
+    def consider(self, view: BoardView) -> Advice:
+        """Keep a view if it adds information, and return advice for the next one."""
+        pose = estimate_rough_pose(view.board_mm, view.left_px, self._size_px)
+        if pose is None:
+            return Advice(False, f"Cannot estimate the board's pose. {self.instruction}")
+        seen = PosedView(view.left_px, view.right_px, pose)
+        after = compute_coverage([*self._seen, seen], self._size_px)
+        adds = len(after.missing_hints) < len(self.coverage.missing_hints)
+        if self._is_duplicate(seen) or not (adds or self.kept < self._enough):
+            return Advice(False, f"This view adds nothing new. {self.instruction}")
+        self._seen.append(seen)
+        return Advice(True, f"View {self.kept} kept. {self.instruction}")
+
+    @property
+    def instruction(self) -> str:
+        """The instruction for how to hold the board next."""
+        if self.done:
+            return "There are enough views."
+        parts = self.coverage.next_hints
+        if not parts:
+            return f"Vary the board's pose. Views still needed: {self._enough - self.kept}."
+        return f"Hold the board {', '.join(parts)}."
+
+    def _is_duplicate(self, seen: PosedView) -> bool:
+        """Return whether a view nearly duplicates one that was kept."""
+        far_px = MIN_MOVE_FRACTION * self._size_px[0]
+        return any(_moved_px(seen, other) < far_px for other in self._seen)
+
+
+def _moved_px(seen: PosedView, other: PosedView) -> float:
+    """Return the mean movement of the corners, or of their bounding box if the sets differ."""
+    if seen.left_px.shape == other.left_px.shape:
+        return float(np.linalg.norm(seen.left_px - other.left_px, axis=1).mean())
+    outlines = (
+        [corners.min(axis=0), corners.max(axis=0)] for corners in (seen.left_px, other.left_px)
+    )
+    ours, theirs = (np.asarray(outline) for outline in outlines)
+    return float(np.linalg.norm(ours - theirs, axis=1).mean())

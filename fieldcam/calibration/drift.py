@@ -5,22 +5,25 @@ indicates a wrong baseline or focal length. Corners on different rows indicate t
 rotated relative to each other.
 """
 
+from collections.abc import Iterable
+from dataclasses import dataclass
+from statistics import median
+
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.values import TAG_SIZE_MM, Calibration, TagPose
+from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Calibration, TagPose
 
 Corners = npt.NDArray[np.float64]
-
 TAG_SIZE_BIAS = -0.0055
 """The camera's gamma makes white bleed into black, even with a perfect calibration."""
 BLEEDING = 0.015
 """The extra bleed in bright or soft images, which makes the tag look smaller."""
 DRIFT_SIZE = 0.02
 """A larger relative size error is not noise. Fruitlet sizes have the same relative error."""
-
 TagMatch = tuple[TagPose, TagPose]
 """The same tag in the left and in the right image."""
+MIN_CAPTURES = 3
 
 
 def tag_disparity_px(match: TagMatch) -> float:
@@ -71,3 +74,40 @@ def row_disagreement_px(match: TagMatch) -> float:
 def _corners(match: TagMatch) -> Corners:
     """Return the left and right corners as (2, 4, 2) float64 pixels."""
     return np.array([tag.corners_px for tag in match], np.float64)
+
+
+@dataclass(frozen=True, slots=True)
+class TagSizes:
+    """The tag size errors of recent captures."""
+
+    errors: tuple[float, ...]
+    """The (measured - printed) / printed side for each capture with a triangulated tag."""
+    printed_mm: float = TAG_SIZE_MM
+
+    @property
+    def measured_mm(self) -> float | None:
+        """The median measured tag side without bias correction, or None without captures."""
+        return self.printed_mm * (1 + median(self.errors)) if self.errors else None
+
+    @property
+    def drift(self) -> float | None:
+        """The median bias-corrected error, or None if there are too few captures."""
+        if len(self.errors) < MIN_CAPTURES:
+            return None
+        return remove_size_bias(median(self.errors))
+
+    @property
+    def drifted(self) -> bool:
+        """Whether a capture with the median error would need confirmation."""
+        return (
+            self.drift is not None and compute_excess_size_error(median(self.errors)) > DRIFT_SIZE
+        )
+
+
+def collect_tag_sizes(results: Iterable[AnalysisResult]) -> TagSizes:
+    """Collect tag size errors from results, newest first, that share the newest tag size."""
+    known = [each for each in results if each.tag_size_error is not None]
+    printed_mm = known[0].settings.tag_size_mm if known else TAG_SIZE_MM
+    same = (each for each in known if each.settings.tag_size_mm == printed_mm)
+    errors = (each.tag_size_error for each in same)
+    return TagSizes(tuple(error for error in errors if error is not None), printed_mm)

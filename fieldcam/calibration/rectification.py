@@ -1,13 +1,17 @@
 """Demosaicing and rectification of raw stereo pairs."""
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from pathlib import Path
 
 import cv2
 import numpy as np
 
+from fieldcam._util.pixels import check_size
+from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rig import RigLens, StereoRig
-from fieldcam.images.pixels import check_size
-from fieldcam.values import FloatMap, ImageU8, PixelFormat, RawPair, StereoPair
+from fieldcam.types import Calibration, FloatMap, ImageU8, PixelFormat, RawPair, StereoPair
 
 DEMOSAIC = {
     PixelFormat.MONO8: cv2.COLOR_GRAY2RGB,
@@ -16,7 +20,6 @@ DEMOSAIC = {
     PixelFormat.BAYER_GR8: cv2.COLOR_BayerGRBG2RGB_EA,
     PixelFormat.BAYER_BG8: cv2.COLOR_BayerBGGR2RGB_EA,
 }
-
 Maps = tuple[FloatMap, FloatMap]
 
 
@@ -64,3 +67,40 @@ def _compute_maps(rig: StereoRig, lens: RigLens) -> Maps:
 def _remap(image: ImageU8, maps: Maps) -> ImageU8:
     # Use bicubic interpolation, because bilinear blurs the edges used for sizing.
     return np.asarray(cv2.remap(image, *maps, cv2.INTER_CUBIC), np.uint8)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class CalibratedCamera:
+    """A calibration and the rectifier that produces matching pairs."""
+
+    calibration: Calibration
+    rectifier: Rectifier | None = None
+    """None if the pairs are already rectified."""
+    serials: tuple[str, str] | None = None
+    """The serial numbers of the calibrated left and right cameras, or None if unknown."""
+
+    def differs_from(self, serials: tuple[str, str] | None) -> bool:
+        """Return whether these cameras are known not to be the calibrated ones, in order."""
+        return None not in (serials, self.serials) and serials != self.serials
+
+    def rectify(self, pair: StereoPair) -> StereoPair:
+        """Rectify a pair, unless it is already rectified."""
+        return pair if self.rectifier is None else self.rectifier.rectify(pair)
+
+
+def load_calibrated_camera(
+    source: Calibration | Path, size_px: tuple[int, int] | None = None
+) -> CalibratedCamera:
+    """Load a calibrated camera, using `size_px` if the file lacks the image size."""
+    if isinstance(source, Calibration):
+        return CalibratedCamera(source)
+    found, serials = load_camera(source, size_px), read_serials(source)
+    if isinstance(found, Calibration):
+        return CalibratedCamera(found, serials=serials)
+    return CalibratedCamera(found.rectified, Rectifier(found), serials)
+
+
+@lru_cache(maxsize=4)
+def load_cached_camera(calibration: Path, size_px: tuple[int, int]) -> CalibratedCamera:
+    """Load a calibrated camera from a file that never changes, caching the result."""
+    return load_calibrated_camera(calibration, size_px)

@@ -1,21 +1,20 @@
 """The stereo rig model: two lenses and the rectified camera that they form."""
 
+import json
 from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.calibration.formats.documents import MM_PER_UNIT, Array, CalibrationDocument
-from fieldcam.values import Calibration
+from fieldcam.calibration.formats.document import MM_PER_UNIT, Array, CalibrationDocument
+from fieldcam.types import Calibration
 
 BASELINE_RANGE_MM = (10.0, 1000.0)
 """A baseline outside this range means that the file's length unit was misinterpreted."""
 MAX_UNITLESS_BASELINE_MM = 100.0
 """The longest baseline accepted if OpenCV's T has no unit, because 0.6 could be meters or squares.
 """
-
 FEW_SQUARES = 10.0
 """A baseline is usually less than this many board squares and more than this many mm."""
-
 FOCAL_TOLERANCE = 1e-4
 """The relative tolerance within which rectified focal lengths are equal."""
 
@@ -165,3 +164,23 @@ def assemble_rig(
             baseline_mm=projection_baseline_mm(document, right_projection, "right projection"),
         ),
     )
+
+
+def format_rectified_calibration(camera: Calibration) -> bytes:
+    """Serialize a rectified camera as the right camera's ROS CameraInfo.
+
+    P holds the focal length, the principal point and -f b. The output is JSON, which is also valid
+    YAML and needs no library. Values round-trip except for the baseline's last digit.
+    """
+    focal, cx, cy = (float(each) for each in (camera.focal_px, camera.cx_px, camera.cy_px))
+    shift = -focal * float(camera.baseline_mm) / 1000
+    document = {
+        "height": int(camera.height_px),
+        "width": int(camera.width_px),
+        "distortion_model": "plumb_bob",
+        "D": [0.0] * 5,
+        "K": [focal, 0.0, cx, 0.0, focal, cy, 0.0, 0.0, 1.0],
+        "R": [1.0, 0.0, 0.0, 0.0, 1.0, 0.0, 0.0, 0.0, 1.0],
+        "P": [focal, 0.0, cx, shift, 0.0, focal, cy, 0.0, 0.0, 0.0, 1.0, 0.0],
+    }
+    return json.dumps(document).encode() + b"\n"

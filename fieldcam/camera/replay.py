@@ -2,11 +2,10 @@
 
 from collections.abc import Callable, Sequence
 
-from fieldcam.camera.aimed import CaptureRequest
-from fieldcam.camera.beside import CaptureProcess
-from fieldcam.exchange.capture_folder import CaptureFile
-from fieldcam.values import Calibration, PixelFormat, RawPair
-from fieldcam.values.pictures import REPLAY_SERIALS
+from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
+from fieldcam.io.capture_folders import CaptureFile
+from fieldcam.types import Calibration, PixelFormat, RawPair
+from fieldcam.types.images import REPLAY_SERIALS
 
 
 class ReplayProcess(CaptureProcess[None]):
@@ -53,7 +52,7 @@ def _prepare() -> tuple[None, Callable[[CaptureFile], RawPair]]:
 
 def read_recorded(capture: CaptureFile) -> RawPair:
     """Load a pair from two image files. This imports OpenCV, so the UI must not call it."""
-    from fieldcam.exchange.images import read_pair
+    from fieldcam.io.images import read_pair
 
     left, right = read_pair(capture.left, capture.right)
     return RawPair(

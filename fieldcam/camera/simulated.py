@@ -16,11 +16,10 @@ from dataclasses import dataclass
 from datetime import date
 from typing import TYPE_CHECKING, Self
 
-from fieldcam.camera.aimed import CaptureRequest
-from fieldcam.camera.beside import CaptureProcess
-from fieldcam.camera.preview import Preview
+from fieldcam.camera.interface import Preview
+from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, MissingExtraError
-from fieldcam.values import Calibration, RawPair
+from fieldcam.types import Calibration, RawPair
 
 if TYPE_CHECKING:
     from fieldcam.simulator import BlockPlan, SimulatedCapture
@@ -123,7 +122,7 @@ def plan_block(seed: int, clusters: int) -> BlockPlan:
 def plan_season() -> BlockPlan:
     """Plan the demo season's block."""
     with _require_simulator():
-        from fieldcam.simulator.season import plan_demo_block
+        from fieldcam.simulator.plan import plan_demo_block
     return plan_demo_block()
 
 

@@ -9,13 +9,12 @@ from datetime import date
 from pathlib import Path
 from typing import NoReturn
 
+from fieldcam._util.text import is_valid_name, normalize_name, parse_decimal
 from fieldcam.cli.console import narrate
-from fieldcam.decimals import parse_decimal
 from fieldcam.errors import InputError
-from fieldcam.models import Precision
-from fieldcam.values import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
-from fieldcam.values.plausibility import PlausibleRange
-from fieldcam.words import is_valid_name, normalize_name
+from fieldcam.types import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
+from fieldcam.types.plausibility import PlausibleRange
+from fieldcam.vision.model_registry import Precision
 
 Subparsers = argparse._SubParsersAction  # argparse has no public name for this type.
 Handler = Callable[[argparse.Namespace], None]

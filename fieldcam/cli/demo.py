@@ -15,6 +15,7 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any
 
+from fieldcam._util.text import format_optional
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -23,12 +24,11 @@ from fieldcam.cli.arguments import (
     parse_count,
     parse_positive_count,
 )
+from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, format_table, is_terminal, narrate
 from fieldcam.cli.launcher import launch
-from fieldcam.cli.networks import load_verified_models
 from fieldcam.errors import InputError
-from fieldcam.values import Status
-from fieldcam.words import format_optional
+from fieldcam.types import Status
 
 if TYPE_CHECKING:
     from fieldcam.report.scoring import Scored, ScoredCapture
@@ -100,7 +100,7 @@ def _run_demo(arguments: argparse.Namespace) -> None:
 
 
 def _run_in_app(arguments: argparse.Namespace) -> None:
-    from fieldcam.app.simulated import run_simulated_row
+    from fieldcam.tui.demo import run_simulated_row
 
     load_verified_models(arguments.data)
     chosen = (arguments.data, arguments.seed, arguments.clusters, arguments.days)
@@ -142,8 +142,8 @@ def _is_interactive(arguments: argparse.Namespace) -> bool:
 
 
 def _run_replay(arguments: argparse.Namespace) -> None:
-    from fieldcam.app.replayed import run_replay
-    from fieldcam.exchange.capture_folder import read_capture_folder
+    from fieldcam.io.capture_folders import read_capture_folder
+    from fieldcam.tui.demo import run_replay
 
     read_capture_folder(arguments.replay)
     if not _is_interactive(arguments):
@@ -155,7 +155,7 @@ def _run_replay(arguments: argparse.Namespace) -> None:
 
 
 def _run_season(arguments: argparse.Namespace) -> None:
-    from fieldcam.app.season import ensure_season, get_season_folder, run_season
+    from fieldcam.tui.demo import ensure_season, get_season_folder, run_season
 
     if arguments.without_tags:
         raise InputError(
@@ -175,11 +175,11 @@ def _run_season(arguments: argparse.Namespace) -> None:
 
 def _walk(arguments: argparse.Namespace, block: BlockPlan) -> Iterator[_Stop]:
     """Yield each analyzed capture with its score."""
-    from fieldcam.app.headless import walk_row
     from fieldcam.report.scoring import score_capture
+    from fieldcam.session.simulation import walk_row
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.store import open_store
-    from fieldcam.values import DataKind
+    from fieldcam.types import DataKind
 
     path, networks = (
         resolve_data_path(arguments.data, DataKind.SIMULATED),

@@ -17,13 +17,13 @@ from uuid import uuid4
 
 from fieldcam import __version__
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
-from fieldcam.cli.cameras.listing import SLOW_LINK_HINT, SPEED_LABELS
+from fieldcam.cli.camera.devices import SLOW_LINK_HINT, SPEED_LABELS
 from fieldcam.cli.console import emit_either, format_table, sanitize
-from fieldcam.disk.durable import write_durably
 from fieldcam.errors import FieldcamError, UsbLibraryError
-from fieldcam.models import Models, find_models, verify_model
+from fieldcam.io.atomic import write_durably
 from fieldcam.store.folder import resolve_data_path
-from fieldcam.values import Calibration
+from fieldcam.types import Calibration
+from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
@@ -95,7 +95,7 @@ def _check_machine() -> Check:
 
 def check_clock() -> Check:
     """Check that the system date is plausible."""
-    from fieldcam.session.set_up.today import format_clock_warning, to_visit_date
+    from fieldcam.session.setup import format_clock_warning, to_visit_date
     from fieldcam.store.clock import now
 
     day = to_visit_date(now())
@@ -211,8 +211,7 @@ def _check_camera(camera: AttachedCamera) -> Check:
 
 def check_gps() -> Iterator[Check]:
     """Check the GPS receiver, if there is one."""
-    from fieldcam.positioning.finding import find_receiver
-    from fieldcam.positioning.receiver import Receiver
+    from fieldcam.camera.gps import Receiver, find_receiver
 
     if (source := find_receiver(os.environ)) is None:
         return

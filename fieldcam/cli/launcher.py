@@ -10,10 +10,17 @@ import sys
 import termios
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
+from pathlib import Path
 from types import FrameType
 
-from fieldcam.errors import FieldcamError, UiCrashedError, UiKilledError
-from fieldcam.parentage import exit_with_parent
+from fieldcam._util.processes import exit_with_parent
+from fieldcam.cli.arguments import Parser
+from fieldcam.cli.common import load_verified_models
+from fieldcam.cli.console import is_terminal
+from fieldcam.errors import FieldcamError, InputError, UiCrashedError, UiKilledError
+from fieldcam.store.folder import get_demo_path, resolve_data_path
+from fieldcam.vision.model_registry import Models
 
 RESET = (
     "\x1b[<u"  # Keyboard protocol.
@@ -27,6 +34,10 @@ _CRASHES = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal
 _RESTART_HINT = "All saved data is safe. Start again to continue where you stopped."
 _launched = False
 """Whether this process was started by a launcher."""
+NO_TERMINAL = (
+    "The app needs an interactive terminal.",
+    "Run `fieldcam demo --headless` to walk a simulated row without one, or see `fieldcam --help`.",
+)
 
 
 def launch(run_ui: Callable[[], None]) -> None:
@@ -107,3 +118,31 @@ def _restore_terminal(terminal: int, before: list[int | list[bytes | int]]) -> N
     termios.tcsetattr(terminal, termios.TCSADRAIN, before)
     sys.stderr.write(RESET)
     sys.stderr.flush()
+
+
+def open_app(data: Path | None, parser: Parser) -> None:
+    """Run the app for the bare `fieldcam` command, raising InputError without a terminal."""
+    if not is_terminal():
+        raise InputError(*NO_TERMINAL)
+    launch(partial(_run_app_or_demo, data, parser))
+
+
+def _run_app_or_demo(data: Path | None, parser: Parser) -> None:
+    from fieldcam.tui.launch import launch_app
+
+    path = resolve_data_path(data)
+
+    def demo() -> None:
+        chosen = parser.parse_args(["demo"])
+        chosen.data = None if data is None else get_demo_path(path)
+        chosen.handler(chosen)
+
+    launch_app(path, partial(_try_load_models, data), demo)
+
+
+def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:
+    """Return the verified networks, or None with the error. A walk can proceed without them."""
+    try:
+        return load_verified_models(data), []
+    except FieldcamError as error:
+        return None, [str(error)]

@@ -8,56 +8,58 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from fieldcam import __version__
+from fieldcam._util.crash_log import log_internal_error
+from fieldcam._util.processes import enable_safe_path
 from fieldcam.cli import (
-    app,
-    completing,
+    calibrate,
+    completion,
     demo,
     doctor,
-    importing,
+    evaluate,
+    export,
+    growth,
+    imports,
+    launcher,
+    maintenance,
     models,
-    routes,
-    serving,
-    sizing,
-    stages,
-    syncing,
-    tag_cards,
-    units,
+    monitor,
+    office,
+    print_tags,
+    reprocess,
+    size,
+    sync,
+    systemd,
 )
 from fieldcam.cli.arguments import Parser, parse_folder
-from fieldcam.cli.cameras import calibrate
-from fieldcam.cli.cameras import commands as cameras
+from fieldcam.cli.camera import commands as cameras
 from fieldcam.cli.console import flush, narrate
-from fieldcam.cli.keeping import backing_up, recovering, verifying
-from fieldcam.cli.office import command_group as office
-from fieldcam.cli.over_days import evaluating, exporting, growth, reprocessing
-from fieldcam.disk.defects import log_internal_error
 from fieldcam.errors import SIGNAL_EXIT_BASE, ExitCode, FieldcamError, OutputError, SignalInterrupt
-from fieldcam.safe_path import enable_safe_path
 
-GROUPS = (
-    sizing,
-    stages,
-    importing,
-    growth,
-    evaluating,
-    exporting,
-    routes,
-    demo,
-    syncing,
-    backing_up,
-    office,
-    recovering,
-    verifying,
-    reprocessing,
-    serving,
-    tag_cards,
-    cameras,
-    calibrate,
-    models,
-    doctor,
-    completing,
-    units,
+COMMANDS = (
+    size.register_size,
+    size.register_stages,
+    imports.register_import,
+    growth.register,
+    evaluate.register,
+    export.register,
+    imports.register_route,
+    demo.register,
+    sync.register,
+    maintenance.register_backup,
+    office.register,
+    maintenance.register_recover,
+    maintenance.register_verify,
+    reprocess.register,
+    monitor.register,
+    print_tags.register,
+    cameras.register,
+    calibrate.register,
+    models.register,
+    doctor.register,
+    completion.register,
+    systemd.register,
 )
+"""The functions that register the subcommands, in the order that `--help` lists them."""
 
 
 def entry_point() -> None:
@@ -98,7 +100,7 @@ def _run(argv: Sequence[str] | None) -> int:
     parser = build_parser()
     arguments = parser.parse_args(argv)
     if arguments.handler is None:
-        app.open_app(arguments.data, parser)
+        launcher.open_app(arguments.data, parser)
     else:
         arguments.handler(arguments)
     flush()
@@ -137,6 +139,6 @@ def build_parser() -> Parser:
         help="the data folder (default: FIELDCAM_DATA, or the user's data folder)",
     )
     commands = parser.add_subparsers(title="commands", metavar="COMMAND")
-    for group in GROUPS:
-        group.register(commands)
+    for register in COMMANDS:
+        register(commands)
     return parser

@@ -7,10 +7,11 @@ from pathlib import Path
 from typing import Any
 
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json
+from fieldcam.cli.common import check_network
 from fieldcam.cli.console import emit, emit_either, emit_json, format_table, narrate
-from fieldcam.cli.networks import check_network
 from fieldcam.errors import ModelError
-from fieldcam.models import (
+from fieldcam.store.folder import find_data_path, resolve_data_path
+from fieldcam.vision.model_registry import (
     ModelFile,
     NetworkRole,
     add_model,
@@ -19,7 +20,6 @@ from fieldcam.models import (
     get_sidecar_path,
     verify_model,
 )
-from fieldcam.store.folder import find_data_path, resolve_data_path
 
 
 def register(commands: Subparsers[Parser]) -> None:

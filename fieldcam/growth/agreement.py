@@ -1,9 +1,14 @@
 """Agreement between camera and caliper sizes (Bland and Altman 1986; paper Table 2)."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import date
 
 import numpy as np
+
+from fieldcam._util.text import format_count
+from fieldcam.growth.intervals import find_outliers
+from fieldcam.types import Floats, FruitletRecord, Presence
 
 MIN_PAIRS_FOR_LIMITS = 20
 """The minimum number of paired sizes for limits of agreement."""
@@ -11,6 +16,11 @@ MIN_CASES = 10
 """No statistic other than the count is reported for fewer cases."""
 NORMAL95 = 1.96
 """The z-score of a two-sided 95% interval."""
+MIN_CLUSTERS = 10
+"""The minimum for comparing forecasts. With fewer clusters, one fruitlet shifts the set by points.
+"""
+NEARBY_DAYS = 3
+"""Caliper sizes within this many days of a walk were probably meant for comparison with it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,3 +66,161 @@ def compute_agreement(camera_mm: Sequence[float], calipers_mm: Sequence[float]) 
     differences = np.subtract(camera_mm, calipers_mm)
     sd_mm = float(differences.std(ddof=1)) if len(differences) > 1 else None
     return Agreement(len(differences), float(differences.mean()), sd_mm)
+
+
+@dataclass(frozen=True, slots=True)
+class SizePair:
+    """The camera and caliper sizes of one named fruit on one day. Either may be missing."""
+
+    tag_id: int
+    fruit: str
+    day: date
+    camera_mm: float | None
+    calipers_mm: float | None
+    shown: bool
+    """Whether a capture from that day shows the fruit."""
+    outlier: bool = False
+    """Whether the camera size is an outlier and is excluded."""
+
+    @property
+    def error_mm(self) -> float | None:
+        """The camera size minus the caliper size, or None if they are not comparable."""
+        if self.camera_mm is None or self.calipers_mm is None or self.outlier:
+            return None
+        return self.camera_mm - self.calipers_mm
+
+
+@dataclass(frozen=True, slots=True)
+class SizingScore:
+    """The camera's sizing accuracy. A statistic is None if there are too few pairs."""
+
+    measured: int
+    """The number of fruit measured with calipers."""
+    sized: int
+    """The number of those that the camera also sized, including outliers."""
+    outliers: int
+    mae_mm: float | None
+    mape_pct: float | None
+    """The mean absolute error as a percentage of the caliper size."""
+    r2: float | None
+    """The R² of a linear fit of camera on caliper sizes, as in the paper.
+
+    It ignores bias and scale.
+    """
+    agreement: Agreement | None
+
+    @property
+    def sized_pct(self) -> float | None:
+        """The percentage of caliper-measured fruit that the camera sized."""
+        return reportable_pct(self.sized, self.measured)
+
+
+def pair_sizes(
+    camera: Iterable[FruitletRecord], calipers: Iterable[FruitletRecord]
+) -> tuple[SizePair, ...]:
+    """Pair sizes by tag, name and day (never by size), and mark the outliers.
+
+    The result includes every fruit with a size from either source, sorted by day, tag and name.
+    """
+    by_camera = {(f.tag_id, f.fruitlet, day): s for f in camera for day, s in f.sightings.items()}
+    by_calipers = {
+        (f.tag_id, f.fruitlet, day): s for f in calipers for day, s in f.sightings.items()
+    }
+    pairs = []
+    for key in sorted({*by_camera, *by_calipers}, key=lambda key: (key[2], key[0], key[1])):
+        one, other = by_camera.get(key), by_calipers.get(key)
+        camera_mm = None if one is None else one.diameter_mm
+        calipers_mm = None if other is None else other.diameter_mm
+        shown = one is not None and one.presence in (Presence.SIZED, Presence.SEEN)
+        if camera_mm is not None or calipers_mm is not None:
+            pairs.append(SizePair(*key, camera_mm, calipers_mm, shown))
+    return _mark_outliers(pairs)
+
+
+def score_sizes(pairs: Sequence[SizePair]) -> SizingScore:
+    """Compute the sizing statistics for one day's pairs or for all days."""
+    measured = [p for p in pairs if p.calipers_mm is not None]
+    sized = [p for p in measured if p.camera_mm is not None]
+    camera, calipers = get_paired_sizes(pairs)
+    errors = camera - calipers
+    return SizingScore(
+        len(measured),
+        len(sized),
+        sum(p.outlier for p in sized),
+        mae_mm=_reportable_mean(np.abs(errors)),
+        mape_pct=_reportable_mean(100.0 * np.abs(errors / calipers)),
+        r2=line_r2(calipers, camera),
+        agreement=compute_agreement(camera.tolist(), calipers.tolist()),
+    )
+
+
+def get_paired_sizes(pairs: Iterable[SizePair]) -> tuple[Floats, Floats]:
+    """Return the (N,) camera and (N,) caliper sizes of complete pairs, without outliers."""
+    both = [(p.camera_mm, p.calipers_mm) for p in pairs if p.error_mm is not None]
+    sizes = np.array(both, np.float64).reshape(-1, 2)
+    return sizes[:, 0], sizes[:, 1]
+
+
+def line_r2(x: Floats, y: Floats) -> float | None:
+    """Return the R² of a linear fit of (N,) y on (N,) x."""
+    if not len(x) or np.ptp(x) == 0 or np.ptp(y) == 0:
+        return None
+    return if_reportable(float(np.corrcoef(x, y)[0, 1] ** 2), len(x))
+
+
+def _reportable_mean(errors: Floats) -> float | None:
+    return if_reportable(float(errors.mean()), len(errors)) if len(errors) else None
+
+
+def only_by_camera(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:
+    """Return the pairs that have a camera size but no caliper size."""
+    return tuple(p for p in pairs if p.calipers_mm is None)
+
+
+def only_by_calipers(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:
+    """Return the pairs with a caliper size whose fruit is not named in any capture that day."""
+    return tuple(p for p in pairs if not p.shown)
+
+
+def _mark_outliers(pairs: Sequence[SizePair]) -> tuple[SizePair, ...]:
+    by_day: dict[date, dict[SizePair, float]] = {}
+    for pair in pairs:
+        if pair.camera_mm is not None:
+            by_day.setdefault(pair.day, {})[pair] = pair.camera_mm
+    odd = {pair for sizes in by_day.values() for pair in find_outliers(sizes)}
+    return tuple(replace(pair, outlier=pair in odd) for pair in pairs)
+
+
+def explain_withheld_sizes(score: SizingScore) -> Iterator[str]:
+    """Yield a note for each overall sizing statistic that is withheld for lack of data."""
+    n = 0 if score.agreement is None else score.agreement.n
+    shared = f"the camera and calipers have {format_count(n, 'size')} in common"
+    if n < MIN_CASES:
+        yield f"Errors and bias are not reported: {shared}, and {MIN_CASES} are needed."
+    if n < MIN_PAIRS_FOR_LIMITS:
+        yield (
+            f"The 95% limits of agreement are not reported: {shared}, and {MIN_PAIRS_FOR_LIMITS}"
+            " are needed."
+        )
+
+
+def explain_withheld_forecasts(clusters: int) -> Iterator[str]:
+    """Yield a note if the camera and calipers share too few clusters to compare forecasts."""
+    if clusters < MIN_CLUSTERS:
+        yield (
+            "The camera and caliper forecasts are not compared: they have"
+            f" {format_count(clusters, 'cluster')} in common, and {MIN_CLUSTERS} are needed."
+        )
+
+
+def explain_unmatched_days(
+    by_calipers: Collection[date], photographed: Collection[date]
+) -> Iterator[str]:
+    """Yield a note for each caliper day that has no captures but is close to a walk."""
+    for day in sorted(set(by_calipers) - set(photographed)):
+        near = min(photographed, key=lambda other: abs(other - day), default=day)
+        if 0 < abs((near - day).days) <= NEARBY_DAYS:
+            yield (
+                f"The caliper sizes from {day} are not compared with the photos from"
+                f" {near}, because fruitlets grow from day to day."
+            )

@@ -6,11 +6,11 @@ from dataclasses import dataclass, replace
 from statistics import mean, median_low
 from typing import Self
 
-from fieldcam.growth.by_sizes.forecast import SizeForecast
+from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
 from fieldcam.growth.forecast import Forecast
-from fieldcam.growth.resampling import Interval, interval90, widen_to_one_cluster
-from fieldcam.growth.warnings.warning import ForecastWarning
-from fieldcam.values import Setting
+from fieldcam.growth.untagged import SizeForecast
+from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.types import Setting
 
 FRUITLETS_PER_BLOOM_CLUSTER = 5
 """The convention behind a tree's "potential" crop in Malusim (Cornell)."""

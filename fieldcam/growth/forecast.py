@@ -14,24 +14,25 @@ from statistics import mean, median
 import numpy as np
 
 from fieldcam.errors import InputError
-from fieldcam.growth.between_visits import (
-    FruitletInterval,
-    select_reference_growth,
-    summarize_interval,
-)
-from fieldcam.growth.grown import Growth
-from fieldcam.growth.noise import NOISE
-from fieldcam.growth.reference import REFERENCE_COUNT, Reference, mean_of_fastest
-from fieldcam.growth.resampling import (
+from fieldcam.growth.bootstrap import (
     Bootstrap,
     Interval,
     interval90,
     resample,
     widen_to_one_cluster,
 )
+from fieldcam.growth.intervals import FruitletInterval, select_reference_growth, summarize_interval
+from fieldcam.growth.rates import (
+    MAX_MM_PER_DAY,
+    NOISE,
+    REFERENCE_COUNT,
+    Growth,
+    GrowthFlag,
+    Reference,
+    mean_of_fastest,
+)
 from fieldcam.growth.visits import BlockVisit, find_visit, group_visits, iter_intervals
-from fieldcam.growth.warnings.doubts import MAX_MM_PER_DAY, GrowthFlag
-from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
 
 class FruitletState(StrEnum):
@@ -293,4 +294,46 @@ def _explain_no_growth(
     return (
         f"No fruitlet of block {block.name} has sizes on both {start} and {end}:"
         f" {all_fell if summary and fallen == len(summary) else some}."
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class UncertainMatch:
+    """A fruitlet whose match with earlier visits is uncertain."""
+
+    tag_id: int
+    tree: str | None
+    fruitlet: str
+    state: FruitletState
+    certainty: float
+    """The lowest match confidence over its visits, from 0 to 1."""
+    day: date
+    """The date of that visit."""
+
+    @property
+    def rank(self) -> tuple[float, int, str]:
+        """A sort key that puts the least certain match first."""
+        return self.certainty, self.tag_id, self.fruitlet
+
+
+def find_uncertain_matches(forecast: Forecast) -> tuple[UncertainMatch, ...]:
+    """Return a forecast's uncertain matches, least certain first."""
+    matches = (
+        _make_uncertain_match(each, forecast)
+        for each in forecast.fruitlets
+        if GrowthFlag.MATCH in each.flags
+    )
+    return tuple(sorted(matches, key=lambda each: each.rank))
+
+
+def _make_uncertain_match(each: FruitletForecast, forecast: Forecast) -> UncertainMatch:
+    record = each.fruitlet
+    day, seen = min(record.sightings.items(), key=lambda visit: visit[1].confidence)
+    return UncertainMatch(
+        record.tag_id,
+        forecast.block.tree_of.get(record.tag_id),
+        record.fruitlet,
+        each.state,
+        seen.confidence,
+        day,
     )

@@ -6,12 +6,12 @@ from itertools import accumulate
 
 import numpy as np
 
-from fieldcam.growth.association.joining import group_sightings
-from fieldcam.growth.comparing import (
+from fieldcam.growth.association import (
     ByPair,
     PreparedView,
     compare_views,
     compute_log_odds,
+    group_sightings,
     prepare_views,
 )
 from fieldcam.growth.missing import (
@@ -20,9 +20,16 @@ from fieldcam.growth.missing import (
     classify_absences,
     estimate_fall_probabilities,
 )
-from fieldcam.growth.places import Association, ClusterVisit, SeenFruitlet, Track, TrackedVisit
-from fieldcam.growth.size_rule import SizeRule, combine_views
-from fieldcam.values import MatchAnnotation, Presence, Sighting
+from fieldcam.growth.tracks import (
+    Association,
+    ClusterVisit,
+    SeenFruitlet,
+    SizeRule,
+    Track,
+    TrackedVisit,
+    combine_views,
+)
+from fieldcam.types import MatchAnnotation, Presence, Sighting
 
 
 def track_fruitlets(

@@ -6,8 +6,8 @@ from datetime import date
 
 from scipy.special import gammaincinv
 
+from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import FRUITLETS_PER_BLOOM_CLUSTER, CropForecast, CropPlan
-from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
 from fieldcam.growth.forecast import (
     Counts,
     Forecast,
@@ -16,9 +16,15 @@ from fieldcam.growth.forecast import (
     count_judged_clusters,
     count_states,
 )
-from fieldcam.growth.recommendation import Evidence, Recommendation, check_cluster_count, recommend
-from fieldcam.growth.resampling import Interval
-from fieldcam.values import SprayRecord, TreeLocation
+from fieldcam.growth.recommendation import (
+    Evidence,
+    Recommendation,
+    camera_alternatives,
+    check_cluster_count,
+    recommend,
+    tagged_evidence,
+)
+from fieldcam.types import SprayRecord, TreeLocation
 
 DISPERSION = 0.75
 """The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.

@@ -18,10 +18,9 @@ from itertools import pairwise
 import numpy as np
 
 from fieldcam.growth.forecast import Forecast
-from fieldcam.growth.noise import NOISE
-from fieldcam.growth.reference import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
+from fieldcam.growth.rates import NOISE, PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
 from fieldcam.growth.visits import group_visits
-from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 MIN_SAMPLE = 10
 """Fewer sizes than this do not describe a distribution."""

@@ -1,17 +1,19 @@
 """Grouping of a block's measurement days into visits, and choice of the two to compare."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date, timedelta
 
+from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
-from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting
-from fieldcam.words import format_count
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
 MIN_DAYS = 3
 """Growth over a shorter interval is within caliper error (paper, Data Collection)."""
 MAX_REPEATED = 0.5
 """If this fraction of clusters or more is measured again the next day, it is a new visit."""
+_PRESENCE_ORDER = (Presence.SIZED, Presence.SEEN, Presence.NOT_SEEN, Presence.FALLEN)
+"""The sort order within a cluster: sized fruitlets first and fallen ones last."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,3 +158,36 @@ def _format_next_step(visits: Sequence[BlockVisit]) -> str:
 
 def _format_visit_count(visits: Sequence[BlockVisit]) -> str:
     return f"only one visit ({visits[0]})" if visits else "no visits"
+
+
+def rank_by_size(block: BlockRecord) -> BlockRecord:
+    """Rename each cluster's fruitlets by their size rank on each day, 1 being the largest.
+
+    Growers who do not number their fruitlets match them this way. The resulting forecast is shown
+    for comparison.
+    """
+    clusters: dict[int, list[FruitletRecord]] = {}
+    for each in block.fruitlets:
+        clusters.setdefault(each.tag_id, []).append(each)
+    ranked = (
+        FruitletRecord(tag, str(rank), sightings)
+        for tag, fruitlets in clusters.items()
+        for rank, sightings in enumerate(_rank_sightings(block.visits, fruitlets), start=1)
+    )
+    return replace(block, fruitlets=tuple(ranked))
+
+
+def _rank_sightings(
+    days: Sequence[date], fruitlets: Sequence[FruitletRecord]
+) -> list[dict[date, Sighting]]:
+    ranks: list[dict[date, Sighting]] = [{} for _ in fruitlets]
+    for day in days:
+        known = [each.sightings[day] for each in fruitlets if day in each.sightings]
+        for rank, sighting in zip(ranks, sorted(known, key=_rank_key), strict=False):
+            # The confidence of the geometric match does not apply to this one.
+            rank[day] = replace(sighting, confidence=1.0)
+    return ranks
+
+
+def _rank_key(sighting: Sighting) -> tuple[int, float]:
+    return _PRESENCE_ORDER.index(sighting.presence), -(sighting.diameter_mm or 0.0)

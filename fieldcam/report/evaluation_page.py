@@ -4,32 +4,33 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 from itertools import groupby
 
-from fieldcam.growth.agreement import MIN_PAIRS_FOR_LIMITS, reportable_pct
-from fieldcam.growth.between_visits import OUTLIER_Z
-from fieldcam.growth.evaluation.evaluating import (
-    CALIPERS_S,
-    Evaluation,
-    ResultSetScore,
-    TrackingScore,
-    aapd,
-)
-from fieldcam.growth.evaluation.following_scores import FateScore
-from fieldcam.growth.evaluation.sizing import (
+from fieldcam._util.text import format_count, format_signed
+from fieldcam.growth.agreement import (
+    MIN_PAIRS_FOR_LIMITS,
     SizePair,
     SizingScore,
     only_by_calipers,
     only_by_camera,
+    reportable_pct,
 )
-from fieldcam.growth.places import Association
-from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
-from fieldcam.report.size_plots import (
+from fieldcam.growth.evaluation import (
+    CALIPERS_S,
+    Evaluation,
+    FateScore,
+    ResultSetScore,
+    TrackingScore,
+    aapd,
+)
+from fieldcam.growth.intervals import OUTLIER_Z
+from fieldcam.growth.tracks import Association
+from fieldcam.report.evaluation_plots import (
     Sets,
     plot_bland_altman,
     plot_line_fits,
     plot_size_boxes,
     plot_size_cdfs,
 )
-from fieldcam.words import format_count, format_signed
+from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
 
 NO_VALUE = "\N{EN DASH}"
 METHOD_LABELS = {

@@ -1,20 +1,36 @@
 """The printable HTML growth reports of tagged and untagged blocks."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from __future__ import annotations
 
-from fieldcam.growth.between_visits import visits_between
-from fieldcam.growth.by_sizes.outlook import UntaggedReport
-from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
-from fieldcam.growth.grown import Measured, find_endpoints, is_present
-from fieldcam.growth.influence import ClusterInfluence
-from fieldcam.growth.outlook import GrowthReport
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from fieldcam._util.text import format_count, format_sd, format_signed
+from fieldcam.growth.forecast import (
+    Forecast,
+    FruitletForecast,
+    FruitletState,
+    find_uncertain_matches,
+)
+from fieldcam.growth.intervals import visits_between
+from fieldcam.growth.rates import (
+    CUTOFF_FRACTION,
+    MIN_MATCH_CONFIDENCE,
+    REFERENCE_COUNT,
+    GrowthFlag,
+    Measured,
+    describe_flags,
+    find_endpoints,
+    is_present,
+)
 from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.growth.reference import CUTOFF_FRACTION, REFERENCE_COUNT
+from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.sensitivity import ClusterInfluence
 from fieldcam.growth.trees import TreeForecast
+from fieldcam.growth.untagged import SizeForecast
 from fieldcam.growth.visits import BlockVisit, group_visits
-from fieldcam.growth.warnings.doubtful import find_uncertain_matches
-from fieldcam.growth.warnings.doubts import MIN_MATCH_CONFIDENCE, GrowthFlag, describe_flags
-from fieldcam.report.growth_plots import plot_rate_histogram, plot_trend
 from fieldcam.report.growth_text import (
     HEADLINES,
     figure_lines,
@@ -36,9 +52,12 @@ from fieldcam.report.page import (
     side_by_side,
     table,
 )
-from fieldcam.report.row_map import plot_tree_map
-from fieldcam.values import SizeSource
-from fieldcam.words import format_count, format_sd, format_signed
+from fieldcam.report.plots import CAMERA, INK, QUIET, plot_rate_histogram, plot_trend, render_svg
+from fieldcam.report.tree_map import plot_tree_map
+from fieldcam.types import SizeSource
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
 
 RECOMMENDATION_CLASSES = {
     RecommendationCode.THIN_AGAIN: "bad",
@@ -58,6 +77,17 @@ STATE_LABELS = {
     FruitletState.IGNORED: "excluded",
 }
 MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
+SIZE_IN = (5.4, 2.8)
+BIN_MM = 1.0
+UNTAGGED_METHOD = (
+    "Based on Michigan State University's Fruitlet Size Distribution model: each walk"
+    " measures different clusters, and fruitlets that lag behind the large ones will"
+    " drop.",
+    "The first walk's sizes predict the size distributions of stalled and growing"
+    " fruitlets on the second walk. The proportions of the two groups are fitted by"
+    " maximum likelihood.",
+    "The confidence interval includes the sampling error from the choice of clusters.",
+)
 
 
 def render_growth_page(
@@ -310,3 +340,53 @@ def _describe_denominator(forecast: Forecast) -> str:
 
 def _format_visit(visit: BlockVisit) -> str:
     return " and ".join(f"{day.day} {day:%B %Y}" for day in visit.days)
+
+
+def render_untagged_page(
+    report: UntaggedReport, notes: Sequence[str] = (), simulated: bool = False
+) -> str:
+    """Render the report of an untagged block. `notes` lists any assumptions."""
+    forecast, title = report.forecast, f"Fruit set of {report.block}"
+    subtitle = f"Sizes on {forecast.before.day} and {forecast.after.day}, without tags."
+    distribution = "The size distribution of the fruitlets on each walk."
+    parts = [
+        element("h1", title),
+        element("p", subtitle, "quiet"),
+        recommendation_box(report),
+        bullet_list([each.text for each in report.warnings], "warnings"),
+        section("Sizes on the two walks", figure(_plot_size_histogram(forecast), distribution)),
+        section("Walks", _walks_table(forecast)),
+        section("Method", bullet_list([*UNTAGGED_METHOD, *notes])),
+    ]
+    return render_page(title, parts, simulated)
+
+
+def _walks_table(forecast: SizeForecast) -> Html:
+    rows = [
+        [
+            str(walk.day),
+            str(walk.sized),
+            str(walk.diameters_mm.size),
+            f"{walk.diameters_mm.mean():.1f} mm",
+        ]
+        for walk in (forecast.before, forecast.after)
+    ]
+    return table(["Walk", "Clusters", "Fruitlets", "Mean size"], rows, "<>>>")
+
+
+def _plot_size_histogram(forecast: SizeForecast) -> Html:
+    def draw(figure: Figure) -> None:
+        axes = figure.subplots()
+        walks = [(walk.day, walk.diameters_mm) for walk in (forecast.before, forecast.after)]
+        every = np.concatenate([sizes for _, sizes in walks])
+        edges = np.arange(np.floor(every.min()), np.ceil(every.max()) + BIN_MM, BIN_MM)
+        for (day, sizes), color, dash in zip(walks, (QUIET, CAMERA), ("--", "-"), strict=True):
+            distribution = 100.0 * np.histogram(sizes, edges)[0] / sizes.size
+            axes.stairs(
+                distribution, edges, color=color, linestyle=dash, linewidth=2, label=str(day)
+            )
+        axes.set_xlabel("diameter (mm)", color=INK)
+        axes.set_ylabel("% of fruitlets")
+        axes.legend()
+
+    return render_svg(SIZE_IN, draw, "Fruitlet sizes on both walks")

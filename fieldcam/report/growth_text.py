@@ -6,11 +6,11 @@ Lines have no final period, so that screens can use them as labels. A reason is 
 from collections.abc import Iterator
 from datetime import date, timedelta
 
-from fieldcam.growth.by_sizes.forecast import MIN_WALK_GAP_DAYS, SizeForecast
-from fieldcam.growth.by_sizes.outlook import UntaggedReport
+from fieldcam._util.text import format_count
+from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, compute_crop_forecast
 from fieldcam.growth.forecast import Forecast
-from fieldcam.growth.outlook import GrowthReport
+from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY
 from fieldcam.growth.recommendation import (
     SPRAY_ACTS_AFTER_DAYS,
     THINNING_LIMIT_MM,
@@ -21,10 +21,9 @@ from fieldcam.growth.recommendation import (
     RecommendationCode,
     ThinningWindow,
 )
-from fieldcam.growth.reference import PLAUSIBLE_MM_PER_DAY
-from fieldcam.growth.resampling import Interval
+from fieldcam.growth.report import GrowthReport, UntaggedReport
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
-from fieldcam.words import format_count
+from fieldcam.growth.untagged import MIN_WALK_GAP_DAYS, SizeForecast
 
 HEADLINES = {
     RecommendationCode.THIN_AGAIN: "THIN AGAIN",

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from fieldcam.exchange.documents import round_optional
-from fieldcam.values import AnalysisResult, Fruitlet, Status
+from fieldcam.io.output import round_optional
+from fieldcam.types import AnalysisResult, Fruitlet, Status
 
 if TYPE_CHECKING:
     from fieldcam.simulator import TrueFruitlet, Truth

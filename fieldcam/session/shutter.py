@@ -11,24 +11,17 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from time import perf_counter
 
-from fieldcam.camera.port import FlashStereoDevice
-from fieldcam.disk.defects import as_fieldcam_error
+from fieldcam._util.crash_log import as_fieldcam_error
+from fieldcam.camera.interface import FlashStereoDevice
 from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
-from fieldcam.session.aim.aiming import Aiming
-from fieldcam.session.calibrating import CameraCalibration
-from fieldcam.session.viewing import Location
+from fieldcam.session.aiming import Aiming
+from fieldcam.session.calibration import CameraCalibration
+from fieldcam.session.view import Location
 from fieldcam.store.clock import Moment, now
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.values import (
-    EntryId,
-    Expectation,
-    Position,
-    RawPair,
-    SavedCapture,
-    cluster_name,
-)
-from fieldcam.values.events import (
+from fieldcam.types import EntryId, Expectation, Position, RawPair, SavedCapture, cluster_name
+from fieldcam.types.events import (
     CameraFailed,
     CameraReady,
     Saved,

@@ -5,8 +5,7 @@ It is used for the demo, for tests and for training the networks. It needs the `
 """
 
 from fieldcam.simulator.capture import SimulatedCapture, get_calibration, render_capture
-from fieldcam.simulator.faults import FaultKind, Faults
-from fieldcam.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
+from fieldcam.simulator.plan import BlockPlan, ClusterPlan, FaultKind, Faults, FruitletPlan, Variety
 from fieldcam.simulator.truth import TrueFruitlet, Truth
 
 __all__ = [

@@ -7,16 +7,19 @@ import cv2
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from fieldcam.simulator.faults import SEVERITIES, FaultKind, Faults
-from fieldcam.simulator.light import SceneLight
-from fieldcam.simulator.mesh import F32
-from fieldcam.simulator.plan import BlockPlan, ClusterPlan
-from fieldcam.simulator.render import CameraPose, CameraView, Renderer
+from fieldcam.simulator.meshes import F32
+from fieldcam.simulator.plan import SEVERITIES, BlockPlan, ClusterPlan, FaultKind, Faults
+from fieldcam.simulator.render import (
+    CameraPose,
+    CameraView,
+    Renderer,
+    SceneLight,
+    find_tag_occluders,
+)
 from fieldcam.simulator.scene import Scene, build_scene, occlude_tag
 from fieldcam.simulator.sensor import Sensor
-from fieldcam.simulator.sightline import find_tag_occluders
 from fieldcam.simulator.truth import Truth, compute_truth
-from fieldcam.values import Calibration, ImageU8, PixelFormat, RawPair, Region, StereoPair
+from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair, Region, StereoPair
 
 FIRST_DAY = datetime(2026, 5, 21, 9, 0, tzinfo=UTC)
 SERIALS = ("SIM-LEFT", "SIM-RIGHT")

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
-from fieldcam.simulator.mesh import F32, MeshPart
+from fieldcam.simulator.meshes import F32, MeshPart
 from fieldcam.simulator.render import CameraView, Renderer
-from fieldcam.values import BoolMask, FloatMap, Mask
+from fieldcam.types import BoolMask, FloatMap, Mask
 
 SAME_PX = 0.5
 """Disparities that differ by less belong to one surface."""

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from datetime import date
 from pathlib import Path
 
-from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
+from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.errors import StorageError
 
 FOLDER_NAME = "calibrations"

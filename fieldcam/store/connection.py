@@ -17,9 +17,9 @@ from weakref import WeakKeyDictionary
 
 from sqlite_utils import Database
 
+from fieldcam._util.text import escape_surrogates, normalize_name
 from fieldcam.errors import CorruptDatabaseError, StorageBusyError, StorageError, StorageFullError
-from fieldcam.store.rows.row import from_columns
-from fieldcam.words import escape_surrogates, normalize_name
+from fieldcam.store.rows.base import from_columns
 
 _RowT = TypeVar("_RowT")
 

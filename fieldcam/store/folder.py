@@ -4,21 +4,35 @@ The location is `--data DIR`, else FIELDCAM_DATA, else the user's data folder. A
 whether a folder holds simulated or real captures, so that they never mix.
 """
 
+import errno
+import fcntl
 import json
 import os
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from fieldcam.disk.durable import fsync_folder, make_folder, translate_disk_errors, write_durably
-from fieldcam.errors import InputError, StorageError
-from fieldcam.user_folders import UserFolder, expand_user, get_user_folder
-from fieldcam.values import DataKind
+from fieldcam._util.paths import UserFolder, expand_user, get_user_folder
+from fieldcam.errors import InputError, StorageError, StorageFullError
+from fieldcam.io.atomic import (
+    fsync_folder,
+    make_folder,
+    to_storage_error,
+    translate_disk_errors,
+    write_durably,
+)
+from fieldcam.types import DataKind
 
 DATA_VARIABLE = "FIELDCAM_DATA"
 MARKER_NAME = "fieldcam-data.json"
 DATABASE_NAME = "fieldcam.db"
 """The default name. The marker can specify another."""
+LOCK_NAME = "in-use.lock"
+NEEDED_BYTES = 64 << 20
+"""The free space required to start a capture, enough for about ten with results."""
+RESERVE_BYTES = 8 << 20
+RESERVE_NAME = "reserve.bin"
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,3 +176,121 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
         raise StorageError(f"{marker} does not specify a valid kind of data.", _RECREATE_HINT)
     return content
+
+
+class FolderLock:
+    """A shared lock on a data folder, which can be made exclusive for cleanup.
+
+    The kernel releases it when the process dies.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        path = folder / LOCK_NAME
+        try:
+            self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
+        except OSError as error:
+            if error.errno in (errno.EROFS, errno.EACCES, errno.EPERM):
+                raise StorageError(
+                    f"Cannot write {path}: {error.strerror}.",
+                    "Check the data folder's owner and that its disk is not read-only."
+                    " `fieldcam follow`, `growth`, `evaluate` and `export` work without"
+                    " write access.",
+                ) from error
+            raise to_storage_error(path, error) from error
+        # An exclusive lock is held for seconds at most.
+        fcntl.flock(self._descriptor, fcntl.LOCK_SH)
+
+    @contextmanager
+    def try_exclusive(self) -> Iterator[bool]:
+        """Try to hold the lock exclusively, and yield whether that succeeded."""
+        try:
+            fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            acquired = True
+        except BlockingIOError:
+            acquired = False
+        try:
+            yield acquired
+        finally:
+            fcntl.flock(self._descriptor, fcntl.LOCK_SH)
+
+    def close(self) -> None:
+        """Release the lock. This is idempotent."""
+        if self._descriptor >= 0:
+            os.close(self._descriptor)
+        self._descriptor = -1
+
+
+class DiskSpace:
+    """The free space of a data folder, with a reserve file for writing rows on a full disk."""
+
+    def __init__(
+        self, folder: Path, needed: int = NEEDED_BYTES, reserve: int = RESERVE_BYTES
+    ) -> None:
+        self._folder = folder
+        self._needed = needed
+        self._reserve_bytes = reserve
+        self._reserve = folder / RESERVE_NAME
+
+    @property
+    def free_bytes(self) -> int:
+        """The space available to an unprivileged process."""
+        found = os.statvfs(self._folder)
+        return found.f_bavail * found.f_frsize
+
+    @property
+    def reserve_bytes(self) -> int:
+        """The current size of the reserve file."""
+        try:
+            return self._reserve.stat().st_size
+        except OSError:
+            return 0
+
+    def captures_left(self, bytes_each: float) -> int:
+        """Return how many more captures fit."""
+        return max(0, int((self.free_bytes - self._needed) // bytes_each) + 1)
+
+    def check(self) -> None:
+        """Raise StorageFullError if there is too little space for a capture."""
+        found = os.statvfs(self._folder)
+        free = found.f_bavail * found.f_frsize
+        out_of_inodes = found.f_files > 0 and found.f_favail == 0
+        if free < self._needed or out_of_inodes:
+            raise StorageFullError(
+                f"Only {free / 1e6:.0f} MB is free for {self._folder}.",
+                "Free some space before taking the next photo.",
+            )
+
+    def ensure_reserve(self) -> bool:
+        """Create the reserve file if there is space, and return whether it exists."""
+        if self._reserve.exists():
+            return True
+        if self.free_bytes < self._needed + self._reserve_bytes:
+            return False
+        try:
+            self._allocate()
+        except FileExistsError:
+            return True  # Another process created it.
+        except OSError as error:
+            with suppress(OSError):
+                self._reserve.unlink(missing_ok=True)
+            found = to_storage_error(self._reserve, error)
+            if isinstance(found, StorageFullError):
+                return False
+            raise found from error
+        return True
+
+    def release(self) -> bool:
+        """Delete the reserve file, and return whether there was one."""
+        try:
+            self._reserve.unlink()
+        except OSError:
+            return False
+        return True
+
+    def _allocate(self) -> None:
+        descriptor = os.open(self._reserve, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o644)
+        try:
+            os.posix_fallocate(descriptor, 0, self._reserve_bytes)
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)

@@ -4,22 +4,34 @@ Sequence numbers and logical times are assigned under the write lock, so a devic
 numbered without gaps even with several writing processes.
 """
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from socket import gethostname
 from typing import Any
 
+import msgspec
 from sqlite_utils import Database
 
-from fieldcam.store.clock import Moment, format_utc, now
+from fieldcam.store.clock import Moment, format_utc, get_machine_id, now
 from fieldcam.store.connection import (
+    fetch_rows,
     get_database_path,
     to_storable,
     translate_sqlite_errors,
     write_transaction,
 )
-from fieldcam.store.rows.row import Draft, Row, new_id, to_columns
-from fieldcam.values import EntryId
+from fieldcam.store.rows.base import Draft, Row, new_id, to_columns
+from fieldcam.store.rows.orchard import Device
+from fieldcam.types import EntryId
 
 Clock = Callable[[], Moment]
+SYNC_STATE_FOLDER = "sync"
+"""Sync state is stored outside the database, so that it survives a loss or restore."""
+STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
+"""The staging folder for pulled files. It remains after they have been moved."""
 
 
 def append(
@@ -90,3 +102,62 @@ def _to_time_columns(at: Moment) -> dict[str, Any]:
         "boot": at.boot,
         "boot_ns": at.boot_ns,
     }
+
+
+class _PushedLogs(msgspec.Struct):
+    """The part of a remote's sync state that lists the pushed logs."""
+
+    sent: tuple[str, ...] = ()
+    """The paths of the log files. Each name contains its first and last sequence number."""
+
+
+def find_last_pushed_seq(data: Path, device: EntryId) -> int:
+    """Return a device's highest pushed sequence number, or 0 if none is known."""
+    name = re.compile(rf"log/{device}/\d+-(\d+)-")
+    found = (name.match(path) for path in _iter_pushed_logs(data))
+    return max((int(each[1]) for each in found if each), default=0)
+
+
+def _iter_pushed_logs(data: Path) -> Iterator[str]:
+    for path in data.glob(f"{SYNC_STATE_FOLDER}/*.json"):
+        with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError):
+            yield from msgspec.json.decode(path.read_bytes(), type=_PushedLogs).sent
+
+
+@dataclass(frozen=True, slots=True)
+class Identity:
+    """The device that writes to this database on this machine."""
+
+    device: EntryId
+    copied: bool
+    """Whether the database came from another machine or a cloned disk."""
+    lacks_rows: bool = False
+    """Whether the database has fewer rows than were pushed, as after recovery or a restore."""
+
+
+def identify(database: Database, machine: str | None = None, clock: Clock = now) -> Identity:
+    """Return this machine's device identity, creating one if necessary.
+
+    A copied database, or one that lost its last rows, gets a new device ID. Otherwise different
+    rows would get the same sequence numbers, and new rows would count as already pushed.
+    """
+    machine = machine or get_machine_id()
+    with write_transaction(database):
+        known = fetch_rows(
+            database,
+            "SELECT device.id, device.machine FROM local_device JOIN device ON device.id ="
+            " local_device.device ORDER BY local_device.rowid DESC",
+        )
+        copied = bool(known) and known[-1]["machine"] != machine
+        local = next((row["id"] for row in known if row["machine"] == machine), None)
+        if local is not None and not _lacks_rows(database, local):
+            return Identity(local, copied)
+        device = new_id()
+        append(database, device, Draft(Device(machine, gethostname()), device), clock=clock)
+        database.execute("INSERT INTO local_device (device) VALUES (?)", [device])
+    return Identity(device, copied, lacks_rows=local is not None)
+
+
+def _lacks_rows(database: Database, device: EntryId) -> bool:
+    (here,) = fetch_rows(database, "SELECT max(seq) AS last FROM entry WHERE device = ?", device)
+    return bool(here["last"] < find_last_pushed_seq(get_database_path(database).parent, device))

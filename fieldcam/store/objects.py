@@ -5,21 +5,25 @@ immutable files `elsewhere/<id>.json` list these images. They are kept outside t
 they describe only this disk and must survive a lost database.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from hashlib import file_digest, sha256
 from pathlib import Path
 from typing import Any
 
+import msgspec
 from sqlite_utils import Database
 
-from fieldcam.disk.durable import fsync_folder, translate_disk_errors, write_durably
+from fieldcam.errors import ImageOffloadedError
+from fieldcam.io.atomic import fsync_folder, translate_disk_errors, write_durably
 from fieldcam.store.connection import get_database_path
-from fieldcam.values import SavedCapture
+from fieldcam.types import SavedCapture
 
 CALIBRATION_SUFFIX = ".yml"
 SIDECAR_SUFFIX = ".json"
 """The suffix of capture sidecars. Files with neither suffix are images."""
+OFFLOADED_FOLDER = "elsewhere"
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,3 +85,40 @@ def locate_capture(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
 def get_objects(database: Database) -> Objects:
     """Return the object store that belongs to a database."""
     return Objects(get_database_path(database).parent)
+
+
+class OffloadRecord(msgspec.Struct, frozen=True):
+    """A group of images that were offloaded together."""
+
+    places: tuple[str, ...]
+    """The labels of the remotes that hold them, such as `the office packhouse`."""
+    images: tuple[str, ...]
+
+
+def read_offloaded_images(data: Path) -> Mapping[str, tuple[str, ...]]:
+    """Return the remotes of each offloaded image by name. Some may have been restored."""
+    return _read_offload_records(tuple(sorted((data / OFFLOADED_FOLDER).glob("*.json"))))
+
+
+def check_not_offloaded(*images: Path) -> None:
+    """Raise ImageOffloadedError if one of these images was offloaded."""
+    for image in images:
+        if not image.exists() and (
+            remotes := read_offloaded_images(image.parents[2]).get(image.name)
+        ):
+            raise ImageOffloadedError(
+                f"This photo is stored at {' and in '.join(remotes)}.",
+                "Its sizes are still available here.",
+            )
+
+
+@lru_cache(maxsize=2)
+def _read_offload_records(files: Iterable[Path]) -> Mapping[str, tuple[str, ...]]:
+    found: dict[str, tuple[str, ...]] = {}
+    for file in files:
+        try:
+            record = msgspec.json.decode(file.read_bytes(), type=OffloadRecord)
+        except (OSError, msgspec.DecodeError, UnicodeDecodeError):
+            continue  # Its images are then reported as missing.
+        found |= dict.fromkeys(record.images, record.places)
+    return found

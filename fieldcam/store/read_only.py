@@ -5,25 +5,27 @@ writer.
 """
 
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 from sqlite_utils import Database
 
 from fieldcam.errors import CorruptDatabaseError, DatabaseVersionError, StorageError
 from fieldcam.store.connection import connect_read_only, fetch_rows, get_wal_path
-from fieldcam.store.folder import DataFolder, find_database, open_existing_folder
-from fieldcam.store.migrations import check_version, get_schema_version, is_schema_current
+from fieldcam.store.folder import DataFolder, DiskSpace, find_database, open_existing_folder
 from fieldcam.store.objects import Objects
-from fieldcam.store.private_copy import TempCopy
-from fieldcam.store.recovery.lost_rows import check_rows
-from fieldcam.store.seals import CorruptResult, find_corrupt_results
-from fieldcam.store.space import DiskSpace
+from fieldcam.store.recovery.integrity import check_rows
+from fieldcam.store.results import CorruptResult, find_corrupt_results
+from fieldcam.store.schema import check_version, get_schema_version, is_schema_current
+from fieldcam.store.temp_copy import TempCopy
 
 BUSY_TIMEOUT_S = 1.0
 """Short, so that a screen can report the wait instead of freezing."""
+_QueryResult = TypeVar("_QueryResult")
+Query = Callable[[Database], _QueryResult]
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,3 +119,13 @@ def _is_readable(file: Path) -> bool:
     except StorageError:
         # On a read-only disk, SQLite cannot open a file that still has a write-ahead log.
         return os.access(file.parent, os.W_OK)
+
+
+def run_query(folder: Path, query: Query[_QueryResult]) -> _QueryResult:
+    """Run a query on a new read-only connection, so that screens never hold a database.
+
+    Raises:
+        StorageError: If the database cannot be read.
+    """
+    with closing(connect_read_only(find_database(folder))) as database:
+        return query(database)

@@ -15,29 +15,34 @@ from weakref import WeakSet, finalize
 
 from sqlite_utils import Database
 
+from fieldcam._util.text import normalize_name
 from fieldcam.errors import StorageError, StorageFullError
-from fieldcam.store.captures import check_data_kind, get_camera_metadata, save_image
+from fieldcam.store.captures import (
+    build_sidecar,
+    check_data_kind,
+    dump_sidecar,
+    get_camera_metadata,
+    save_image,
+)
 from fieldcam.store.clock import Moment, now
 from fieldcam.store.connection import connect, fetch_rows, write_transaction
-from fieldcam.store.facts import build_sidecar, dump_sidecar
 from fieldcam.store.folder import (
     DataFolder,
+    DiskSpace,
+    FolderLock,
     check_marker,
     find_database,
     open_data_folder,
     open_existing_folder,
 )
-from fieldcam.store.identity import Identity, identify
-from fieldcam.store.journal import Clock, append
-from fieldcam.store.lock import FolderLock
-from fieldcam.store.migrations import migrate
+from fieldcam.store.journal import Clock, Identity, append, identify
 from fieldcam.store.objects import CALIBRATION_SUFFIX, SIDECAR_SUFFIX, Objects, locate_capture
 from fieldcam.store.queries.blocks import find_block
-from fieldcam.store.queries.imports import has_calibration
-from fieldcam.store.recovery.lost_rows import check_rows
-from fieldcam.store.rows.judgements import Undo
+from fieldcam.store.queries.captures import has_calibration
+from fieldcam.store.recovery.integrity import check_rows
+from fieldcam.store.rows.annotations import Undo
+from fieldcam.store.rows.base import Draft, Row, new_id, to_columns
 from fieldcam.store.rows.orchard import Block, Operator, Tree
-from fieldcam.store.rows.row import Draft, Row, new_id, to_columns
 from fieldcam.store.rows.walk import (
     Capture,
     CapturePosition,
@@ -47,9 +52,8 @@ from fieldcam.store.rows.walk import (
     ObjectRole,
     Visit,
 )
-from fieldcam.store.space import DiskSpace
-from fieldcam.values import DataKind, EntryId, Position, RawPair, SavedCapture
-from fieldcam.words import normalize_name
+from fieldcam.store.schema import migrate
+from fieldcam.types import DataKind, EntryId, Position, RawPair, SavedCapture
 
 _Params = ParamSpec("_Params")
 _Result = TypeVar("_Result")

@@ -12,7 +12,7 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.rows.row import EntryReason
+from fieldcam.store.rows.base import EntryReason
 
 OLD_SCHEMA_VERSION = 9
 COPY_SUFFIX = ".0.1.0"

@@ -3,6 +3,8 @@
 It ingests rows only from devices that have been named, and writes a receipt for each device.
 """
 
+import re
+import shlex
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,10 +16,11 @@ from socket import gethostname
 from msgspec.structs import replace
 from sqlite_utils import Database
 
-from fieldcam.disk.durable import write_durably
+from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
 from fieldcam.errors import InputError, RemoteError, StorageError
-from fieldcam.store.arrivals import derive_clone_ids
+from fieldcam.io.atomic import write_durably
 from fieldcam.store.folder import find_database, open_data_folder, read_data_kind
+from fieldcam.store.ingest import derive_clone_ids
 from fieldcam.store.queries.devices import (
     DeviceRows,
     get_device_names,
@@ -28,17 +31,9 @@ from fieldcam.store.queries.devices import (
 )
 from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.store import Store, open_store
-from fieldcam.sync.folder import FolderTransport
-from fieldcam.sync.log_text import CORRUPT_LOG
-from fieldcam.sync.names import RECEIPT_FOLDER, LogName, ReceiptName, SeqRanges, get_object_path
-from fieldcam.sync.places import (
-    check_not_data_folder,
-    ensure_remote_id,
-    get_office_path,
-    read_remote_id,
-)
-from fieldcam.sync.receipts import Receipt, dump_receipt, read_receipt
-from fieldcam.sync.taking import (
+from fieldcam.sync.layout import RECEIPT_FOLDER, LogName, ReceiptName, SeqRanges, get_object_path
+from fieldcam.sync.logs import CORRUPT_LOG
+from fieldcam.sync.pull import (
     MISNAMED,
     UNNAMED,
     PullResult,
@@ -46,11 +41,27 @@ from fieldcam.sync.taking import (
     find_missing_objects,
     pull_remote,
 )
-from fieldcam.sync.transport import Inbox
-from fieldcam.values import DataKind, EntryId
+from fieldcam.sync.remotes import (
+    check_not_data_folder,
+    ensure_remote_id,
+    get_office_path,
+    read_remote_id,
+)
+from fieldcam.sync.state import Receipt, dump_receipt, read_receipt
+from fieldcam.sync.transport import FolderTransport, Inbox
+from fieldcam.types import DataKind, EntryId
 
 ARRIVED_BEFORE_NAMING = (
     "data that arrived before it was named; run `fieldcam office ingest` on that inbox"
+)
+RRSYNC = "/usr/bin/rrsync"
+"""Ships with rsync on Debian and Ubuntu, and rejects any path outside its folder."""
+_RRSYNC_OPTIONS = ("-munge", "-no-del", "-no-overwrite", "-no-lock")
+"""Disable links, forbid deleting and overwriting, and allow concurrent laptops."""
+_KEY = re.compile(
+    r"(?P<kind>(?:ssh|sk-ssh|ecdsa|sk-ecdsa)-[\w@.-]+) (?P<key>[A-Za-z0-9+/]{40,}={0,2})"
+    r"(?: (?P<comment>[^\n]*))?\n?",
+    re.ASCII,
 )
 
 
@@ -222,3 +233,30 @@ def _build_receipts(
         )
         for device in result.devices
     }
+
+
+def build_authorized_line(key: Path, inbox: Path) -> str:
+    """Build the authorized_keys line that restricts a public key to rsync in the inbox.
+
+    Raises:
+        InputError: If the file is not one public key, or the inbox path cannot be quoted.
+    """
+    text = read_untrusted(key, PUBLIC_KEY).decode(errors="replace")
+    if "PRIVATE KEY" in text:
+        raise InputError(
+            f"{key} is a private key, which must stay on its laptop.", f"Use {key}.pub instead."
+        )
+    found = _KEY.fullmatch(text)
+    if found is None:
+        raise InputError(
+            f"{key} is not an SSH public key.", "Create one with `ssh-keygen -t ed25519`."
+        )
+    folder = str(inbox.absolute())
+    if '"' in folder or "\\" in folder or not folder.isprintable():
+        raise InputError(
+            f"The path {inbox} cannot be used in authorized_keys.",
+            "Choose one without quotes, backslashes or control characters.",
+        )
+    command = shlex.join([RRSYNC, *_RRSYNC_OPTIONS, folder])
+    comment = "".join(c for c in found["comment"] or "" if c.isprintable())
+    return f'restrict,command="{command}" {found["kind"]} {found["key"]} {comment}'.rstrip()

@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 
 from fieldcam.errors import MissingExtraError, RemoteError, RemoteUnreachableError, TargetFullError
-from fieldcam.sync.wholeness import is_intact
+from fieldcam.sync.layout import is_intact
 
 SSH = "ssh -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=15"
 IDLE_TIMEOUT_S = 60

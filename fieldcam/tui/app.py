@@ -1,5 +1,6 @@
 """The main app, which owns the walk, its latest state and the log, and opens the screens."""
 
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime
 from itertools import chain
@@ -7,43 +8,53 @@ from pathlib import PurePath
 from typing import ClassVar
 
 from textual import work
-from textual.app import SystemCommand
-from textual.binding import Binding, BindingType
+from textual.app import App, SystemCommand
+from textual.binding import ActiveBinding, Binding, BindingType
 from textual.command import CommandPalette
 from textual.events import Key
 from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
+from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
 from fieldcam.errors import StorageError
-from fieldcam.models import Models
-from fieldcam.session.aim.automatic import AutoCapture, has_advanced
-from fieldcam.session.set_up.setting_up import WalkSetup
-from fieldcam.tui import themes
-from fieldcam.tui.keys import set_key_labels
-from fieldcam.tui.looks import Appearance
-from fieldcam.tui.opening import NavigationApp
-from fieldcam.tui.own_keys import make_configurable
-from fieldcam.tui.palette import iter_palette_commands
-from fieldcam.tui.questions.asking import ConfirmDialog, LearnKeyDialog, NoticeDialog
-from fieldcam.tui.questions.day_questions import DatePrompts
-from fieldcam.tui.questions.doubts import Confirmations
-from fieldcam.tui.questions.setup_questions import SetupDialogs, apply_change
-from fieldcam.tui.remote import SHUTTER_KEYS_VARIABLE, join_shutter_keys
+from fieldcam.session.aiming import AutoCapture, has_advanced
+from fieldcam.session.setup import WalkSetup
+from fieldcam.tui import appearance as themes
+from fieldcam.tui.appearance import Appearance
+from fieldcam.tui.base_app import BaseApp
+from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
+from fieldcam.tui.dialogs.setup import SetupDialogs, apply_change
+from fieldcam.tui.dialogs.walk import Confirmations, DatePrompts
+from fieldcam.tui.keys import (
+    SHUTTER_KEYS_VARIABLE,
+    format_key,
+    join_shutter_keys,
+    list_key_commands,
+    make_configurable,
+    set_key_labels,
+)
+from fieldcam.tui.palette import ExtraCommand, iter_palette_commands
 from fieldcam.tui.screens.aim_screen import AimScreen
-from fieldcam.tui.screens.at_cluster import CapturePage
-from fieldcam.tui.screens.page import FullScreen, Page
+from fieldcam.tui.screens.base import CapturePage, FullScreen, Page
+from fieldcam.tui.screens.block_screen import BlockScreen
+from fieldcam.tui.screens.cluster_screen import ClusterScreen
+from fieldcam.tui.screens.device_screen import DeviceScreen
+from fieldcam.tui.screens.growth_screen import ClusterCache, GrowthScreen
+from fieldcam.tui.screens.help_screen import HelpScreen
+from fieldcam.tui.screens.log_screen import LogScreen
+from fieldcam.tui.screens.route_screen import RouteScreen
 from fieldcam.tui.screens.setup_screen import SetUpScreen
+from fieldcam.tui.screens.two_days_screen import TwoDaysScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Silence, Sound
-from fieldcam.tui.text.news import Notice, to_notice
-from fieldcam.tui.trick import ExtraCommand
-from fieldcam.tui.widgets.plain_bar import PlainScrollBar
-from fieldcam.unattended.service_manager import ServiceManager, ServiceState
-from fieldcam.unattended.unit_news import pop_unit_messages
-from fieldcam.values import EntryId, events
-from fieldcam.values.commands import RestartAnalysis, Walk
-from fieldcam.values.state import WalkState
+from fieldcam.tui.text.notices import Notice, to_notice
+from fieldcam.tui.widgets.basic import PlainScrollBar
+from fieldcam.types import EntryId, events
+from fieldcam.types.commands import Refresh, RestartAnalysis, Walk
+from fieldcam.types.state import WalkState
+from fieldcam.vision.model_registry import Models
 
+LOG_LINES = 500
 QUIT_HINT = "Q quits (Ctrl+Q from anywhere). The walk resumes here on the next start."
 QUIT_QUESTION = "Quit the walk? It resumes here on the next start."
 WALK_ACTIONS = (
@@ -62,6 +73,153 @@ CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
 DEFAULT_APPEARANCE = Appearance()
 ScrollBar.renderer = PlainScrollBar
+
+
+class NavigationGuard:
+    """A guard that asks before the key that opened a screen runs one of its `DATA_ACTIONS`.
+
+    Screens reuse keys: 2 opens the comparison and rematches a fruitlet there, and Enter goes from
+    the route to the Walk screen and accepts a photo there. Custom keys add more such pairs. A key
+    that bounces, or is pressed again to go back, must not change data unnoticed.
+    """
+
+    def __init__(self, app: App[None]) -> None:
+        self._app = app
+        self._last_press: tuple[FullScreen, str] | None = None
+        self._opening_key: str | None = None
+
+    def intercept(self, key: str) -> bool:
+        """Record a key press, and return True if a question was opened instead of running it."""
+        screen = self._app.screen
+        if not isinstance(screen, FullScreen):
+            return False
+        if self._last_press is not None and self._last_press[0] is not screen:
+            self._opening_key = self._last_press[1]
+        self._last_press = screen, key
+        if key != self._opening_key:
+            return False
+        active = screen.active_bindings.get(key)
+        if active is None or not screen.is_data_action(active.binding.action):
+            return False
+        self._ask(active)
+        return True
+
+    def reset(self) -> None:
+        """Let all keys act directly until a key opens another screen."""
+        self._last_press = self._opening_key = None
+
+    def _ask(self, active: ActiveBinding) -> None:
+        binding = active.binding
+
+        def run_if_confirmed(confirmed: bool | None) -> None:
+            if confirmed:
+                self.reset()
+                self._app.call_later(self._app.run_action, binding.action, active.node)
+
+        question = (
+            f"{binding.tooltip or binding.description}?\n"
+            f"{format_key(binding.key)} opened this screen, but here it changes data."
+        )
+        self._app.push_screen(ConfirmDialog(question), run_if_confirmed)
+
+
+class NavigationApp(BaseApp[None]):
+    """The base of the app, which opens screens over a walk that its subclass manages."""
+
+    def __init__(self, appearance: Appearance, models: Models | None, lines: Iterable[str]) -> None:
+        # Without color, keep the terminal's own colors. Bold and reverse video still work.
+        super().__init__(ansi_color=None if appearance.color else True)
+        self._appearance, self._models = appearance, models
+        self.walk: Walk | None = None
+        self.state: WalkState | None = None
+        self.automatic = AutoCapture()
+        self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
+        self._cluster_cache: ClusterCache = {}
+        """The clusters that the Growth screen has tracked so far."""
+        self.navigation_guard = NavigationGuard(self)
+
+    def intercept_key(self, key: str) -> bool:
+        """Let the navigation guard intercept a key."""
+        return self.navigation_guard.intercept(key)
+
+    def action_route(self) -> None:
+        """Open the Route screen."""
+        self.open_page(RouteScreen)
+
+    def action_aim(self) -> None:
+        """Open the Aim screen."""
+        if not isinstance(self.screen, AimScreen):
+            self.open_page(lambda walk, state: AimScreen(walk, state, self.automatic))
+
+    def action_cluster(self) -> None:
+        """Open the Cluster screen."""
+        back = "app.growth" if isinstance(self.screen, GrowthScreen) else "app.pop_screen"
+        self.open_page(lambda walk, state: ClusterScreen(walk, state, back))
+
+    def action_two_days(self) -> None:
+        """Open the Two days screen."""
+        over_walk = isinstance(self.screen, WalkScreen)
+        match = self.screen.selected_match if isinstance(self.screen, GrowthScreen) else None
+        self.open_page(lambda walk, state: TwoDaysScreen(walk, state, over_walk, match))
+
+    def action_block(self) -> None:
+        """Open the Block screen."""
+        self.open_page(BlockScreen)
+
+    def action_growth(self) -> None:
+        """Open the Growth screen."""
+        match = self.screen.match if isinstance(self.screen, TwoDaysScreen) else None
+        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._cluster_cache, match))
+
+    def action_device(self) -> None:
+        """Open the Device screen."""
+        self.open_page(lambda walk, state: DeviceScreen(walk, state, self._models))
+
+    def action_log(self) -> None:
+        """Open the Log screen."""
+        self.open_page(lambda walk, state: LogScreen(walk, state, self.log_lines))
+
+    def action_help(self) -> None:
+        """Show the purpose and keys of the current screen."""
+        screen = self.screen
+        about = screen.about if isinstance(screen, FullScreen) else ""
+        self.push_screen(HelpScreen(about, list_key_commands(screen)))
+
+    def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
+        """Open a page over the Walk or Aim screen, unless a dialog is open."""
+        if isinstance(self.screen, SetUpScreen):
+            self.back_to_walk()
+        if self.walk is None or not isinstance(self.screen, Page):
+            return
+        page = self.configure_page(make(self.walk, self.state))
+        page.selected_tag = self.screen.selected_tag
+        if isinstance(self.screen, WalkScreen | AimScreen):
+            self.push_screen(page)
+        else:
+            self.switch_screen(page)
+
+    def back_to_walk(self) -> None:
+        """Close all screens above the Walk screen."""
+        while self.walk is not None and not isinstance(self.screen, WalkScreen):
+            self.pop_screen()
+        if self.walk is not None:
+            self.walk.submit(Refresh())
+
+    def leave_aim(self) -> None:
+        """Close the Aim screen, because the Walk screen shows the new capture."""
+        if isinstance(self.screen, AimScreen):
+            self.pop_screen()
+
+    def configure_page(self, page: Page) -> Page:
+        """Apply this terminal's image style to a page and return the page."""
+        page.image_style = self._appearance.image_style
+        return page
+
+    @property
+    def mounted_screens(self) -> list[FullScreen]:
+        """The open screens that have widgets. A screen opened during shutdown has none."""
+        found = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
+        return [frame for frame in found if frame.is_mounted and frame.children]
 
 
 class FieldcamApp(NavigationApp):

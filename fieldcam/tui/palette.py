@@ -1,13 +1,13 @@
 """The entries of the command palette."""
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from textual.app import App, SystemCommand
 from textual.screen import Screen
 
 from fieldcam.tui.keys import KeyCommand, list_key_commands
-from fieldcam.tui.trick import ExtraCommand
 
 FIRST_COMMANDS = (
     ("Route", "Trees and clusters; go to any", "route"),
@@ -27,6 +27,17 @@ OTHER_COMMANDS = (
     ("Theme: day or night", "Switch colors", "switch_theme"),
     ("Restart the analysis", "Use this after it has stopped", "restart_analysis"),
 )
+
+
+@dataclass(frozen=True, slots=True)
+class ExtraCommand:
+    """A palette command that controls a virtual camera."""
+
+    name: str
+    description: str
+    """The text shown below the name."""
+    run: Callable[[], str]
+    """Runs the command and returns a status message."""
 
 
 def iter_palette_commands(

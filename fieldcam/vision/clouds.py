@@ -9,7 +9,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.values import BoolMask, Calibration, DisparityWindow, FloatMap, Mask, Points, Region
+from fieldcam.types import BoolMask, Calibration, DisparityWindow, FloatMap, Mask, Points, Region
 
 NO_POINTS: Points = np.zeros((0, 3), dtype=np.float32)
 FAR_PX = 50.0

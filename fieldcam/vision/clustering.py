@@ -12,7 +12,7 @@ from dataclasses import dataclass
 import networkx as nx
 import numpy as np
 
-from fieldcam.values import Floats
+from fieldcam.types import Floats
 
 Community = tuple[int, ...]
 TARGET_CAP_MM = 150.0

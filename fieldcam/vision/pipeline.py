@@ -1,32 +1,35 @@
-"""One stereo pair in, one reading out: the stages in their order (paper Fig. 2a)."""
+"""The analysis pipeline, from a rectified stereo pair to an `AnalysisResult`."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Self
 
 import numpy as np
 
 from fieldcam import __version__
+from fieldcam._util.pixels import check_size
+from fieldcam._util.processes import detect_cpu_class
 from fieldcam.errors import CalibrationError
-from fieldcam.images.pixels import check_size
-from fieldcam.processor import detect_cpu_class
-from fieldcam.values import (
+from fieldcam.types import (
     AnalysisResult,
     Calibration,
     DisparityWindow,
     Expectation,
+    Flag,
     Fruitlet,
     Instance,
     Matcher,
     Method,
+    ReasonCode,
     Settings,
     StereoPair,
     TagPose,
+    Verdict,
 )
 from fieldcam.vision.clouds import PAPER_CLOUDS, CloudParameters, FruitletCloud, compute_cloud
 from fieldcam.vision.clustering import (
@@ -38,25 +41,74 @@ from fieldcam.vision.clustering import (
     find_target_cluster,
     merge_split_clusters,
 )
-from fieldcam.vision.fruitlets import discard_invalid_depth, make_fruitlet
-from fieldcam.vision.judging.doubt import find_uncertain_spots
-from fieldcam.vision.judging.evidence import Evidence
-from fieldcam.vision.judging.quality import measure_quality
-from fieldcam.vision.judging.verdicts import judge
+from fieldcam.vision.outline import Observation, build_observations
+from fieldcam.vision.quality import Evidence, measure_quality
+from fieldcam.vision.regions import AnalysisTask
 from fieldcam.vision.segmentation import Segmentation, Segmenter
-from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
-from fieldcam.vision.sizing.observations import Observation, build_observations
-from fieldcam.vision.sizing.parameters import SizingParameters
-from fieldcam.vision.stereo.matching import StereoMatcher
-from fieldcam.vision.stereo.raft import RaftMatcher
-from fieldcam.vision.stereo.sgbm import SgbmMatcher
-from fieldcam.vision.tags.detection import choose_tag, detect_tags
-from fieldcam.vision.tags.other_families import detect_other_family
-from fieldcam.vision.tags.right_eye import TagReader, find_in_right
-from fieldcam.vision.task import AnalysisTask
+from fieldcam.vision.sizing import SizedOutline, SizingParameters, size_by_paper, size_fruitlet
+from fieldcam.vision.stereo import RaftMatcher, SgbmMatcher, StereoMatcher
+from fieldcam.vision.tags import (
+    TagReader,
+    choose_tag,
+    detect_other_family,
+    detect_tags,
+    find_in_right,
+)
+from fieldcam.vision.verdict import find_uncertain_spots, judge
 
 if TYPE_CHECKING:
-    from fieldcam.models import Models
+    from fieldcam.vision.model_registry import Models
+
+INVALID_STEREO_REASONS = {ReasonCode.SWAPPED_CAMERAS, ReasonCode.MISPAIRED}
+"""Verdict reasons that make the disparity meaningless."""
+
+
+def make_fruitlet(
+    index: int,
+    instance: Instance,
+    cloud: FruitletCloud,
+    size: SizedOutline,
+    calibration: Calibration,
+    groups: Sequence[Community],
+    target: Community,
+) -> Fruitlet:
+    """Build the fruitlet for an instance. `groups` and `target` hold instance indices."""
+    center = size.outline.center_px if size.outline else instance.visible.center_px
+    cluster = next((k for k, group in enumerate(groups) if index in group), None)
+    return Fruitlet(
+        id=index,
+        in_target=index in target,
+        diameter_mm=size.diameter_mm,
+        center_px=center,
+        box_px=instance.box_px,
+        score=instance.score,
+        disparity_px=size.disparity_px,
+        range_mm=None if size.disparity_px is None else calibration.range_mm(size.disparity_px),
+        visible_fraction=size.visible_fraction,
+        flags=size.flags,
+        mask=instance.visible,
+        outline=size.outline,
+        cluster=cluster,
+        centroid_mm=cloud.centroid_mm,
+        cloud_mm=cloud.points_mm,
+        sd_mm=None if size.diameter_mm is None else size.sd_mm,
+    )
+
+
+def discard_invalid_depth(
+    fruitlets: tuple[Fruitlet, ...], verdict: Verdict
+) -> tuple[Fruitlet, ...]:
+    """Remove all depth-based values if the left and right images do not belong together."""
+    if INVALID_STEREO_REASONS.isdisjoint(reason.code for reason in verdict.reasons):
+        return fruitlets
+    return tuple(_strip_depth(fruitlet) for fruitlet in fruitlets)
+
+
+def _strip_depth(fruitlet: Fruitlet) -> Fruitlet:
+    return replace(
+        fruitlet, in_target=False, diameter_mm=None, sd_mm=None, disparity_px=None, range_mm=None,
+        flags=(Flag.NO_DEPTH,), cluster=None, centroid_mm=None, cloud_mm=fruitlet.cloud_mm[:0],
+    )  # fmt: skip
 
 
 @dataclass(frozen=True, slots=True)

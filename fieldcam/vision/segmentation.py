@@ -13,8 +13,8 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.models import SegmentationModel
-from fieldcam.values import FloatMap, ImageU8, Instance, Mask, Region
+from fieldcam.types import FloatMap, ImageU8, Instance, Mask, Region
+from fieldcam.vision.model_registry import SegmentationModel
 from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
 
 SIGNATURE = Signature(

@@ -1,17 +1,26 @@
 """Self-tests without a camera: a synthetic stereo pair and a trial run of a network."""
 
+from collections.abc import Mapping
+
 import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.images.pixels import as_rgb
-from fieldcam.values import TAG_SIZE_MM, Calibration, StereoPair
+from fieldcam._util.pixels import as_rgb
+from fieldcam.errors import ModelError
+from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, StereoPair
+from fieldcam.vision import segmentation, stereo
+from fieldcam.vision.model_registry import ModelFile, NetworkRole, StereoModel
+from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 
 TAG_ID = 17
 RANGE_MM = 440.0
 CAMERA = Calibration(1440, 1080, 1716.0, 720.0, 540.0, 60.0)
 _MARGIN_FRACTION = 0.25
 """The width of the tag's white margin, as a fraction of its side."""
+ANY = None
+"""A dimension of any size."""
+_Shape = tuple[int | None, ...]
 
 
 def make_synthetic_pair() -> StereoPair:
@@ -35,3 +44,80 @@ def _draw_card(side_px: int) -> npt.NDArray[np.uint8]:
     tag = cv2.aruco.generateImageMarker(family, TAG_ID, side_px)
     margin = round(_MARGIN_FRACTION * side_px)
     return np.pad(np.asarray(tag, np.uint8), margin, constant_values=235)
+
+
+def try_network(model: ModelFile, pair: StereoPair) -> None:
+    """Raise ModelError unless the network gives valid outputs for two crops of a pair.
+
+    The crops differ in size to detect a network that was exported with a fixed input size.
+    """
+    height, width = pair.left.shape[:2]
+    for rows, columns in ((height // 2, width // 2), (height // 3, width // 2 - 37)):
+        _try_crop(model, pair.left[:rows, :columns], pair.right[:rows, :columns])
+
+
+def _try_crop(model: ModelFile, left: ImageU8, right: ImageU8) -> None:
+    if model.role is NetworkRole.SEGMENTATION:
+        _try_segmentation(model, left)
+    elif isinstance(model, StereoModel):
+        _try_stereo(model, left, right)
+
+
+def _try_segmentation(model: ModelFile, image: ImageU8) -> None:
+    network = OnnxModel(model.path, segmentation.SIGNATURE)
+    output = network.run({"image": to_network_input(image)})
+    found = len(output["boxes"]) if output["boxes"].ndim else 0
+    _check_outputs(
+        model,
+        output,
+        {
+            "boxes": (found, 4),
+            "scores": (found,),
+            "mask_boxes": (found, 4),
+            "mask_logits": (found, ANY, ANY, ANY),
+        },
+    )
+    scores = output["scores"]
+    if found and not (scores.min() >= 0 and scores.max() <= 1):
+        raise _make_trial_error(
+            model, f"its scores range from {scores.min():g} to {scores.max():g}, outside 0 to 1"
+        )
+    channels, *cells = output["mask_logits"].shape[1:]
+    if channels < 1 or min(cells) < 2:
+        raise _make_trial_error(model, f"its masks have {channels} channels of {cells} cells")
+
+
+def _try_stereo(model: StereoModel, left: ImageU8, right: ImageU8) -> None:
+    network = OnnxModel(model.path, stereo.SIGNATURE)
+    rows, columns = (side // model.multiple * model.multiple for side in left.shape[:2])
+    images = {"left": left, "right": right}
+    inputs = {
+        name: to_network_input(image[:rows, :columns])[None] for name, image in images.items()
+    }
+    output = network.run(inputs)
+    _check_outputs(model, output, dict.fromkeys(("disparity", "confidence"), (1, 1, rows, columns)))
+
+
+def _check_outputs(
+    model: ModelFile, output: Mapping[str, npt.NDArray[np.generic]], shapes: Mapping[str, _Shape]
+) -> None:
+    for name, wanted in shapes.items():
+        values = output[name]
+        fits = len(values.shape) == len(wanted) and all(
+            each in (ANY, side) for each, side in zip(wanted, values.shape, strict=True)
+        )
+        if not fits:
+            expected = " x ".join("any" if each is ANY else str(each) for each in wanted)
+            given = " x ".join(map(str, values.shape)) or "scalar"
+            raise _make_trial_error(
+                model, f"its output {name} has shape {given} instead of {expected}"
+            )
+        if not np.isfinite(values).all():
+            raise _make_trial_error(model, f"its output {name} has values that are not finite")
+
+
+def _make_trial_error(model: ModelFile, problem: str) -> ModelError:
+    return ModelError(
+        f"{model.path.name} failed a test on a synthetic image: {problem}.",
+        "Export it again. The current network remains in use.",
+    )

@@ -9,7 +9,14 @@ from drawn_tags import IMAGE_CORNERS, draw_tag
 from made.readings import CAMERA
 from watched_analysis import LONG_S, Watch, pair
 
-from fieldcam.analysis.messages import (
+from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError
+from fieldcam.io.images_raw import encode_raw
+from fieldcam.types import Calibration, Expectation
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig
+from fieldcam.vision.tags import detect_tags
+from fieldcam.worker.analyzer import VisionBackend
+from fieldcam.worker.process import Wakeup
+from fieldcam.worker.protocol import (
     FindTags,
     FrameDecoder,
     ProtocolError,
@@ -17,14 +24,7 @@ from fieldcam.analysis.messages import (
     encode_frame,
     encode_reply,
 )
-from fieldcam.analysis.process import Wakeup
-from fieldcam.analysis.queue import PreviewJob, WorkQueue
-from fieldcam.analysis.work import VisionBackend
-from fieldcam.disk.raw_images import encode_raw
-from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError
-from fieldcam.values import Calibration, Expectation
-from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig
-from fieldcam.vision.tags.detection import detect_tags
+from fieldcam.worker.supervisor import PreviewJob, WorkQueue
 
 RANGE_MM = 440.0
 

@@ -14,7 +14,11 @@ from hypothesis import strategies as st
 from made.readings import TAG, made_fruitlet, made_reading
 
 from fieldcam import errors
-from fieldcam.analysis.messages import (
+from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
+from fieldcam.types import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
+from fieldcam.types.serialization import EncodedResult, dump_result
+from fieldcam.types.state import WorkerConfig
+from fieldcam.worker.protocol import (
     MAX_BYTES,
     Analyze,
     FindTags,
@@ -29,11 +33,7 @@ from fieldcam.analysis.messages import (
     encode_request,
     read_requests,
 )
-from fieldcam.analysis.supervisor import RestartWindow
-from fieldcam.codec.readings import EncodedResult, dump_result
-from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
-from fieldcam.values import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
-from fieldcam.values.status import WorkerConfig
+from fieldcam.worker.supervisor import RestartWindow
 
 lengths = st.floats(0.1, 1e5)
 counts = st.none() | st.integers(0, 10_000)

@@ -22,11 +22,7 @@ from recorded_pairs import write_pairs
 from walks.stored import small_store
 from watched_analysis import HASTY, HERE, LONG_S, PATIENT, Watch, pair, scripted
 
-from fieldcam.analysis import supervisor as supervising
-from fieldcam.analysis.messages import Ping, Reply, Request, WarmUp
-from fieldcam.analysis.process import WorkerProcess
-from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.codec.readings import EncodedResult
+from fieldcam.dataset.importer import import_pairs
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -34,11 +30,15 @@ from fieldcam.errors import (
     ModelError,
     WorkerStoppedError,
 )
-from fieldcam.exchange.capture_folder import read_capture_folder
-from fieldcam.session.importing import import_pairs
+from fieldcam.io.capture_folders import read_capture_folder
 from fieldcam.store.rows.orchard import Block
-from fieldcam.values import Expectation, SavedCapture
-from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
+from fieldcam.types import Expectation, SavedCapture
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
+from fieldcam.worker import supervisor as supervising
+from fieldcam.worker.process import WorkerProcess
+from fieldcam.worker.protocol import Ping, Reply, Request, WarmUp
+from fieldcam.worker.supervisor import Supervisor
 
 
 def ends_within(pid: int, seconds: float) -> float | None:
@@ -317,11 +317,11 @@ def test_an_import_goes_on_over_a_crash(watch: Watch, tmp_path: Path) -> None:
 PARENT = """
 import sys
 from pathlib import Path
-from fieldcam.analysis.messages import WorkerConfig
-from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.safe_path import PYTHON
+from fieldcam.worker.protocol import WorkerConfig
+from fieldcam.worker.supervisor import Supervisor
+from fieldcam._util.processes import PYTHON
 from fieldcam.store.captures import SavedCapture
-from fieldcam.values import Calibration, Expectation
+from fieldcam.types import Calibration, Expectation
 
 camera = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
 supervisor = Supervisor(WorkerConfig(camera), child=(*PYTHON, "-m", "scripted_analysis",
@@ -368,7 +368,7 @@ def test_the_app_that_forgets_to_close_can_end(
 
 
 def test_the_apps_side_loads_no_vision_library() -> None:
-    code = "import fieldcam.analysis.supervisor, sys; print(*sys.modules)"
+    code = "import fieldcam.worker.supervisor, sys; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     loaded = {name.split(".")[0] for name in done.stdout.split()}
     assert not loaded & {"cv2", "onnxruntime", "pupil_apriltags", "scipy", "networkx"}

@@ -12,16 +12,16 @@ from made.readings import CAMERA
 from recorded_pairs import save
 from walks.stored import raw_pair, small_store
 
-from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.analysis.work import CaptureAnalyzer, VisionBackend
-from fieldcam.codec.readings import dump_result
 from fieldcam.errors import CalibrationError
-from fieldcam.models import find_models
-from fieldcam.values import Expectation, Settings, StereoPair
-from fieldcam.values.pictures import REPLAY_SERIALS
-from fieldcam.values.status import WorkerConfig
+from fieldcam.types import Expectation, Settings, StereoPair
+from fieldcam.types.images import REPLAY_SERIALS
+from fieldcam.types.serialization import dump_result
+from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
+from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.worker.analyzer import CaptureAnalyzer, VisionBackend
+from fieldcam.worker.supervisor import Supervisor
 
 
 def test_the_warm_up_costs_less_than_a_pair(pipeline: FakePipeline) -> None:

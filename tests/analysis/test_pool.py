@@ -16,19 +16,6 @@ from made.readings import CAMERA
 from recorded_pairs import write_calibration
 from scripted_analysis import read_scripted
 
-from fieldcam.analysis.batch import dask_workers
-from fieldcam.analysis.batch import pool as pools
-from fieldcam.analysis.batch.dask_workers import dask_pool
-from fieldcam.analysis.batch.parcels import (
-    TIMEOUT_EXIT_STATUS,
-    PackedCapture,
-    WorkerBundle,
-    analyze_locally,
-    analyze_remotely,
-)
-from fieldcam.analysis.batch.pool import Pool, local_pool
-from fieldcam.analysis.work import VisionBackend
-from fieldcam.codec.readings import EncodedResult, dump_result, parse_result
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -39,7 +26,7 @@ from fieldcam.errors import (
 )
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import open_store
-from fieldcam.values import (
+from fieldcam.types import (
     DataKind,
     Expectation,
     PixelFormat,
@@ -48,8 +35,22 @@ from fieldcam.values import (
     Setting,
     StereoPair,
 )
-from fieldcam.values.status import WorkerConfig
+from fieldcam.types.serialization import EncodedResult, dump_result, parse_result
+from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
+from fieldcam.worker import batch
+from fieldcam.worker import batch as pools
+from fieldcam.worker.analyzer import VisionBackend
+from fieldcam.worker.batch import (
+    TIMEOUT_EXIT_STATUS,
+    PackedCapture,
+    Pool,
+    WorkerBundle,
+    analyze_locally,
+    analyze_remotely,
+    dask_pool,
+    local_pool,
+)
 
 CARD_MM = 30.0
 EXPECTED = Expectation(17, 4)
@@ -147,7 +148,7 @@ def test_a_worker_of_another_version_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_cluster_that_is_not_there_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(dask_workers, "CONNECT_TIMEOUT_S", 0.3)
+    monkeypatch.setattr(batch, "CONNECT_TIMEOUT_S", 0.3)
     with (
         pytest.raises(RemoteUnreachableError, match="No Dask scheduler answers at"),
         dask_pool(WorkerConfig(None), "tcp://127.0.0.1:9"),
@@ -178,7 +179,7 @@ def test_a_pair_is_read_the_same_everywhere(tmp_path: Path) -> None:
 def test_a_pair_that_hangs_ends_its_worker_and_not_the_cluster() -> None:
     """Who started the worker starts it anew, and the pair is tried elsewhere."""
     hang = (
-        "from time import sleep; from fieldcam.analysis.batch import parcels;"
+        "from time import sleep; from fieldcam.worker import parcels;"
         "parcels.PAIR_S = 0.05; parcels._workplace = lambda kit: sleep(60);"
         "parcels.read_there(None, None, None)"
     )

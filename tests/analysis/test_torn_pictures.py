@@ -8,10 +8,10 @@ from fake_pipeline import FakePipeline
 from made.evidence import codes, evidence
 from recorded_pairs import save
 
-from fieldcam.analysis.work import VisionBackend
-from fieldcam.exchange.holes import find_incomplete_sides, has_hole, is_truncated
-from fieldcam.values import Calibration, Expectation, ImageU8, StereoPair
-from fieldcam.values.status import WorkerConfig
+from fieldcam.io.images import find_incomplete_sides, has_hole, is_truncated
+from fieldcam.types import Calibration, Expectation, ImageU8, StereoPair
+from fieldcam.types.state import WorkerConfig
+from fieldcam.worker.analyzer import VisionBackend
 
 HEIGHT, WIDTH = 540, 720
 CAMERA = Calibration(WIDTH, HEIGHT, 858.0, 360.0, 270.0, 60.0)

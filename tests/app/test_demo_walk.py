@@ -16,7 +16,6 @@ from fake_pipeline import FakePipeline
 from made.readings import CAMERA, TAG, disc_mask, made_fruitlet, made_reading
 from recorded_pairs import AtOnce, Encoding
 
-from fieldcam.analysis.work import CaptureAnalyzer
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit
 from fieldcam.cli import main
 from fieldcam.errors import (
@@ -29,10 +28,9 @@ from fieldcam.errors import (
 )
 from fieldcam.simulator import BlockPlan, Faults
 from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.folder import DATABASE_NAME
+from fieldcam.store.folder import DATABASE_NAME, DiskSpace
 from fieldcam.store.objects import Objects
-from fieldcam.store.space import DiskSpace
-from fieldcam.values import (
+from fieldcam.types import (
     AnalysisResult,
     Calibration,
     Expectation,
@@ -42,8 +40,9 @@ from fieldcam.values import (
     StereoPair,
     TagPose,
 )
-from fieldcam.values.status import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.worker.analyzer import CaptureAnalyzer
 
 
 def fake_capture(
@@ -144,7 +143,7 @@ def pipeline(
         direct = CaptureAnalyzer(cast(Pipeline, fake), setup.camera, Settings())
         return AnalysisAtOnce(Encoding(direct), fake)
 
-    monkeypatch.setattr("fieldcam.app.rig.start_analysis", start)
+    monkeypatch.setattr("fieldcam.session.wiring.start_analysis", start)
     monkeypatch.setattr("fieldcam.simulator.capture", fake_capture)
     return fake
 

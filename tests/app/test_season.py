@@ -8,20 +8,20 @@ from shutil import copytree
 
 import pytest
 
-from fieldcam.app import season
-from fieldcam.app.season_rows import BLOCK, write_season
 from fieldcam.cli import main
+from fieldcam.dataset.demo_season import BLOCK, write_season
+from fieldcam.dataset.forecast import ForecastOutcome, forecast_block
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.growth.crop import compute_crop_forecast
-from fieldcam.growth.outlook import GrowthReport
 from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.session.over_days.block_growth import ForecastOutcome, forecast_block
-from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.growth.report import GrowthReport
+from fieldcam.session.setup import WalkSetup
 from fieldcam.store.queries.blocks import find_block, list_visits
-from fieldcam.store.queries.resuming import load_resume_state
+from fieldcam.store.queries.walks import load_resume_state
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.store import open_store
-from fieldcam.values import DataKind, Setting
+from fieldcam.tui import demo
+from fieldcam.types import DataKind, Setting
 
 
 @pytest.fixture(scope="module")
@@ -75,9 +75,9 @@ def test_it_is_made_whole_or_not_at_all(tmp_path: Path, monkeypatch: pytest.Monk
         (path / "objects").mkdir(parents=True)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(season, "_write_in_subprocess", cut_off)
+    monkeypatch.setattr(demo, "_write_in_subprocess", cut_off)
     with pytest.raises(KeyboardInterrupt):
-        season.ensure_season(tmp_path / "new")
+        demo.ensure_season(tmp_path / "new")
     assert not list(tmp_path.iterdir())
 
 

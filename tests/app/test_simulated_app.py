@@ -11,20 +11,20 @@ from made.readings import CAMERA
 from made.states import AIM
 from walks.stored import raw_pair
 
-from fieldcam.app import simulated
-from fieldcam.app.rendered import ensure_tagged_block
-from fieldcam.app.simulated import find_due_visit
-from fieldcam.camera.aimed import VirtualCamera
 from fieldcam.camera.simulated import SimulatedRow
+from fieldcam.camera.virtual import VirtualCamera
 from fieldcam.cli import demo, main
 from fieldcam.errors import ExitCode
+from fieldcam.session.simulation import ensure_tagged_block
 from fieldcam.store.queries.walks import load_route
-from fieldcam.store.rows.judgements import Skip
+from fieldcam.store.rows.annotations import Skip
 from fieldcam.store.store import Store, open_store
-from fieldcam.tui.text.telling import build_banner
-from fieldcam.values import DataKind
-from fieldcam.values.events import Changed, Listener, LiveEvent
-from fieldcam.values.state import CameraState
+from fieldcam.tui import demo as simulated
+from fieldcam.tui.demo import find_due_visit
+from fieldcam.tui.text.walk import build_banner
+from fieldcam.types import DataKind
+from fieldcam.types.events import Changed, Listener, LiveEvent
+from fieldcam.types.state import CameraState
 
 ROW = SimulatedRow((8, 9, 10), CAMERA, date(2026, 5, 21))
 
@@ -125,7 +125,7 @@ def test_at_a_terminal_the_demo_is_the_app(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setattr(demo, "is_terminal", lambda: True)
     monkeypatch.setattr(demo, "load_verified_models", lambda data: None)
     monkeypatch.setattr(
-        "fieldcam.app.simulated.run_simulated_row", lambda *arguments: asked.append(arguments)
+        "fieldcam.tui.demo.run_simulated_row", lambda *arguments: asked.append(arguments)
     )
     command = ["--data", str(tmp_path), "demo", "--clusters", "3", "--days", "0,3"]
     assert main(command) == ExitCode.OK

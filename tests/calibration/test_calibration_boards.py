@@ -22,7 +22,7 @@ from fieldcam.calibration.boards import (
     find_corners,
     match_corners,
 )
-from fieldcam.calibration.calibrating import (
+from fieldcam.calibration.procedure import (
     BoardPair,
     FailedDetection,
     calibrate,
@@ -30,10 +30,8 @@ from fieldcam.calibration.calibrating import (
     detect_boards,
 )
 from fieldcam.errors import CalibrationError, InputError
-from fieldcam.report.board_sheets import make_board_sheet
-from fieldcam.report.pdf import encode_pdf
-from fieldcam.report.tag_sheets import MARGIN_MM, Paper, Rectangle
-from fieldcam.values import ImageU8
+from fieldcam.report.printables import MARGIN_MM, Paper, Rectangle, encode_pdf, make_board_sheet
+from fieldcam.types import ImageU8
 
 CHECKERBOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
 CHARUCO = Board(BoardKind.CHARUCO, 9, 6, 20.0)

@@ -5,9 +5,15 @@ import pytest
 from rendered_boards import Head, Lens, Pose
 
 from fieldcam.calibration.boards import Board, BoardKind, BoardView
-from fieldcam.calibration.coverage import COLUMN_NAMES, ROW_NAMES, PosedView, compute_coverage
-from fieldcam.calibration.guide import Guide
-from fieldcam.calibration.poses import Tilt, estimate_rough_pose
+from fieldcam.calibration.coverage import (
+    COLUMN_NAMES,
+    ROW_NAMES,
+    Guide,
+    PosedView,
+    Tilt,
+    compute_coverage,
+    estimate_rough_pose,
+)
 
 BOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
 SIZE = (1440, 1080)

@@ -5,12 +5,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from fieldcam.calibration.drift import (
-    compute_tag_size_error,
-    row_disagreement_px,
-    tag_disparity_px,
-)
-from fieldcam.values import TAG_SIZE_MM, Calibration, TagPose
+from fieldcam.calibration.drift import compute_tag_size_error, row_disagreement_px, tag_disparity_px
+from fieldcam.types import TAG_SIZE_MM, Calibration, TagPose
 
 CAMERA = Calibration(1440, 1080, 1717.0, 719.5, 539.5, 60.0)
 SQUARE_MM = np.array([(-1, 1, 0), (1, 1, 0), (1, -1, 0), (-1, -1, 0)]) * TAG_SIZE_MM / 2

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from fieldcam.calibration.formats.readers import load_rectified, load_stereo_rig
 from fieldcam.errors import CalibrationError, FieldcamError
-from fieldcam.values import Calibration
+from fieldcam.types import Calibration
 
 Entry = npt.NDArray[Any] | str | int
 """What a file of OpenCV's holds under one name."""

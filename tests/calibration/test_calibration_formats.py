@@ -13,11 +13,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.calibration.formats.camera_info import SensorWindow
-from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
+from fieldcam.calibration.formats.readers import (
+    SensorWindow,
+    load_camera,
+    load_rectified,
+    load_stereo_rig,
+)
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
 from fieldcam.errors import CalibrationError
-from fieldcam.values import Calibration
+from fieldcam.types import Calibration
 
 SAMPLES = Path(__file__).parents[1] / "foreign_samples"
 CASES = SAMPLES / "calibration"

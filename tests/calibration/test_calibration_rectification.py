@@ -9,11 +9,11 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 
-from fieldcam.calibration.formats.documents import CalibrationDocument
+from fieldcam.calibration.formats.document import CalibrationDocument
 from fieldcam.calibration.rectification import Rectifier, demosaic, demosaic_pair
 from fieldcam.calibration.rig import RigLens, StereoRig, assemble_rig
 from fieldcam.errors import PairMismatchError
-from fieldcam.values import ImageU8, PixelFormat, RawPair, StereoPair
+from fieldcam.types import ImageU8, PixelFormat, RawPair, StereoPair
 
 Array = npt.NDArray[np.float64]
 

@@ -16,7 +16,7 @@ from rendered_boards import (
 )
 
 from fieldcam.calibration.boards import Board, BoardKind, BoardView, Pixels
-from fieldcam.calibration.calibrating import BoardDetections, CalibrationResult, calibrate
+from fieldcam.calibration.procedure import BoardDetections, CalibrationResult, calibrate
 from fieldcam.errors import CalibrationError
 
 BOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)

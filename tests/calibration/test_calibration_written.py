@@ -16,14 +16,13 @@ from rendered_boards import Head, random_head
 
 from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
-from fieldcam.calibration.rectifying import compute_rectified_rig
+from fieldcam.calibration.procedure import format_calibration_files
 from fieldcam.calibration.rig import RigLens, StereoRig
-from fieldcam.calibration.solving import Lens, RawStereo
-from fieldcam.calibration.written import format_calibration_files
-from fieldcam.disk.durable import write_folder_durably
+from fieldcam.calibration.solver import Lens, RawStereo, compute_rectified_rig
 from fieldcam.errors import StorageError
+from fieldcam.io.atomic import write_folder_durably
 from fieldcam.store.calibrations import find_current_calibration, get_next_calibration_path
-from fieldcam.values import Calibration
+from fieldcam.types import Calibration
 
 
 def camera_of(head: Head) -> RawStereo:

@@ -8,9 +8,9 @@ from made.readings import CAMERA
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.calibration.rectified_file import format_rectified_calibration
-from fieldcam.session.calibrating import store_fixed_calibration
-from fieldcam.values import Calibration
+from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.session.calibration import store_fixed_calibration
+from fieldcam.types import Calibration
 
 
 def test_the_file_says_what_the_camera_is(tmp_path: Path) -> None:

@@ -6,10 +6,9 @@ import pytest
 from made.evidence import codes, evidence, in_right, make_tag
 from made.readings import made_reading
 
-from fieldcam.calibration.drift import TAG_SIZE_BIAS
-from fieldcam.calibration.stored_drift import TagSizes, collect_tag_sizes
-from fieldcam.codec.readings import dump_result, load_result
-from fieldcam.values import TAG_SIZE_MM, AnalysisResult, Settings
+from fieldcam.calibration.drift import TAG_SIZE_BIAS, TagSizes, collect_tag_sizes
+from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Settings
+from fieldcam.types.serialization import dump_result, load_result
 
 
 def reading(error: float | None, printed_mm: float = TAG_SIZE_MM) -> AnalysisResult:

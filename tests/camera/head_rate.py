@@ -10,7 +10,7 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.camera.finding import RigFinder
+from fieldcam.camera.discovery import RigFinder
 
 RATE_HZ = 30
 DEADLINE_S = 2.0

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 from walks.stored import raw_pair
 
-from fieldcam.app.hand_aimed import build_camera_commands, iter_gps_notices
-from fieldcam.camera import aimed
-from fieldcam.camera.aimed import (
+from fieldcam.camera import virtual
+from fieldcam.camera.simulated import OrchardDay, OrchardProcess, SimulatedVisit, plan_block
+from fieldcam.camera.virtual import (
     CONNECTION_FAULTS,
     PREVIEW_DOWNSAMPLE,
     CameraFault,
@@ -19,10 +19,10 @@ from fieldcam.camera.aimed import (
     VirtualCamera,
     simulate_approach,
 )
-from fieldcam.camera.simulated import OrchardDay, OrchardProcess, SimulatedVisit, plan_block
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ImageReadError
 from fieldcam.simulator import BlockPlan, FaultKind
-from fieldcam.values import Calibration, RawPair
+from fieldcam.tui.demo import build_camera_commands, iter_gps_notices
+from fieldcam.types import Calibration, RawPair
 
 PATIENCE_S = 60.0
 
@@ -114,7 +114,7 @@ def test_pictures_that_take_too_long_are_said(
 def test_a_slow_camera_gives_one_picture_less(
     camera: VirtualCamera, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(aimed, "SLOW_S", 0.01)
+    monkeypatch.setattr(virtual, "SLOW_S", 0.01)
     camera.inject_fault(CameraFault.SLOW)
     with pytest.raises(CaptureTimeoutError):
         camera.capture(PATIENCE_S)

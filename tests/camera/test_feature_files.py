@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from register_files import HEAD, MemoryRegisters, feature_file, node_map, register
 
+from fieldcam._util.limits import FEATURES
 from fieldcam.camera.genapi import (
     NoCamera,
     NodeMap,
@@ -22,7 +23,6 @@ from fieldcam.camera.genapi import (
 )
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode, FeatureFileError, FieldcamError
-from fieldcam.foreign.bounds import FEATURES
 
 FOREIGN = Path(__file__).parents[1] / "foreign_samples"
 CAMERA_XML = FOREIGN / "camera_xml"
@@ -343,7 +343,7 @@ def test_a_write_reaches_a_long_chain_at_once() -> None:
 
 
 def test_a_list_that_takes_too_long_ends(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.camera.genapi.listing.MAX_LISTING_CPU_S", 0.0)
+    monkeypatch.setattr("fieldcam.camera.genapi.node_map.MAX_LISTING_CPU_S", 0.0)
     (width,) = declared_entries(NodeMap(load_feature_file(SMALL), NoCamera()))
     assert width["problem"] == "It was not asked: the features before it took too long."
 

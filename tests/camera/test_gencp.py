@@ -8,9 +8,11 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from scripted_usb import Mishap, ScriptedControl
 
-from fieldcam.camera.usb3vision.channel import ATTEMPTS, ChannelLimits, ControlChannel
-from fieldcam.camera.usb3vision.gencp import (
+from fieldcam.camera.usb3vision.control import (
+    ATTEMPTS,
     Ack,
+    ChannelLimits,
+    ControlChannel,
     GencpStatus,
     describe_status,
     pack_read,

@@ -16,12 +16,12 @@ from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
 from emulated_head import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
 
 from fieldcam.camera.genapi import CommandFeature, NodeMap, Registers
-from fieldcam.camera.head import eyes
-from fieldcam.camera.head.logs import camera_log
-from fieldcam.camera.head.watching import IdleTimer
+from fieldcam.camera.rig import cameras as eyes
+from fieldcam.camera.rig.device import camera_log
+from fieldcam.camera.rig.monitors import IdleTimer
 from fieldcam.camera.usb3vision import bootstrap
 from fieldcam.camera.usb3vision.bootstrap import ClockSample
-from fieldcam.camera.usb3vision.channel import ATTEMPTS
+from fieldcam.camera.usb3vision.control import ATTEMPTS
 from fieldcam.camera.usb3vision.transport import TransferError
 from fieldcam.errors import (
     CameraBusyError,
@@ -38,7 +38,7 @@ from fieldcam.errors import (
     UnsupportedCameraError,
     UsbMemoryError,
 )
-from fieldcam.values import PixelFormat, RawPair
+from fieldcam.types import PixelFormat, RawPair
 
 BRIEF_S = 0.15
 
@@ -520,8 +520,8 @@ def test_shutter_button_survives_a_device_error(
             raise errors.pop()
         return True
 
-    monkeypatch.setattr("fieldcam.camera.head.watching.detect_by_event", lambda *_: went_down)
-    monkeypatch.setattr("fieldcam.camera.head.watching.RETRY_S", 0.0)
+    monkeypatch.setattr("fieldcam.camera.rig.monitors.detect_by_event", lambda *_: went_down)
+    monkeypatch.setattr("fieldcam.camera.rig.monitors.RETRY_S", 0.0)
     with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
         head.watch_shutter(pressed.set)
         assert pressed.wait(30)
@@ -530,7 +530,7 @@ def test_shutter_button_survives_a_device_error(
 def test_internal_error_in_the_button_thread_is_raised(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.camera.head.watching.detect_by_event", lambda *_: lambda: 1 / 0)
+    monkeypatch.setattr("fieldcam.camera.rig.monitors.detect_by_event", lambda *_: lambda: 1 / 0)
     with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
         head.watch_shutter(lambda: None)
         for thread in threading.enumerate():

@@ -9,12 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.camera.head.pairing import PAIRINGS, FramePair, SideFrame, to_raw_pair
-from fieldcam.camera.head.settings import StereoLayout
-from fieldcam.camera.usb3vision.bootstrap import ClockSample
-from fieldcam.camera.usb3vision.clocks import fit_clock
+from fieldcam.camera.rig.pairing import PAIRINGS, FramePair, SideFrame, to_raw_pair
+from fieldcam.camera.rig.settings import StereoLayout
+from fieldcam.camera.usb3vision.bootstrap import ClockSample, fit_clock
 from fieldcam.errors import PairMismatchError, UnsupportedCameraError
-from fieldcam.values import ImageU8, PixelFormat
+from fieldcam.types import ImageU8, PixelFormat
 
 SECOND_NS = 1_000_000_000
 PERIOD_NS = 33_000_000

@@ -11,12 +11,9 @@ from hypothesis import strategies as st
 from register_files import MemoryRegisters, enumeration, node_map, register
 
 from fieldcam.camera.genapi import NodeMap
-from fieldcam.camera.head import watching
-from fieldcam.camera.head.adjusting import Adjustment, Need, adjust
-from fieldcam.camera.head.eyes import RigCamera
-from fieldcam.camera.head.opening import choose_cameras
-from fieldcam.camera.head.pairing import check_layout, guess_layout
-from fieldcam.camera.head.pictures import (
+from fieldcam.camera.rig import monitors
+from fieldcam.camera.rig.cameras import RigCamera
+from fieldcam.camera.rig.device import (
     MAX_PREVIEW_US,
     PREVIEW_TARGET_LEVEL,
     has_flash,
@@ -24,8 +21,18 @@ from fieldcam.camera.head.pictures import (
     measure_brightness,
     next_exposure_us,
 )
-from fieldcam.camera.head.plan import CameraRole, plan_flash, plan_preview, plan_setup
-from fieldcam.camera.head.settings import RigSettings, StereoLayout
+from fieldcam.camera.rig.features import (
+    Adjustment,
+    CameraRole,
+    Need,
+    adjust,
+    plan_flash,
+    plan_preview,
+    plan_setup,
+)
+from fieldcam.camera.rig.opening import choose_cameras
+from fieldcam.camera.rig.pairing import check_layout, guess_layout
+from fieldcam.camera.rig.settings import RigSettings, StereoLayout
 from fieldcam.camera.usb3vision.devices import AttachedCamera, CameraNames
 from fieldcam.camera.usb3vision.transport import LinkSpeed
 from fieldcam.errors import (
@@ -35,7 +42,7 @@ from fieldcam.errors import (
     FeatureAccessError,
     MissingFeatureError,
 )
-from fieldcam.values import PixelFormat
+from fieldcam.types import PixelFormat
 
 GAIN = "<Integer Name='Gain'><pValue>GainReg</pValue><Min>0</Min><Max>10</Max></Integer>"
 MAP = (
@@ -121,15 +128,15 @@ def test_a_camera_that_refuses_its_event_channel_is_looked_at_instead() -> None:
     registers = register("SelectorReg", 0), register("ModeReg", 4)
     features = node_map(*registers, selector, notification)
     camera = SimpleNamespace(usb=SimpleNamespace(events=events), features=features)
-    assert watching.detect_by_event(cast(RigCamera, camera), "Line1") is None
+    assert monitors.detect_by_event(cast(RigCamera, camera), "Line1") is None
 
 
 def test_a_button_without_events_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watching, "POLL_EVERY_S", 0.0)
+    monkeypatch.setattr(monitors, "POLL_EVERY_S", 0.0)
     registers = MemoryRegisters()
     status = "<Boolean Name='LineStatus'><pValue>StatusReg</pValue></Boolean>"
     nodes = (register("SelectorReg", 8), register("StatusReg", 12), SELECTOR, status)
-    went_down = watching.detect_by_polling(
+    went_down = monitors.detect_by_polling(
         node_map(*nodes, registers=registers), "Line1", threading.RLock(), threading.Event()
     )
     told = []

@@ -8,12 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.camera.head.settings import (
-    RigSettings,
-    StereoLayout,
-    load_settings,
-    parse_settings,
-)
+from fieldcam.camera.rig.settings import RigSettings, StereoLayout, load_settings, parse_settings
 from fieldcam.errors import CameraSettingsError
 
 PAGE = Path(__file__).parents[2] / "docs" / "camera.md"

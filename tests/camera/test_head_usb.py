@@ -24,7 +24,7 @@ SCRIPT = f"""
 import sys, time
 from pathlib import Path
 import numpy as np
-from fieldcam.camera.finding import RigFinder
+from fieldcam.camera.discovery import RigFinder
 from fieldcam.errors import DeviceError
 
 finder = RigFinder(Path(sys.argv[1]))

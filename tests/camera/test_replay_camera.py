@@ -11,17 +11,16 @@ import numpy as np
 import pytest
 from walks.stored import small_store
 
-from fieldcam.app.replayed import choose_visit, group_by_day
-from fieldcam.camera.aimed import CaptureRequest, VirtualCamera
-from fieldcam.camera.beside import CaptureProcess
 from fieldcam.camera.replay import RecordedDay, ReplayProcess, read_recorded
+from fieldcam.camera.virtual import CaptureProcess, CaptureRequest, VirtualCamera
 from fieldcam.cli import demo, main
 from fieldcam.errors import CameraUnpluggedError, ExitCode, ImageReadError
-from fieldcam.exchange.capture_folder import CaptureFile, read_capture_folder
-from fieldcam.exchange.images import write_png
+from fieldcam.io.capture_folders import CaptureFile, read_capture_folder
+from fieldcam.io.images import write_png
 from fieldcam.store.queries.walks import load_route
-from fieldcam.store.rows.judgements import Skip
-from fieldcam.values import RawPair
+from fieldcam.store.rows.annotations import Skip
+from fieldcam.tui.demo import choose_visit, group_by_day
+from fieldcam.types import RawPair
 
 FIRST, SECOND = date(2026, 5, 21), date(2026, 5, 24)
 
@@ -119,9 +118,7 @@ def test_a_folder_is_walked_at_a_terminal_only(
     asked: list[tuple[object, ...]] = []
     monkeypatch.setattr(demo, "is_terminal", lambda: terminal)
     monkeypatch.setattr(demo, "load_verified_models", lambda data: None)
-    monkeypatch.setattr(
-        "fieldcam.app.replayed.run_replay", lambda *arguments: asked.append(arguments)
-    )
+    monkeypatch.setattr("fieldcam.tui.demo.run_replay", lambda *arguments: asked.append(arguments))
     command = ["--data", str(tmp_path), "demo", "--replay", str(recording)]
     assert main(command) == (ExitCode.OK if terminal else ExitCode.BAD_INPUT)
     assert asked == ([(tmp_path, recording)] if terminal else [])

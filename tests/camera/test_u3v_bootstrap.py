@@ -9,27 +9,21 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scripted_usb import ScriptedControl
 
+from fieldcam._util.limits import FEATURES
 from fieldcam.camera.usb3vision.bootstrap import (
     Bootstrap,
-    latch_clock,
-    read_bootstrap,
-    read_sirm,
-)
-from fieldcam.camera.usb3vision.channel import ChannelLimits, ControlChannel
-from fieldcam.camera.usb3vision.description import (
-    fetch_description,
-    get_cache_folder,
-    load_description,
-)
-from fieldcam.camera.usb3vision.descriptors import name_indices
-from fieldcam.camera.usb3vision.manifest import (
     ManifestEntry,
+    latch_clock,
     parse_manifest_entry,
+    read_bootstrap,
     read_manifest,
+    read_sirm,
     sort_newest_first,
 )
+from fieldcam.camera.usb3vision.control import ChannelLimits, ControlChannel
+from fieldcam.camera.usb3vision.descriptors import name_indices
+from fieldcam.camera.usb3vision.devices import fetch_description, get_cache_folder, load_description
 from fieldcam.errors import CameraRefusedError, UnsupportedCameraError
-from fieldcam.foreign.bounds import FEATURES
 
 MANIFEST, SBRM, SIRM, EIRM, FILE = 0x60000, 0x0200_0000, 0x62000, 0x63000, 0x70000
 XML = b"<?xml version='1.0'?><RegisterDescription/>" * 30

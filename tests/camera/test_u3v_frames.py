@@ -10,18 +10,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scripted_usb import ScriptedStream, cut, leader, trailer
 
-from fieldcam.camera.usb3vision.assembly import FrameAssembler, IncompleteFrame
 from fieldcam.camera.usb3vision.bootstrap import Sirm
-from fieldcam.camera.usb3vision.frames import FramePool, UsbFrame
-from fieldcam.camera.usb3vision.leaders import (
+from fieldcam.camera.usb3vision.frames import (
+    FrameAssembler,
+    FramePool,
     ImageInfo,
+    IncompleteFrame,
     Leader,
     Trailer,
+    UsbFrame,
     find_trailer_at_end,
     parse_leader,
     parse_trailer,
+    plan_transfers,
 )
-from fieldcam.camera.usb3vision.transfer_plan import plan_transfers
 from fieldcam.camera.usb3vision.transport import (
     EndpointStalledError,
     LinkError,

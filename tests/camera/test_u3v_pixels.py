@@ -5,11 +5,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.camera.usb3vision.frames import UsbFrame
-from fieldcam.camera.usb3vision.leaders import ImageInfo, Leader
+from fieldcam.camera.usb3vision.frames import ImageInfo, Leader, UsbFrame
 from fieldcam.camera.usb3vision.pixels import CODINGS, decode_frame
 from fieldcam.errors import UnsupportedCameraError
-from fieldcam.values import PixelFormat
+from fieldcam.types import PixelFormat
 
 MOSAICS = (
     PixelFormat.MONO8,

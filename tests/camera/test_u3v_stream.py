@@ -11,10 +11,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scripted_usb import ScriptedControl, ScriptedStream, leader, trailer
 
-from fieldcam.camera.usb3vision import stream
-from fieldcam.camera.usb3vision.channel import ControlChannel
-from fieldcam.camera.usb3vision.events import EventChannel, is_event
-from fieldcam.camera.usb3vision.stream import MAX_FAULTS, ImageStream
+from fieldcam.camera.usb3vision import streams
+from fieldcam.camera.usb3vision.control import ControlChannel
+from fieldcam.camera.usb3vision.streams import MAX_FAULTS, EventChannel, ImageStream, is_event
 from fieldcam.camera.usb3vision.transport import (
     EndpointStalledError,
     LinkError,
@@ -87,7 +86,7 @@ def test_a_frame_that_began_in_time_is_waited_for(monkeypatch: pytest.MonkeyPatc
     setup = Setup(*whole(0))
     ticks = itertools.count(0.0, 0.4)
     clock = SimpleNamespace(monotonic=lambda: next(ticks), monotonic_ns=lambda: 0)
-    monkeypatch.setattr(stream, "time", clock)
+    monkeypatch.setattr(streams, "time", clock)
     assert setup.stream.receive(0.5).leader.block_id == 0
 
 

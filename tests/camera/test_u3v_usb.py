@@ -23,8 +23,15 @@ from fieldcam.camera.usb3vision.devices import (
     list_cameras,
     open_attached,
 )
-from fieldcam.camera.usb3vision.holders import find_holder
-from fieldcam.camera.usb3vision.pyusb_transport import UsbEndpoint, UsbLink, find_camera_devices
+from fieldcam.camera.usb3vision.pyusb_transport import (
+    UDEV_RULE,
+    UDEV_RULE_PATH,
+    UsbEndpoint,
+    UsbLink,
+    find_camera_devices,
+    find_holder,
+    to_device_error,
+)
 from fieldcam.camera.usb3vision.transport import (
     EndpointStalledError,
     LinkError,
@@ -32,7 +39,6 @@ from fieldcam.camera.usb3vision.transport import (
     TransferOverflowError,
     TransferTimeoutError,
 )
-from fieldcam.camera.usb3vision.usb_faults import UDEV_RULE, UDEV_RULE_PATH, to_device_error
 from fieldcam.errors import (
     CameraBusyError,
     CameraPermissionError,

@@ -6,7 +6,7 @@ import pytest
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.models import find_models
+from fieldcam.vision.model_registry import find_models
 
 Capture = pytest.CaptureFixture[str]
 GOLDEN = Path(__file__).parents[1] / "golden"

@@ -12,9 +12,9 @@ import pytest
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.exchange.images import write_png
-from fieldcam.models import BUNDLED_FOLDER, Models, find_models
-from fieldcam.values import Calibration, ImageU8, Region, StereoPair
+from fieldcam.io.images import write_png
+from fieldcam.types import Calibration, ImageU8, Region, StereoPair
+from fieldcam.vision.model_registry import BUNDLED_FOLDER, Models, find_models
 from fieldcam.vision.pipeline import Pipeline
 
 pytest.importorskip("embreex", reason="the simulator extra is not installed")

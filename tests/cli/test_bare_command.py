@@ -12,16 +12,16 @@ from types import SimpleNamespace
 import pytest
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
-from fieldcam.cli import app, console, main
-from fieldcam.disk.durable import to_storage_error
+from fieldcam.cli import console, launcher, main
 from fieldcam.errors import ExitCode, StorageError, StorageFullError
+from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.queries.blocks import find_block
 from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store, open_store
-from fieldcam.tui.questions.offer import DemoPrompt, MissingImagesPrompt, RecoverPrompt, StartChoice
-from fieldcam.values import DataKind
+from fieldcam.tui.dialogs.startup import DemoPrompt, MissingImagesPrompt, RecoverPrompt, StartChoice
+from fieldcam.types import DataKind
 
 Capture = pytest.CaptureFixture[str]
 
@@ -31,9 +31,9 @@ def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """There is one, and no networks have to be hashed."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "home"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
-    monkeypatch.setattr(app, "is_terminal", lambda: True)
-    monkeypatch.setattr(app, "load_verified_models", lambda data: None)
-    monkeypatch.setattr("fieldcam.app.beginning.confirm_recovery", lambda trouble: False)
+    monkeypatch.setattr(launcher, "is_terminal", lambda: True)
+    monkeypatch.setattr(launcher, "load_verified_models", lambda data: None)
+    monkeypatch.setattr("fieldcam.tui.launch.confirm_recovery", lambda trouble: False)
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[Sequence[str]]:
     def run(start: object, lines: Sequence[str], **_: object) -> None:
         found.append(lines)
 
-    monkeypatch.setattr("fieldcam.app.field.run_app", run)
+    monkeypatch.setattr("fieldcam.tui.launch.run_app", run)
     return found
 
 
@@ -65,14 +65,14 @@ def choose(monkeypatch: pytest.MonkeyPatch, choice: StartChoice | None) -> list[
         shown.append(no_camera)
         return choice
 
-    monkeypatch.setattr("fieldcam.app.beginning.offer_demo", offered)
+    monkeypatch.setattr("fieldcam.tui.launch.offer_demo", offered)
     return shown
 
 
 def test_without_a_terminal_it_is_wrong_usage_in_one_line(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(app, "is_terminal", lambda: False)
+    monkeypatch.setattr(launcher, "is_terminal", lambda: False)
     assert main([]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
     assert out == "" and err.startswith("fieldcam: The app needs a terminal")
@@ -84,7 +84,7 @@ def test_without_a_terminal_nothing_is_drawn_in_its_place(
 ) -> None:
     followed: list[Path] = []
     monkeypatch.delenv("TEXTUAL_DRIVER", raising=False)
-    monkeypatch.setattr("fieldcam.tui.follow_app.run_monitor", followed.append)
+    monkeypatch.setattr("fieldcam.tui.monitor_app.run_monitor", followed.append)
     assert main(["follow"]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
     assert (out, followed) == ("", []) and "needs a terminal" in err
@@ -130,7 +130,7 @@ def test_without_camera_and_data_the_demo_is_offered(
     monkeypatch.setattr("fieldcam.cli.demo.is_terminal", lambda: True)
     monkeypatch.setattr("fieldcam.cli.demo.load_verified_models", lambda data: None)
     monkeypatch.setattr(
-        "fieldcam.app.simulated.run_simulated_row", lambda data, *rest: demos.append(data)
+        "fieldcam.tui.demo.run_simulated_row", lambda data, *rest: demos.append(data)
     )
     shown = choose(monkeypatch, choice)
     folder = tmp_path / "data"
@@ -238,7 +238,7 @@ def test_what_the_folder_lacks_is_said_and_the_app_opens(
     def wrong(data: Path) -> None:
         raise StorageFullError("The networks are not whole.")
 
-    monkeypatch.setattr(app, "load_verified_models", wrong)
+    monkeypatch.setattr(launcher, "load_verified_models", wrong)
     with open_store(data, DataKind.FIELD):
         assert main(["--data", str(data)]) == ExitCode.OK
     first, missing, in_use = opened[0]
@@ -329,7 +329,7 @@ def test_recovering_is_asked_for_before_anything_is_written(
         asked.append(error.message)
         return yes
 
-    monkeypatch.setattr("fieldcam.app.beginning.confirm_recovery", may_recover)
+    monkeypatch.setattr("fieldcam.tui.launch.confirm_recovery", may_recover)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert len(asked) == 1
     if yes:
@@ -355,7 +355,7 @@ def test_a_folder_that_is_still_being_copied_is_asked_about(
             walk.take(walk.visit(), tag)
     shutil.rmtree(data / "objects")
     before = {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
-    monkeypatch.setattr("fieldcam.app.beginning.confirm_missing_images", lambda trouble: yes)
+    monkeypatch.setattr("fieldcam.tui.launch.confirm_missing_images", lambda trouble: yes)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert bool(opened) is yes
     if not yes:

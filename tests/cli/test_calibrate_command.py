@@ -14,15 +14,15 @@ from rendered_boards import Head, photograph, printed_charuco, random_head, rand
 
 from fieldcam.calibration.formats.readers import load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
-from fieldcam.camera import finding
-from fieldcam.camera.preview import Preview
+from fieldcam.camera import discovery
+from fieldcam.camera.interface import Preview
 from fieldcam.cli import main
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ExitCode
-from fieldcam.exchange.board_pairs import read_pair_folder
-from fieldcam.exchange.images import read_image
+from fieldcam.io.capture_folders import read_pair_folder
+from fieldcam.io.images import read_image
 from fieldcam.store.calibrations import find_current_calibration
-from fieldcam.values import Calibration, ImageU8, PixelFormat, RawPair
+from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair
 
 Capture = pytest.CaptureFixture[str]
 Pair = tuple[ImageU8, ImageU8]
@@ -317,7 +317,7 @@ def test_the_camera_takes_pictures_until_it_is_lost(
     grey = np.full_like(pairs[0][0], 90)
     shown = [pairs[0], pairs[0], (grey, grey), (pairs[1][0], grey), *pairs[1:]]
     camera = BoardCamera(shown)
-    monkeypatch.setattr(finding, "open_camera", lambda data: camera)
+    monkeypatch.setattr(discovery, "open_camera", lambda data: camera)
     taken, out = tmp_path / "taken", tmp_path / "out"
     argv = ["calibrate", str(taken), "--out", str(out), *OPTIONS]
     assert main([*argv, "--camera", "--views", "10"]) == ExitCode.DEVICE
@@ -341,10 +341,10 @@ def test_the_camera_takes_pictures_until_it_is_lost(
 def test_enough_pictures_are_solved_at_once(
     tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
-    from fieldcam.calibration import guide
+    from fieldcam.calibration import coverage
 
-    monkeypatch.setattr(finding, "open_camera", lambda data: BoardCamera(pairs, mosaic=True))
-    monkeypatch.setattr(guide.Guide, "done", property(lambda self: self.kept >= VIEWS))
+    monkeypatch.setattr(discovery, "open_camera", lambda data: BoardCamera(pairs, mosaic=True))
+    monkeypatch.setattr(coverage.Guide, "done", property(lambda self: self.kept >= VIEWS))
     argv = ["calibrate", str(tmp_path / "taken"), "--out", str(tmp_path / "out"), "--camera"]
     assert main([*argv, *OPTIONS]) == ExitCode.OK
     said = capsys.readouterr()

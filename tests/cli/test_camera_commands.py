@@ -22,10 +22,10 @@ from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, StereoHead, stereo_head
 from register_files import HEAD
 
-from fieldcam.camera.usb3vision import holders
-from fieldcam.camera.usb3vision.usb_faults import UDEV_RULE
+from fieldcam.camera.usb3vision import pyusb_transport
+from fieldcam.camera.usb3vision.pyusb_transport import UDEV_RULE
 from fieldcam.cli import doctor, main
-from fieldcam.cli.cameras.features import format_features
+from fieldcam.cli.camera.features import format_features
 from fieldcam.errors import ExitCode
 
 HERE = Path(__file__).parents[1]
@@ -81,7 +81,7 @@ def test_a_forbidden_camera_is_listed_with_the_udev_rule(capsys: Capture, usb_bu
 def test_who_holds_a_camera_is_named(
     capsys: Capture, stereo_cameras: StereoHead, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(holders, "find_holder", lambda *_: "viewer (process 20)")
+    monkeypatch.setattr(pyusb_transport, "find_holder", lambda *_: "viewer (process 20)")
     assert [camera["held_by"] for camera in listed(capsys)] == ["viewer (process 20)"] * 2
     assert "by viewer (process 20)" in run(capsys, "list")[1]
 

@@ -18,10 +18,9 @@ from emulated_camera.plugged_bus import PluggedBus
 from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, stereo_head
 
-from fieldcam.camera import finding
-from fieldcam.camera.preview import Preview
+from fieldcam.camera import discovery
+from fieldcam.camera.interface import Preview
 from fieldcam.cli import main
-from fieldcam.disk.durable import write_durably
 from fieldcam.errors import (
     CameraUnpluggedError,
     CaptureTimeoutError,
@@ -29,9 +28,10 @@ from fieldcam.errors import (
     ExitCode,
     StorageFullError,
 )
-from fieldcam.exchange.capture_folder import read_capture_folder
-from fieldcam.exchange.images import read_pair
-from fieldcam.values import Calibration, ImageU8, PixelFormat, RawPair
+from fieldcam.io.atomic import write_durably
+from fieldcam.io.capture_folders import read_capture_folder
+from fieldcam.io.images import read_pair
+from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair
 
 Capture = pytest.CaptureFixture[str]
 NOON = datetime(2026, 5, 3, 12, tzinfo=UTC)
@@ -97,7 +97,7 @@ Plug = Callable[..., ScriptedHead]
 def plug(monkeypatch: pytest.MonkeyPatch) -> Plug:
     def plug(*outcomes: RawPair | DeviceError) -> ScriptedHead:
         head = ScriptedHead(*outcomes)
-        monkeypatch.setattr(finding, "open_camera", lambda data: head)
+        monkeypatch.setattr(discovery, "open_camera", lambda data: head)
         return head
 
     return plug
@@ -221,7 +221,7 @@ def test_the_head_is_set_up_as_the_data_folder_says(
         asked.append(data)
         return ScriptedHead(taken(1))
 
-    monkeypatch.setattr(finding, "open_camera", open_camera)
+    monkeypatch.setattr(discovery, "open_camera", open_camera)
     run(capsys, tmp_path / "out", "--data", tmp_path / "data")
     assert asked == [tmp_path / "data"]
 
@@ -247,7 +247,7 @@ def test_no_eye_is_left_without_the_other(
             raise StorageFullError(f"No room is left to write {path}.")
         write(path, content)
 
-    monkeypatch.setattr("fieldcam.camera.grabbing.write_durably", until_full)
+    monkeypatch.setattr("fieldcam.camera.grab.write_durably", until_full)
     plug(taken(1))
     code, out, err = run(capsys, tmp_path)
     assert (code, out) == (ExitCode.STORAGE, "") and "No room" in err

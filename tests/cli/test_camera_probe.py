@@ -23,11 +23,13 @@ from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, StereoHead,
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.camera.usb3vision.descriptor_text import describe_descriptors, interface_classes
-from fieldcam.camera.usb3vision.descriptors import split_descriptors
-from fieldcam.camera.usb3vision.register_blocks import read_blocks
-from fieldcam.camera.usb3vision.survey import libusb_version, survey_bus
-from fieldcam.camera.usb3vision.usb_faults import UDEV_RULE
+from fieldcam.camera.usb3vision.descriptors import (
+    describe_descriptors,
+    interface_classes,
+    split_descriptors,
+)
+from fieldcam.camera.usb3vision.probe import libusb_version, read_blocks, survey_bus
+from fieldcam.camera.usb3vision.pyusb_transport import UDEV_RULE
 from fieldcam.cli import main
 from fieldcam.errors import CameraRefusedError, ExitCode
 

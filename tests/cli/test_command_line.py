@@ -16,10 +16,9 @@ from made.readings import made_fruitlet, made_reading
 
 from fieldcam.cli import doctor
 from fieldcam.errors import ExitCode
-from fieldcam.exchange.images import read_image
-from fieldcam.models import BUNDLED_NETWORKS_NOTICE, find_models
+from fieldcam.io.images import read_image
 from fieldcam.store.clock import Moment
-from fieldcam.values import (
+from fieldcam.types import (
     Expectation,
     Flag,
     Matcher,
@@ -30,6 +29,7 @@ from fieldcam.values import (
     Status,
     Verdict,
 )
+from fieldcam.vision.model_registry import BUNDLED_NETWORKS_NOTICE, find_models
 
 pytestmark = pytest.mark.usefixtures("own_folders")
 
@@ -185,7 +185,7 @@ def test_the_doctor_doubts_a_clock_that_has_stopped(monkeypatch: pytest.MonkeyPa
 
 def test_the_doctors_drawn_pair_holds_its_tag_in_both_eyes() -> None:
     from fieldcam.vision.self_test import CAMERA, RANGE_MM, TAG_ID, make_synthetic_pair
-    from fieldcam.vision.tags.detection import detect_tags
+    from fieldcam.vision.tags import detect_tags
 
     drawn = make_synthetic_pair()
     left, right = (detect_tags(eye, CAMERA) for eye in (drawn.left, drawn.right))

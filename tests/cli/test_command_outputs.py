@@ -11,7 +11,7 @@ import pytest
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.exchange.images import write_png
+from fieldcam.io.images import write_png
 
 GREY = np.full((64, 64), 110, np.uint8)
 

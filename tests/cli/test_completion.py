@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from called_commands import Capture, assert_one_sentence, run
 
-from fieldcam.cli.completing import SHELLS
+from fieldcam.cli.completion import SHELLS
 from fieldcam.cli.main import build_parser
 from fieldcam.errors import ExitCode
 

@@ -11,10 +11,10 @@ from checked_pages import words_of
 from walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.cli.over_days.evaluation_words import format_fates
+from fieldcam.cli.evaluation_text import format_fates
+from fieldcam.dataset import evaluation
 from fieldcam.errors import ExitCode
-from fieldcam.growth.evaluation.following_scores import FateScore
-from fieldcam.session.over_days import beside_calipers
+from fieldcam.growth.evaluation import FateScore
 from fieldcam.store.rows.fruit import CaliperSize
 
 
@@ -26,7 +26,7 @@ def field(tmp_path: Path) -> Path:
 def test_clusters_that_only_one_side_has_are_named(
     capsys: Capture, field: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(beside_calipers, "MIN_CLUSTERS", 1)
+    monkeypatch.setattr(evaluation, "MIN_CLUSTERS", 1)
     table = caliper_table(tmp_path / "calipers.csv")
     rows = table.read_text().splitlines()
     kept = [re.sub(r",12,(\d),.*", r",99,\1,9.0", row) for row in rows]

@@ -16,8 +16,8 @@ from walks.photographed import TARGET, WINDOW, Photographed, corrected_field
 from walks.stored import small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.exchange.ply import VERTEX
-from fieldcam.store.queries.lookups import get_row
+from fieldcam.io.ply import VERTEX
+from fieldcam.store.queries.captures import get_row
 from fieldcam.store.rows.orchard import Block
 
 

@@ -10,9 +10,9 @@ from walks.grown import grown_field
 from walks.stored import MadeWalk, small_store
 from walks.untagged import untagged_field
 
+from fieldcam._util.pixels import compute_red_green_ratio
 from fieldcam.errors import ExitCode
-from fieldcam.images.colour import compute_red_green_ratio
-from fieldcam.store.rows.judgements import Note
+from fieldcam.store.rows.annotations import Note
 
 
 @pytest.fixture

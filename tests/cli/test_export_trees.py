@@ -13,7 +13,7 @@ from fieldcam.errors import ExitCode
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.orchard import BlockSetting, Cluster
 from fieldcam.store.rows.walk import CapturePosition
-from fieldcam.values import GeoPoint, Setting
+from fieldcam.types import GeoPoint, Setting
 
 GATE = GeoPoint(42.2531, -72.3601)
 APART_M = 20.0

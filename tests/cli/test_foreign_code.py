@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.safe_path import PYTHON
+from fieldcam._util.processes import PYTHON
 
 ROOT = Path(__file__).resolve().parents[2]
 TRAP = "from pathlib import Path\nPath({marker!r}).write_text(__name__)\n"
 NAMES = ("pickle", "json", "secrets", "selectors", "signal", "argparse", "struct", "cv2", "numpy")
 PICTURES = """
-from fieldcam.camera.beside import CaptureProcess
+from fieldcam.camera.virtual import CaptureProcess
 from fieldcam.errors import FieldcamError
 
 def prepare():

@@ -9,9 +9,9 @@ from called_commands import Capture, assert_one_sentence, run
 from made.blocks import Measuring, measured_block
 
 from fieldcam.errors import ExitCode
-from fieldcam.exchange.calipers.wide import format_wide_table
+from fieldcam.io.calipers.tables import format_wide_table
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import SizeSource
+from fieldcam.types import SizeSource
 
 BINDING = (
     "block",

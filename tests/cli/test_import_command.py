@@ -12,13 +12,13 @@ import pytest
 from recorded_pairs import QUESTION, AtOnce, FakeAnalyst, write_image, write_pairs
 
 from fieldcam.cli import main
-from fieldcam.cli.progress import format_time_left, show_progress
+from fieldcam.cli.console import format_time_left, show_progress
 from fieldcam.errors import ExitCode, StorageFullError
-from fieldcam.exchange.images import write_png
+from fieldcam.io.images import write_png
 from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.space import DiskSpace
-from fieldcam.values import Status
-from fieldcam.values.status import WorkerConfig
+from fieldcam.store.folder import DiskSpace
+from fieldcam.types import Status
+from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
 
 Capture = pytest.CaptureFixture[str]
@@ -42,7 +42,7 @@ def analyst(monkeypatch: pytest.MonkeyPatch) -> FakeAnalyst:
         assert setup == WorkerConfig(None, data=data)
         yield AtOnce(fake)
 
-    monkeypatch.setattr("fieldcam.app.analysis.start_analysis", start_fake)
+    monkeypatch.setattr("fieldcam.session.wiring.start_analysis", start_fake)
     return fake
 
 

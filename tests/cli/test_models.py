@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from fieldcam.cli.networks import check_network
+from fieldcam.cli.common import check_network
 from fieldcam.errors import InputError, ModelError, StorageFullError
-from fieldcam.models import (
+from fieldcam.vision.model_registry import (
     BUNDLED_NETWORKS_NOTICE,
     CUSTOM_NETWORKS_NOTICE,
     NetworkRole,
@@ -176,7 +176,7 @@ def test_no_room_to_try_a_network_is_told(shipped: Path, monkeypatch: pytest.Mon
     def full(*_: Path) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr("fieldcam.cli.networks.copyfile", full)
+    monkeypatch.setattr("fieldcam.cli.common.copyfile", full)
     model = find_models(shipped=shipped).stereo
     with pytest.raises(StorageFullError, match="No room"):
         check_network(model, model.path)

@@ -10,9 +10,9 @@ import pytest
 from called_commands import Capture, assert_one_sentence, run
 from walks.reread import SMALLER_MM, calibrated_field, threads
 
-from fieldcam.analysis.batch.pool import Pool
 from fieldcam.errors import ExitCode
-from fieldcam.values.status import WorkerConfig
+from fieldcam.types.state import WorkerConfig
+from fieldcam.worker.batch import Pool
 
 
 @pytest.fixture
@@ -22,7 +22,7 @@ def field(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         with ThreadPoolExecutor(size) as executor:
             yield threads(executor)
 
-    monkeypatch.setattr("fieldcam.analysis.batch.pool.local_pool", pool_of_threads)
+    monkeypatch.setattr("fieldcam.worker.batch.local_pool", pool_of_threads)
     return calibrated_field(tmp_path / "field")
 
 

@@ -11,13 +11,13 @@ from called_commands import Capture, run
 from made.clusters import made_view, ring
 from walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 
+from fieldcam.dataset import reanalysis
+from fieldcam.dataset.evaluation import iter_named_clusters
 from fieldcam.errors import ExitCode, StorageError
-from fieldcam.growth.evaluation.named import NamedCluster
-from fieldcam.session.over_days import rereading
-from fieldcam.session.over_days.beside_calipers import iter_named_clusters
+from fieldcam.growth.evaluation import NamedCluster
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
-from fieldcam.values import AnalysisResult, Expectation, SavedCapture, Settings
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
 
 SMALLER_MM = 0.3
 Reread = Callable[[SavedCapture], AnalysisResult]
@@ -58,11 +58,11 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
                 )
                 return another_reading(rereading_of(opened, key))
 
-    monkeypatch.setattr(rereading, "CaptureAnalyzer", Reader)
+    monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Reader)
 
 
 def rereading_of(store: ReadOnlyStore, key: str) -> AnalysisResult:
-    from fieldcam.store.readings import fetch_result
+    from fieldcam.store.results import fetch_result
 
     return fetch_result(store.database, key)
 
@@ -70,7 +70,7 @@ def rereading_of(store: ReadOnlyStore, key: str) -> AnalysisResult:
 def again(store: ReadOnlyStore) -> list[NamedCluster]:
     (block,) = list_blocks(store.database)
     clusters = iter_named_clusters(store.database, block.id)
-    return list(rereading.reanalyze_clusters(store.database, clusters, None, Settings()))  # type: ignore[arg-type]
+    return list(reanalysis.reanalyze_clusters(store.database, clusters, None, Settings()))  # type: ignore[arg-type]
 
 
 def test_names_follow_the_masks_into_the_other_reading(store: ReadOnlyStore) -> None:
@@ -102,7 +102,7 @@ def test_pictures_whose_files_are_damaged_are_left_out(
         def analyse(self, *_: object) -> AnalysisResult:
             raise StorageError("Its file is gone.")
 
-    monkeypatch.setattr(rereading, "CaptureAnalyzer", Blind)
+    monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Blind)
     assert [view for c in again(store) for v in c.visits for view in v.views] == []
 
 

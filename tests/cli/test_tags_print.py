@@ -9,18 +9,19 @@ import pytest
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.report.pdf import POINTS_PER_MM, encode_pdf
-from fieldcam.report.tag_sheets import (
+from fieldcam.report.printables import (
     MARGIN_MM,
+    POINTS_PER_MM,
     RULER_HEIGHT_MM,
     Paper,
     PaperSheet,
     Rectangle,
     SheetLayout,
+    encode_pdf,
     make_tag_sheets,
 )
-from fieldcam.values import TAG_SIZE_MM, Floats, ImageU8, TagPose
-from fieldcam.vision.tags.detection import detect_tags
+from fieldcam.types import TAG_SIZE_MM, Floats, ImageU8, TagPose
+from fieldcam.vision.tags import detect_tags
 
 PX_PER_MM = 6
 RECTANGLE = re.compile(rb"([\d.]+) ([\d.]+) ([\d.]+) ([\d.]+) re\n")
@@ -148,7 +149,7 @@ def test_crosses_stand_at_cards_only(cards: int, crosses: int) -> None:
 
 
 def test_text_cannot_break_out_of_its_string() -> None:
-    from fieldcam.report.tag_sheets import Text
+    from fieldcam.report.printables import Text
 
     sheet = PaperSheet((), (Text(1, 1, 3, "a) Tj (b\\"),))
     assert rb"(a\) Tj \(b\\) Tj ET" in encode_pdf([sheet], Paper.A4)

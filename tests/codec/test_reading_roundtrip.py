@@ -12,11 +12,9 @@ from hypothesis import strategies as st
 from hypothesis.extra import numpy as arrays
 from made.readings import TAG, made_fruitlet, made_reading
 
-from fieldcam.codec import packing
-from fieldcam.codec.readings import dump_result, load_result
 from fieldcam.errors import InvalidResultError
-from fieldcam.report.documents.reading_report import result_document
-from fieldcam.values import (
+from fieldcam.report.documents.result import result_document
+from fieldcam.types import (
     RESULT_SCHEMA_VERSION,
     AnalysisResult,
     Calibration,
@@ -35,7 +33,9 @@ from fieldcam.values import (
     Status,
     TagPose,
     Verdict,
+    serialization,
 )
+from fieldcam.types.serialization import dump_result, load_result
 
 NUMBERS = st.floats(-1e4, 1e4, width=32)
 NUMBER_OR_NONE = st.none() | NUMBERS
@@ -295,7 +295,7 @@ def test_a_missing_entry_is_refused(name: str) -> None:
 
 def test_a_packed_map_cannot_fill_the_memory() -> None:
     document = document_of(make_reading())
-    bomb = packing.encode_disparity(np.zeros((2000, 2000), np.float32))
+    bomb = serialization.encode_disparity(np.zeros((2000, 2000), np.float32))
     document["window"]["steps"] = bomb["steps"]
     with pytest.raises(InvalidResultError, match="damaged"):
         read_document(document)
@@ -305,8 +305,8 @@ def test_disparity_is_kept_to_a_hundredth_of_a_pixel_in_little_room() -> None:
     rows, columns = np.mgrid[0:200, 0:300]
     disparity = (220 + rows / 40 + 9 * np.sin(columns / 30)).astype(np.float32)
     disparity[:20] = np.nan
-    packed = packing.encode_disparity(disparity)
-    found = packing.decode_disparity(
+    packed = serialization.encode_disparity(disparity)
+    found = serialization.decode_disparity(
         str(packed["steps"]), 300, 200, float(packed["lowest_px"]), float(packed["steps_per_px"])
     )
     assert np.array_equal(np.isnan(found), np.isnan(disparity))

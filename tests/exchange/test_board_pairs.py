@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.exchange.board_pairs import read_pair_folder
+from fieldcam.io.capture_folders import read_pair_folder
 
 LAYOUTS = {
     "calibrate's": ("1_left.png", "1_right.png", "2_left.png", "2_right.png"),

@@ -16,12 +16,11 @@ from made.blocks import Measuring, measured_block
 from openpyxl import Workbook
 
 from fieldcam.errors import InputError
-from fieldcam.exchange.calipers.caliper_tables import CaliperTable, read_calipers
-from fieldcam.exchange.calipers.wide import format_wide_table
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.visits import group_visits, select_interval
+from fieldcam.io.calipers.tables import CaliperTable, format_wide_table, read_calipers
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import BlankMeaning, BlockRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlankMeaning, BlockRecord, Presence, Sighting, SizeSource
 
 FIRST, SECOND = date(2026, 5, 10), date(2026, 5, 14)
 EXPECTED = {(17, "1"): (8.5, 11.0), (17, "2"): (7.0, None), (18, "1"): (9.1, 12.0)}
@@ -688,7 +687,7 @@ def test_a_tree_with_the_name_of_a_formula_leaves_as_text_and_comes_back(tmp_pat
 def test_more_fruit_than_any_block_has_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.exchange.calipers.sizes.MAX_FRUITS", 1_000)
+    monkeypatch.setattr("fieldcam.io.calipers.sizes.MAX_FRUITS", 1_000)
     rows = "".join(f"{tag},{fruit},8.0,9.0\n" for tag in range(20) for fruit in range(51))
     with pytest.raises(InputError, match="holds more than 1,000 fruits: that is no table"):
         read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from fieldcam.errors import InputError
-from fieldcam.exchange.capture_folder import read_capture_folder, recording_day
+from fieldcam.io.capture_folders import read_capture_folder, recording_day
 
 
 def fill(folder: Path, *names: str) -> Path:

@@ -7,8 +7,8 @@ from hypothesis.extra.numpy import arrays
 from pycocotools import mask as coco_mask
 from scipy import ndimage
 
-from fieldcam.exchange.coco import trace_polygons
-from fieldcam.values import BoolMask, Mask
+from fieldcam.io.coco import trace_polygons
+from fieldcam.types import BoolMask, Mask
 
 WIDTH, HEIGHT = 60, 50
 

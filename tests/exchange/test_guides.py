@@ -6,9 +6,9 @@ from textwrap import dedent
 
 import pytest
 
-from fieldcam.exchange.calipers.caliper_tables import read_calipers
-from fieldcam.exchange.route_table import read_route
-from fieldcam.values import Presence
+from fieldcam.io.calipers.tables import read_calipers
+from fieldcam.io.route_table import read_route
+from fieldcam.types import Presence
 
 GUIDE = Path(__file__).resolve().parents[2] / "docs/tables.md"
 

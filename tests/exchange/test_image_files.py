@@ -14,8 +14,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from fieldcam.errors import ImageReadError, InputError, PairMismatchError
-from fieldcam.exchange.images import check_matches_calibration, read_image, read_pair, write_png
-from fieldcam.values import Calibration
+from fieldcam.io.images import check_matches_calibration, read_image, read_pair, write_png
+from fieldcam.types import Calibration
 
 RGB = np.random.default_rng(1).integers(0, 256, (24, 32, 3), dtype=np.uint8)
 GREY = RGB[..., 1].copy()

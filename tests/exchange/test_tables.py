@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 from openpyxl import Workbook
 
 from fieldcam.errors import InputError
-from fieldcam.exchange.tables.dates import Calendar, DateCell
-from fieldcam.exchange.tables.dates import parse_dates as calendar_of
-from fieldcam.exchange.tables.files import read_sheets
-from fieldcam.exchange.tables.problems import Problems
-from fieldcam.exchange.tables.written import escape_formula, format_csv, unescape_formula
+from fieldcam.io.output import escape_formula, format_csv, unescape_formula
+from fieldcam.io.tables.dates import Calendar, DateCell
+from fieldcam.io.tables.dates import parse_dates as calendar_of
+from fieldcam.io.tables.readers import read_sheets
+from fieldcam.io.tables.sheets import Problems
 
 DAY = date(2026, 5, 10)
 

@@ -23,7 +23,7 @@ from export.segmentation.own_labels import has_masks, own_pictures, split
 from export.segmentation.state import load_weights, save_weights
 from export.train_segmentation import main
 from fieldcam.errors import InputError
-from fieldcam.models import NetworkRole, describe_model
+from fieldcam.vision.model_registry import NetworkRole, describe_model
 
 pytestmark = pytest.mark.export
 

@@ -26,7 +26,7 @@ from export.stereo.scenes import LayeredScenes
 from export.stereo.state import save_network
 from export.train_stereo import main
 from fieldcam.errors import InputError
-from fieldcam.models import NetworkRole, describe_model
+from fieldcam.vision.model_registry import NetworkRole, describe_model
 
 pytestmark = pytest.mark.export
 

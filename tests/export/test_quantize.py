@@ -9,7 +9,7 @@ pytest.importorskip("torch")
 from export.drawn_crops import draw_window
 from export.quantize.graph import quantize
 from export.quantize.rounding import MAX_STEPS, rounded, second_moments
-from fieldcam.models import Precision, find_models
+from fieldcam.vision.model_registry import Precision, find_models
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 from fieldcam.vision.segmentation import SIGNATURE, Segmenter
 

@@ -9,7 +9,7 @@ import pytest
 from made_weights import made_picture, made_weights
 
 from fieldcam.errors import ExitCode
-from fieldcam.models import NetworkRole, add_model, find_models
+from fieldcam.vision.model_registry import NetworkRole, add_model, find_models
 
 torch = pytest.importorskip("torch")
 raft = pytest.importorskip("export.raft")

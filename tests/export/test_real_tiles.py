@@ -7,10 +7,9 @@ import numpy as np
 import pytest
 
 from export.scenes import pasted
-from export.segmentation import data as data
-from export.segmentation import real_tiles
+from export.segmentation import data, real_tiles
 from export.segmentation import window as windows
-from fieldcam.values import BoolMask
+from fieldcam.types import BoolMask
 
 pytestmark = pytest.mark.export
 

@@ -8,8 +8,7 @@ import pytest
 from export import drawn_crops as drawn
 from export.scenes import drawn_objects as objects
 from export.scenes.shards import list_shards
-from export.segmentation import data as data
-from export.segmentation import photometric
+from export.segmentation import data, photometric
 from export.segmentation import window as windows
 
 pytestmark = pytest.mark.export

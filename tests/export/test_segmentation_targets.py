@@ -5,9 +5,9 @@ import pytest
 import torch
 
 from export.segmentation import mask_branch
-from fieldcam.values import Region
+from fieldcam.types import Region
+from fieldcam.vision.outline import trace_zero_contour
 from fieldcam.vision.segmentation import resample
-from fieldcam.vision.sizing.outline import trace_zero_contour
 
 pytestmark = pytest.mark.export
 

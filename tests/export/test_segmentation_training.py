@@ -11,11 +11,10 @@ import torch
 from export import drawn_crops as drawn
 from export import export_segmentation as conversion
 from export import train_segmentation
-from export.segmentation import data as data
+from export.segmentation import data, state
 from export.segmentation import mask_rcnn as network
 from export.segmentation import roi_ignore as ignore
 from export.segmentation import run as train
-from export.segmentation import state as state
 from export.segmentation.mask_branch import MaskShape
 from export.segmentation.window import CropSettings
 from fieldcam.errors import InputError, StorageError

@@ -9,8 +9,8 @@ from made_detectron2 import CONFIG, detectron2_weights
 from made_weights import made_picture
 
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.models import NetworkRole, add_model
-from fieldcam.values import Region
+from fieldcam.types import Region
+from fieldcam.vision.model_registry import NetworkRole, add_model
 from fieldcam.vision.segmentation import resample
 
 torch = pytest.importorskip("torch")

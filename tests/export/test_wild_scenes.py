@@ -5,8 +5,8 @@ import pytest
 
 from export.render_windows import close_up, scene_windows, stereo_window
 from export.scenes import wild_scenes
-from fieldcam.simulator.light import SceneLight
-from fieldcam.simulator.mesh import MeshPart
+from fieldcam.simulator.meshes import MeshPart
+from fieldcam.simulator.render import SceneLight
 
 pytestmark = pytest.mark.export
 

@@ -7,10 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from fieldcam._util.limits import CALIBRATION, MIB, FileLimits, read_untrusted
+from fieldcam._util.sandbox import read_in_subprocess
 from fieldcam.errors import CalibrationError, InputError
-from fieldcam.foreign.bounds import CALIBRATION, MIB, FileLimits
-from fieldcam.foreign.child import read_in_subprocess
-from fieldcam.foreign.files import read_untrusted
 
 SMALL = FileLimits("note", 10)
 HERE = Path(__file__).resolve().parent
@@ -93,7 +92,7 @@ def test_a_reader_that_costs_too_much_is_ended(
     reader: Callable[[Path], int], sentence: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Only the CPU limit may end the reader: the wall-clock limit depends on machine load.
-    monkeypatch.setattr("fieldcam.foreign.child.WAIT_PER_CPU_S", 300)
+    monkeypatch.setattr("fieldcam._util.sandbox.WAIT_PER_CPU_S", 300)
     with pytest.raises(InputError, match=sentence):
         read_in_subprocess(reader, tmp_path / "note", TIGHT)
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
-from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 FIRST = date(2026, 5, 10)
 FALLEN, NOT_SEEN, SEEN = Presence.FALLEN, Presence.NOT_SEEN, Presence.SEEN

@@ -10,17 +10,16 @@ from made.clusters import Pose, Sphere, followed, later, made_view, made_visit, 
 from paper_association import associate
 from scipy.spatial.transform import Rotation
 
-from fieldcam.growth.association.geometry import match_by_geometry
-from fieldcam.growth.association.joining import group_sightings
-from fieldcam.growth.association.likelihood import MatchModel
-from fieldcam.growth.association.paper import match_by_paper
-from fieldcam.growth.association.points import extract_points
-from fieldcam.growth.association.poses import to_rotation_vectors
-from fieldcam.growth.association.size_order import match_by_size_order
-from fieldcam.growth.places import Association, ClusterVisit
-from fieldcam.growth.size_rule import SizeRule
+from fieldcam.growth.alignment import MatchModel, to_rotation_vectors
+from fieldcam.growth.association import (
+    group_sightings,
+    match_by_geometry,
+    match_by_paper,
+    match_by_size_order,
+)
 from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.values import FruitletRef, MatchAnnotation, Presence
+from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, extract_points
+from fieldcam.types import FruitletRef, MatchAnnotation, Presence
 
 SMALL = (0.15, -0.1, 0.1)
 LARGE = (0.4, -0.35, 0.3)

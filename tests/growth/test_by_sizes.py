@@ -9,13 +9,13 @@ from made.blocks import Measuring, day_date, measured_block
 from measuring.size_coverage import Case, Trial, trial, walked
 
 from fieldcam.errors import InputError
-from fieldcam.growth.by_sizes.outlook import compute_untagged_comparison, compute_untagged_report
-from fieldcam.growth.by_sizes.walked import SampledCluster, SizeSample
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.recommendation import Cause, Obstacle
+from fieldcam.growth.report import compute_untagged_comparison, compute_untagged_report
+from fieldcam.growth.untagged import SampledCluster, SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.values import SizeSource
+from fieldcam.types import SizeSource
 
 VARIETY = Variety(mean_diameter_mm=8.0, persist_fraction=0.4, elongation=1.08)
 

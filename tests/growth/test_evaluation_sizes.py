@@ -8,14 +8,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from made.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.growth.evaluation.carried import (
+from fieldcam.growth.agreement import (
+    SizePair,
     explain_unmatched_days,
     explain_withheld_forecasts,
     explain_withheld_sizes,
-)
-from fieldcam.growth.evaluation.named import build_ground_truth_records, get_caliper_fruit
-from fieldcam.growth.evaluation.sizing import (
-    SizePair,
     get_paired_sizes,
     line_r2,
     only_by_calipers,
@@ -23,7 +20,8 @@ from fieldcam.growth.evaluation.sizing import (
     pair_sizes,
     score_sizes,
 )
-from fieldcam.values import Presence
+from fieldcam.growth.evaluation import build_ground_truth_records, get_caliper_fruit
+from fieldcam.types import Presence
 
 NAN = float("nan")
 

@@ -6,18 +6,20 @@ from datetime import date
 import pytest
 from made.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.growth.evaluation.evaluating import aapd, score_results, summarize_times
-from fieldcam.growth.evaluation.following_scores import (
+from fieldcam.growth.evaluation import (
     NO_MATCHES,
     AssociationScore,
     FateScore,
+    NamedCluster,
+    aapd,
     score_association,
     score_fates,
+    score_results,
+    summarize_times,
 )
-from fieldcam.growth.evaluation.named import NamedCluster
-from fieldcam.growth.places import Association, Track, TrackedVisit
 from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.values import BlockRecord, FruitletRef, MatchAnnotation, Presence, Sighting
+from fieldcam.growth.tracks import Association, Track, TrackedVisit
+from fieldcam.types import BlockRecord, FruitletRef, MatchAnnotation, Presence, Sighting
 
 NAN = float("nan")
 GROWN = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[12.0, 9.0, 9.5, 8.9]]})

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 from made.clusters import Pose, Sphere, followed, later, made_view, made_visit, ring
 
-from fieldcam.growth.fate import compute_fall_probabilities
-from fieldcam.growth.places import ClusterVisit, Track
+from fieldcam.growth.missing import compute_fall_probabilities
 from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.values import FruitletRef, Presence
+from fieldcam.growth.tracks import ClusterVisit, Track
+from fieldcam.types import FruitletRef, Presence
 
 GONE = 1
 """Its place is at the cluster's right, where no other fruitlet hangs before it."""

@@ -9,16 +9,16 @@ from made.blocks import Measuring, day_date, measured_block
 from made_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
 from measuring.growth_coverage import Case, coverage, trial
 
-from fieldcam.cli.over_days.growth_words import format_growth
+from fieldcam.cli.growth_text import format_growth
+from fieldcam.growth.bootstrap import interval90
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.outlook import compute_growth_report
-from fieldcam.growth.resampling import interval90
-from fieldcam.report.documents.growth_report import growth_document
+from fieldcam.growth.report import compute_growth_report
+from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.tui.text.growth_words import format_verdict
-from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
+from fieldcam.tui.text.growth import format_verdict
+from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
 
 @pytest.mark.parametrize("source", SizeSource)

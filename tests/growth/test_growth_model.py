@@ -13,6 +13,7 @@ from made_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, m
 
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan, compute_crop_forecast, trunk_cm2
+from fieldcam.growth.diagnostics import find_warnings
 from fieldcam.growth.forecast import (
     Forecast,
     FruitletState,
@@ -20,15 +21,13 @@ from fieldcam.growth.forecast import (
     compute_trend,
     count_states,
 )
-from fieldcam.growth.influence import compute_influences
-from fieldcam.growth.outlook import compute_growth_report
-from fieldcam.growth.size_order import rank_by_size
-from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
-from fieldcam.growth.warnings.block import find_warnings
-from fieldcam.growth.warnings.doubts import GrowthFlag, describe_flags
+from fieldcam.growth.rates import GrowthFlag, describe_flags
+from fieldcam.growth.report import compute_growth_report
+from fieldcam.growth.sensitivity import compute_influences
+from fieldcam.growth.visits import BlockVisit, group_visits, rank_by_size, select_interval
 from fieldcam.report.growth_text import figure_lines
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
 
 def state_of(found: Forecast, name: str) -> FruitletState:

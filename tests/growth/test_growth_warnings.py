@@ -7,12 +7,12 @@ from made_records import FALLEN, NOT_SEEN, fast_ones, made_block, made_fruitlet,
 
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.diagnostics import find_warnings
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.outlook import compute_growth_report
 from fieldcam.growth.recommendation import ThinningWindow
+from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import select_interval
-from fieldcam.growth.warnings.block import find_warnings
-from fieldcam.values import BlockRecord, FruitletRecord, Setting, SizeSource, SprayRecord
+from fieldcam.types import BlockRecord, FruitletRecord, Setting, SizeSource, SprayRecord
 
 
 def many_clusters(first_mm: float = 8.0, rate: float = 0.8, days: int = 4) -> list[FruitletRecord]:

@@ -7,7 +7,6 @@ import pytest
 from made_records import FALLEN, NOT_SEEN, made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.outlook import compute_growth_report
 from fieldcam.growth.recommendation import (
     Alternative,
     Cause,
@@ -18,8 +17,9 @@ from fieldcam.growth.recommendation import (
     ThinningWindow,
     recommend,
 )
+from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.growth_text import format_reason
-from fieldcam.values import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
+from fieldcam.types import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
 
 THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
 

@@ -5,10 +5,9 @@ from dataclasses import replace
 import pytest
 from made_records import FALLEN, NOT_SEEN, SEEN, fast_ones, made_block, made_fruitlet, on
 
-from fieldcam.growth.forecast import FruitletState, compute_forecast
+from fieldcam.growth.forecast import FruitletState, compute_forecast, find_uncertain_matches
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
-from fieldcam.growth.warnings.doubtful import find_uncertain_matches
-from fieldcam.values import BlockRecord, Presence, Sighting
+from fieldcam.types import BlockRecord, Presence, Sighting
 
 
 @pytest.fixture

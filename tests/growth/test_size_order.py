@@ -2,8 +2,8 @@
 
 from made_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 
-from fieldcam.growth.size_order import rank_by_size
-from fieldcam.values import BlockRecord
+from fieldcam.growth.visits import rank_by_size
+from fieldcam.types import BlockRecord
 
 
 def rows_of(block: BlockRecord) -> dict[tuple[int, str], list[Known]]:

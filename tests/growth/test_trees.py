@@ -12,9 +12,9 @@ from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.growth.visits import select_interval
-from fieldcam.report.documents.task_map import tree_properties
+from fieldcam.report.documents.growth import tree_properties
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import GeoPoint, Position, SizeSource, SprayRecord, TreeLocation
+from fieldcam.types import GeoPoint, Position, SizeSource, SprayRecord, TreeLocation
 
 GATE = GeoPoint(42.2531, -72.3601)
 METRES = st.floats(-3_000, 3_000)

@@ -7,11 +7,11 @@ from made.blocks import Measuring, measured_block
 from made_records import made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.outlook import compute_table_report
 from fieldcam.growth.recommendation import Cause
+from fieldcam.growth.report import compute_table_report
 from fieldcam.growth.typos import find_typos
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.values import BlockRecord, FruitletRecord, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
 
 def block_with(*odd: FruitletRecord, growing: int = 40) -> BlockRecord:

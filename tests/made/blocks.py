@@ -6,9 +6,9 @@ from datetime import date, timedelta
 
 import numpy as np
 
-from fieldcam.growth.noise import NOISE, sample_reported_sds_mm
+from fieldcam.growth.rates import NOISE, sample_reported_sds_mm
 from fieldcam.simulator.plan import BlockPlan, FruitletPlan
-from fieldcam.values import BlockRecord, Floats, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting, SizeSource
 
 FIRST_DAY = date(2026, 5, 10)
 NOT_SEEN_BY_CAMERA = 0.1

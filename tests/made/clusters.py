@@ -8,8 +8,8 @@ import numpy as np
 import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
-from fieldcam.growth.places import ClusterVisit, Track, View
-from fieldcam.values import (
+from fieldcam.growth.tracks import ClusterVisit, Track, View
+from fieldcam.types import (
     AnalysisResult,
     Calibration,
     DisparityWindow,

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from fieldcam.values import TagPose
-from fieldcam.values.cue import Cue
+from fieldcam.types import TagPose
+from fieldcam.types.state import Cue
 from made.readings import TAG
 
 

@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
-from fieldcam.growth.evaluation.named import NamedCluster
-from fieldcam.growth.places import ClusterVisit
-from fieldcam.values import BlockRecord, FruitletRecord, FruitletRef, Presence, Sighting, SizeSource
+from fieldcam.growth.evaluation import NamedCluster
+from fieldcam.growth.tracks import ClusterVisit
+from fieldcam.types import BlockRecord, FruitletRecord, FruitletRef, Presence, Sighting, SizeSource
 from made.clusters import FIRST_DAY, made_view, made_visit, ring
 
 Sizes = Mapping[str, float | None]

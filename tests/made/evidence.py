@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 from drawn_tags import IMAGE_CORNERS
 
-from fieldcam.values import (
+from fieldcam.types import (
     Calibration,
     DisparityWindow,
     Expectation,
@@ -17,10 +17,8 @@ from fieldcam.values import (
     TagPose,
     Verdict,
 )
-from fieldcam.vision.judging.doubt import find_uncertain_spots
-from fieldcam.vision.judging.evidence import Evidence, Quality
-from fieldcam.vision.judging.eye_matches import PatchMatches
-from fieldcam.vision.judging.verdicts import judge
+from fieldcam.vision.quality import Evidence, PatchMatches, Quality
+from fieldcam.vision.verdict import find_uncertain_spots, judge
 
 CAMERA = Calibration(1440, 1080, 1717.0, 719.5, 539.5, 60.0)
 TAG_MM = 27.95

@@ -4,8 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from fieldcam.codec.readings import EncodedResult, dump_result, parse_result
-from fieldcam.values import (
+from fieldcam.types import (
     AnalysisResult,
     Calibration,
     Ellipse,
@@ -19,6 +18,7 @@ from fieldcam.values import (
     TagPose,
     Verdict,
 )
+from fieldcam.types.serialization import EncodedResult, dump_result, parse_result
 
 CAMERA = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
 TAG = TagPose(

@@ -10,8 +10,8 @@ import numpy as np
 from walks.live import read
 from walks.stored import small_store
 
-from fieldcam.disk.raw_images import encode_raw
-from fieldcam.values import (
+from fieldcam.io.images_raw import encode_raw
+from fieldcam.types import (
     Action,
     AnalysisResult,
     CaptureRecord,
@@ -25,8 +25,8 @@ from fieldcam.values import (
     Stop,
     WalkRoute,
 )
-from fieldcam.values.commands import Command, Refresh, StartPreview, StopPreview
-from fieldcam.values.state import DisplayedCapture, WalkState
+from fieldcam.types.commands import Command, Refresh, StartPreview, StopPreview
+from fieldcam.types.state import DisplayedCapture, WalkState
 
 STATES = {
     11: ClusterState.ACCEPTED,

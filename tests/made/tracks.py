@@ -4,10 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import date
 
-from fieldcam.growth.places import Association, ClusterVisit, Track, TrackedVisit
-from fieldcam.growth.size_rule import combine_views
-from fieldcam.session.over_days.growing import ClusterRows
-from fieldcam.values import FruitletRef, Presence, Sighting
+from fieldcam.dataset.clusters import ClusterRows
+from fieldcam.growth.tracks import Association, ClusterVisit, Track, TrackedVisit, combine_views
+from fieldcam.types import FruitletRef, Presence, Sighting
 
 SURE_OF = {2: 0.6}
 """By the fruitlet's id; 1 for all others."""

@@ -12,22 +12,15 @@ from terminals import ESCAPE, Terminal
 from torture.rowed_walk import open_row
 from walks.live import ToldCamera
 
-from fieldcam.analysis.supervisor import WORKER_COMMAND, Supervisor
-from fieldcam.app.running import run_app
+from fieldcam._util.pixels import to_bayer
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit, plan_block
-from fieldcam.images.pixels import to_bayer
-from fieldcam.session.live import LiveWalk
+from fieldcam.session.walk import LiveWalk
 from fieldcam.store.store import Store
-from fieldcam.values import Calibration, EntryId, PixelFormat, RawPair
-from fieldcam.values.events import (
-    AnalysisFailed,
-    Changed,
-    Listener,
-    LiveEvent,
-    Saved,
-    VerdictReady,
-)
-from fieldcam.values.status import WorkerConfig
+from fieldcam.tui.runner import run_app
+from fieldcam.types import Calibration, EntryId, PixelFormat, RawPair
+from fieldcam.types.events import AnalysisFailed, Changed, Listener, LiveEvent, Saved, VerdictReady
+from fieldcam.types.state import WorkerConfig
+from fieldcam.worker.supervisor import WORKER_COMMAND, Supervisor
 
 RENDER_S = 300.0
 PATIENCE_S = 120.0

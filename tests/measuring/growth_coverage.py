@@ -22,12 +22,17 @@ import numpy as np
 from made.blocks import Measuring, day_date, measured_block, true_set_pct
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.evidence import camera_alternatives, tagged_evidence
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.recommendation import MAX_HALF_WIDTH, RecommendationCode, recommend
+from fieldcam.growth.recommendation import (
+    MAX_HALF_WIDTH,
+    RecommendationCode,
+    camera_alternatives,
+    recommend,
+    tagged_evidence,
+)
 from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.values import Floats, SizeSource
+from fieldcam.types import Floats, SizeSource
 
 FIRST_SEED = 9_000_000
 SHAPES = ((70, 0, 4), (70, 4, 8), (70, 2, 6), (35, 0, 4), (35, 4, 8), (105, 0, 4), (105, 2, 6))

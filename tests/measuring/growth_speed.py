@@ -11,19 +11,19 @@ from datetime import timedelta
 from pathlib import Path
 from time import perf_counter, process_time
 
-from fieldcam.codec.readings import parse_result
-from fieldcam.session.over_days.remembered import forecast_block_cached
+from fieldcam.dataset.forecast import forecast_block_cached
 from fieldcam.simulator.capture import FIRST_DAY
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.simulator.sketch import SketchedVisit, sketch_visits
 from fieldcam.store.captures import get_camera_metadata
-from fieldcam.store.readings import build_result_row
-from fieldcam.store.rows.judgements import Decision
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.base import Draft, new_id
 from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.rows.row import Draft, new_id
 from fieldcam.store.rows.walk import Capture
 from fieldcam.store.store import Store, open_store
-from fieldcam.values import Action, DataKind, EntryId
+from fieldcam.types import Action, DataKind, EntryId
+from fieldcam.types.serialization import parse_result
 
 SEED, DAYS_APART = 5, 2
 

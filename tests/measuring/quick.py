@@ -5,10 +5,10 @@ from pathlib import Path
 
 from walks.live import read
 
-from fieldcam.analysis.child import serve
-from fieldcam.analysis.messages import Tags
-from fieldcam.safe_path import PYTHON
-from fieldcam.values import AnalysisResult, Expectation, SavedCapture
+from fieldcam._util.processes import PYTHON
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture
+from fieldcam.worker.main import serve
+from fieldcam.worker.protocol import Tags
 
 QUICK = (*PYTHON, "-m", "measuring.quick")
 

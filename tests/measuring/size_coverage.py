@@ -15,11 +15,10 @@ from functools import partial
 import numpy as np
 from made.blocks import NOT_SEEN_BY_CAMERA, day_date, hanging
 
-from fieldcam.growth.by_sizes.forecast import SizeForecast, compute_size_forecast
-from fieldcam.growth.by_sizes.walked import SampledCluster, SizeSample
-from fieldcam.growth.noise import sample_reported_sds_mm
+from fieldcam.growth.rates import sample_reported_sds_mm
+from fieldcam.growth.untagged import SampledCluster, SizeForecast, SizeSample, compute_size_forecast
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.values import Floats
+from fieldcam.types import Floats
 
 FIRST_SEED = 8_001_000
 OTHER_CLUSTERS = 1_000_000

@@ -24,7 +24,7 @@ from rendered_boards import (
 )
 
 from fieldcam.calibration.boards import Board, BoardKind
-from fieldcam.calibration.calibrating import BoardPair, calibrate, detect_boards
+from fieldcam.calibration.procedure import BoardPair, calibrate, detect_boards
 
 GOAL_FOCAL, GOAL_BASELINE_MM = 0.002, 0.1
 COLUMNS, ROWS, SQUARE_MM = 9, 6, 20.0

@@ -22,11 +22,11 @@ from walks.stored import MadeWalk
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import find_database
 from fieldcam.store.objects import Objects
-from fieldcam.store.rows.judgements import Decision
-from fieldcam.store.rows.row import Draft, new_id
+from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.base import Draft, new_id
 from fieldcam.store.rows.walk import Capture, Event, EventKind
-from fieldcam.sync.memory import forget_remote
-from fieldcam.values import Action
+from fieldcam.sync.state import forget_remote
+from fieldcam.types import Action
 
 SHAPE = (1080, 1440)
 TOGETHER = 500

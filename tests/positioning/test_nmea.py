@@ -11,9 +11,7 @@ from emulated_gps import TRACK, gga, gst, sentence, tpv
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from fieldcam.positioning.fixes import STALE_AFTER, Fix
-from fieldcam.positioning.gpsd import decode_reports
-from fieldcam.positioning.nmea import SPEEDS, nmea_fixes
+from fieldcam.camera.gps import SPEEDS, STALE_AFTER, Fix, decode_reports, nmea_fixes
 
 BINARY = {
     "ubx raw": b"\xb5\x62\x02\x15\x78\x05" + Random(1).randbytes(1402),
@@ -44,7 +42,7 @@ class FakePort:
 def serial_fixes(data: bytes, count: int, read_bytes: int = 4096) -> list[Fix | None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("serial.Serial", lambda *_, **__: FakePort(data, read_bytes))
-        patch.setattr("fieldcam.positioning.nmea.monotonic", lambda: 0.0)
+        patch.setattr("fieldcam.camera.gps.monotonic", lambda: 0.0)
         return list(islice(nmea_fixes(Path("port"), deque(SPEEDS)), count))
 
 

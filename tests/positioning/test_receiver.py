@@ -24,15 +24,21 @@ from emulated_gps import (
     tpv,
 )
 
+from fieldcam.camera import gps as finding
+from fieldcam.camera.gps import (
+    GPS_VARIABLE,
+    INACCURATE,
+    SPEEDS,
+    Fix,
+    Receiver,
+    Source,
+    find_receiver,
+    gpsd_fixes,
+    nmea_fixes,
+)
 from fieldcam.cli.doctor import Health, check_gps
 from fieldcam.errors import GpsError
-from fieldcam.positioning import finding
-from fieldcam.positioning.finding import GPS_VARIABLE, find_receiver
-from fieldcam.positioning.fixes import Fix, Source
-from fieldcam.positioning.gpsd import gpsd_fixes
-from fieldcam.positioning.nmea import SPEEDS, nmea_fixes
-from fieldcam.positioning.receiver import INACCURATE, Receiver
-from fieldcam.values import GeoPoint, Position
+from fieldcam.types import GeoPoint, Position
 
 FAR = GeoPoint(42.29, -72.36)
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.0, str(n)) for n, at in enumerate(TRACK)]
@@ -80,7 +86,7 @@ def test_what_cannot_be_is_never_a_position(
     truth = {None, *map(place, TRACK)}
     receiver = Receiver(source)
     assert all(at(each.position) in truth for each in islice(reports(receiver), 20))
-    monkeypatch.setattr("fieldcam.positioning.receiver.MAX_AGE_S", 0.0)
+    monkeypatch.setattr("fieldcam.camera.gps.MAX_AGE_S", 0.0)
     found = next(found for found in reports(receiver) if found.error)
     receiver.close()
     assert found.position is None
@@ -108,7 +114,7 @@ def test_a_wrong_first_fix_is_not_believed() -> None:
 
 def test_a_place_that_is_kept_to_is_believed_in_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
     """A receiver may begin with where it was made."""
-    monkeypatch.setattr("fieldcam.positioning.receiver.STEADY_S", 0.3)
+    monkeypatch.setattr("fieldcam.camera.gps.STEADY_S", 0.3)
     taiwan = GeoPoint(24.8, 121.0)
 
     def source() -> Iterator[Fix | None]:
@@ -156,7 +162,7 @@ def test_one_that_is_pulled_out_is_missed(monkeypatch: pytest.MonkeyPatch) -> No
     receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
     assert next(each for each in reports(receiver) if each.position)
     line.unplug()
-    monkeypatch.setattr("fieldcam.positioning.receiver.MAX_AGE_S", 0.0)
+    monkeypatch.setattr("fieldcam.camera.gps.MAX_AGE_S", 0.0)
     gone = next(each for each in reports(receiver) if each.error)
     receiver.close()
     assert gone.position is None and "does not answer" in gone.error
@@ -165,7 +171,7 @@ def test_one_that_is_pulled_out_is_missed(monkeypatch: pytest.MonkeyPatch) -> No
 def test_another_language_is_told_and_the_other_speeds_are_tried(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("fieldcam.positioning.nmea.monotonic", count().__next__)
+    monkeypatch.setattr("fieldcam.camera.gps.monotonic", count().__next__)
     line, speeds = EmulatedLine(lambda second: b"\xb5\x62\x01\x07\x5c\x00\n" * 9), deque(SPEEDS)
     receiver = Receiver(partial(nmea_fixes, line.path, speeds))
     found = next(each for each in reports(receiver) if each.error)
@@ -198,8 +204,8 @@ def _closed_port() -> int:
 def test_one_that_cannot_be_heard_is_told_in_a_sentence(
     source: Callable[[], Source], trouble: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.positioning.gpsd.SILENCE_TIMEOUT_S", 0.2)
-    monkeypatch.setattr("fieldcam.positioning.nmea.SILENCE_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("fieldcam.camera.gps.SILENCE_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("fieldcam.camera.gps.SILENCE_TIMEOUT_S", 0.2)
     receiver = Receiver(source())
     found = next(each for each in reports(receiver) if each.error)
     receiver.close()
@@ -300,7 +306,7 @@ def test_a_jump_does_not_become_a_drive(monkeypatch: pytest.MonkeyPatch) -> None
 
     def source() -> Iterator[Fix | None]:
         for second in range(1, 60):
-            monkeypatch.setattr("fieldcam.positioning.receiver._now_s", partial(float, second))
+            monkeypatch.setattr("fieldcam.camera.gps._now_s", partial(float, second))
             yield lie(TRACK[0] if second < 4 else away, second)
         all_said.set()
 
@@ -314,7 +320,7 @@ def test_receiver_is_reopened_after_an_internal_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    monkeypatch.setattr("fieldcam.positioning.receiver.REOPEN_EVERY_S", 0.01)
+    monkeypatch.setattr("fieldcam.camera.gps.REOPEN_EVERY_S", 0.01)
     attempts = count()
 
     def source() -> Iterator[Fix | None]:

@@ -2,8 +2,8 @@
 
 from made.evaluation import caliper_block, caliper_fruit, named_cluster
 
-from fieldcam.growth.evaluation.evaluating import Evaluation, score_results, summarize_times
-from fieldcam.values import BlockRecord, SizeSource
+from fieldcam.growth.evaluation import Evaluation, score_results, summarize_times
+from fieldcam.types import BlockRecord, SizeSource
 
 
 def persist_pct(block: BlockRecord) -> float:

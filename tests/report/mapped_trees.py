@@ -6,7 +6,7 @@ from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Counts
 from fieldcam.growth.recommendation import Evidence, recommend
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.values import GeoPoint, TreeLocation
+from fieldcam.types import GeoPoint, TreeLocation
 
 GATE = GeoPoint(42.2531, -72.3601)
 

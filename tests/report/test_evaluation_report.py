@@ -12,15 +12,10 @@ from checked_pages import words_of
 from evaluated_block import FOUND, evaluated
 from made.evaluation import caliper_block, day, named_cluster
 
-from fieldcam.cli.over_days.evaluation_words import format_evaluation
+from fieldcam.cli.evaluation_text import format_evaluation
 from fieldcam.errors import MissingExtraError
-from fieldcam.growth.evaluation.evaluating import Evaluation, score_results
-from fieldcam.growth.evaluation.following_scores import FateScore
-from fieldcam.report.documents.evaluation_report import (
-    CSV_COLUMNS,
-    evaluation_csv,
-    evaluation_report,
-)
+from fieldcam.growth.evaluation import Evaluation, FateScore, score_results
+from fieldcam.report.documents.evaluation import CSV_COLUMNS, evaluation_csv, evaluation_report
 from fieldcam.report.evaluation_page import render_evaluation_page
 
 NOTHING = Evaluation("North", None, ())

@@ -12,14 +12,14 @@ from made.blocks import Measuring, day_date, measured_block
 from made.readings import grey_image, made_fruitlet
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.outlook import GrowthReport, compute_growth_report
-from fieldcam.growth.size_order import rank_by_size
+from fieldcam.growth.report import GrowthReport, compute_growth_report
+from fieldcam.growth.visits import rank_by_size
 from fieldcam.report.growth_page import render_growth_page
-from fieldcam.report.growth_plots import compute_bin_edges
 from fieldcam.report.growth_text import format_reason
-from fieldcam.report.thumbnails import THUMBNAIL_PX, render_thumbnail
+from fieldcam.report.overlay import THUMBNAIL_PX, render_thumbnail
+from fieldcam.report.plots import compute_bin_edges
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, SprayRecord
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, SprayRecord
 
 JPEG_BYTES = b"\xff\xd8\xff"
 

@@ -6,10 +6,9 @@ import numpy as np
 import pytest
 from made.readings import TAG, grey_image, made_fruitlet, made_reading
 
-from fieldcam.report.ink import Canvas, Rect, Typeface
-from fieldcam.report.labels import LabelRequest, PlacedLabel, place_labels
+from fieldcam.report.drawing import Canvas, LabelRequest, PlacedLabel, Rect, Typeface, place_labels
 from fieldcam.report.overlay import STATUS_COLORS, TARGET, draw_overlay
-from fieldcam.values import (
+from fieldcam.types import (
     AnalysisResult,
     Expectation,
     Flag,

@@ -11,13 +11,13 @@ from made.blocks import Measuring, measured_block
 from mapped_trees import ROWS
 
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.outlook import compute_growth_report
-from fieldcam.growth.size_order import rank_by_size
+from fieldcam.growth.report import compute_growth_report
+from fieldcam.growth.visits import rank_by_size
 from fieldcam.report.evaluation_page import render_evaluation_page
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.report.page import bullet_list, element, figure, section, table
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.values import SizeSource
+from fieldcam.types import SizeSource
 
 PHONE_PX = 390
 CHROMIUM = shutil.which("chromium") or ""

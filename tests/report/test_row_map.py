@@ -8,7 +8,7 @@ from mapped_trees import ROWS, tree
 
 from fieldcam.growth.recommendation import recommend
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.report.row_map import plot_tree_map
+from fieldcam.report.tree_map import plot_tree_map
 
 NO_PLAN = recommend(replace(ROWS[0].recommendation.evidence, plan=None, crop=None))
 

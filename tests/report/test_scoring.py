@@ -9,7 +9,7 @@ import pytest
 from made.readings import disc_mask, made_fruitlet, made_reading
 
 from fieldcam.report.scoring import score_capture, summarize_scores
-from fieldcam.values import Fruitlet, Mask, Status, Verdict
+from fieldcam.types import Fruitlet, Mask, Status, Verdict
 
 if TYPE_CHECKING:
     from fieldcam.simulator import Truth

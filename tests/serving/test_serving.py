@@ -21,10 +21,8 @@ from walks.stored import MadeWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.serving.addresses import get_page_url, is_local_host, listen
-from fieldcam.serving.gate import MAX_ATTEMPTS, Gate
-from fieldcam.serving.logs import redirect_logs
-from fieldcam.serving.server import MAX_SCREENS, TOKEN_COOKIE, PhoneServer
+from fieldcam.web.access import MAX_ATTEMPTS, Gate, get_page_url, is_local_host, listen
+from fieldcam.web.server import MAX_SCREENS, TOKEN_COOKIE, PhoneServer, redirect_logs
 
 PATIENCE_S = 60.0
 CLOSED = ("/phone.js", "/here", "/static/js/textual.js", "/static/css/xterm.css", "/ws", "/else")
@@ -284,7 +282,7 @@ def test_a_browser_that_goes_away_ends_its_app() -> None:
 
 
 def test_an_app_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.serving.screen.STOP_TIMEOUT_S", 0.05)
+    monkeypatch.setattr("fieldcam.web.server.STOP_TIMEOUT_S", 0.05)
     pids: list[int] = []
 
     async def script(client: Client) -> None:
@@ -386,7 +384,7 @@ def test_other_machines_are_asked_for_a_code(
 ) -> None:
     gates: list[Gate | None] = []
     monkeypatch.setattr(
-        "fieldcam.serving.server.run_server", lambda server, listener: gates.append(server.gate)
+        "fieldcam.web.server.run_server", lambda server, listener: gates.append(server.gate)
     )
     for host in ("127.0.0.1", "localhost", "0.0.0.0"):
         assert main(["serve", "--host", host, "--port", "0"]) == ExitCode.OK
@@ -397,7 +395,7 @@ def test_other_machines_are_asked_for_a_code(
 def test_a_folder_without_a_walk_is_said_and_waited_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("fieldcam.serving.server.run_server", lambda server, listener: None)
+    monkeypatch.setattr("fieldcam.web.server.run_server", lambda server, listener: None)
     absent, there = tmp_path / "absent", tmp_path / "there"
     small_store(there).close()
     for folder, waits in ((absent, True), (there, False)):
@@ -410,7 +408,7 @@ def test_a_folder_without_a_walk_is_said_and_waited_for(
 def test_without_the_extra_one_sentence_says_so(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.delitem(sys.modules, "fieldcam.serving.addresses")
+    monkeypatch.delitem(sys.modules, "fieldcam.web.access")
     monkeypatch.setitem(sys.modules, "aiohttp", None)
     assert main(["serve"]) == ExitCode.BAD_INPUT
     assert "pip install 'fieldcam[serve]'" in capsys.readouterr().err

@@ -11,21 +11,20 @@ import pytest
 from made.cues import tag
 from walks.live import ToldAnalysis, Walked, read, walked
 
-from fieldcam.camera.preview import Preview
-from fieldcam.disk.raw_images import decode_raw
+from fieldcam.camera.interface import Preview
 from fieldcam.errors import (
     CameraUnpluggedError,
     CaptureTimeoutError,
     FieldcamError,
     WorkerStoppedError,
 )
+from fieldcam.io.images_raw import decode_raw
 from fieldcam.session import shutter
-from fieldcam.session.aim.aiming import Aiming
-from fieldcam.session.aim.preview_file import CUE_NAME, IMAGE_NAME, PreviewFile, get_preview_folder
+from fieldcam.session.aiming import CUE_NAME, IMAGE_NAME, Aiming, PreviewFile, get_preview_folder
 from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.values.commands import Shoot, StartPreview, StopPreview
-from fieldcam.values.events import CameraFailed, CameraReady, LiveEvent, Previewed, Saved
-from fieldcam.values.state import CameraState
+from fieldcam.types.commands import Shoot, StartPreview, StopPreview
+from fieldcam.types.events import CameraFailed, CameraReady, LiveEvent, Previewed, Saved
+from fieldcam.types.state import CameraState
 
 PREVIEW = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
 

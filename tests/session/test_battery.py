@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from fieldcam.session.battery import Battery, read_batteries
+from fieldcam.session.device_status import Battery, read_batteries
 
 
 def supply(folder: Path, name: str, **files: str) -> None:

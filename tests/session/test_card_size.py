@@ -14,19 +14,18 @@ from made.readings import CAMERA, made_reading
 from recorded_pairs import AtOnce, Encoding
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.analysis.work import CaptureAnalyzer
-from fieldcam.app.rig import with_block_tag_size
-from fieldcam.cli.card_size import resolve_tag_size
+from fieldcam.cli.common import resolve_tag_size
+from fieldcam.dataset.clusters import load_cluster_rows, load_visits
+from fieldcam.dataset.importer import ImportOptions, import_pairs
 from fieldcam.errors import ExitCode
-from fieldcam.session.importing import ImportOptions, import_pairs
-from fieldcam.session.over_days.growing import load_cluster_rows, load_visits
-from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.wiring import with_block_tag_size
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import find_block, get_settings, get_tag_size_mm
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store
-from fieldcam.values import (
+from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
     Calibration,
@@ -35,8 +34,9 @@ from fieldcam.values import (
     Settings,
     StereoPair,
 )
-from fieldcam.values.status import WorkerConfig
+from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.worker.analyzer import CaptureAnalyzer
 
 
 @pytest.fixture

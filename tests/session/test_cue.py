@@ -7,10 +7,9 @@ import pytest
 from made.cues import good_cue, tag
 from made.states import AIM, ROUTE, shown_with
 
-from fieldcam.session.aim.automatic import AutoCapture, has_advanced
-from fieldcam.values import FARTHEST_MM, NEAREST_MM, ClusterState
-from fieldcam.values.cue import MAX_MOVED_MM, Cue, Zone, compute_cue
-from fieldcam.values.state import CameraState, WalkState
+from fieldcam.session.aiming import AutoCapture, has_advanced
+from fieldcam.types import FARTHEST_MM, NEAREST_MM, ClusterState
+from fieldcam.types.state import MAX_MOVED_MM, CameraState, Cue, WalkState, Zone, compute_cue
 
 DUE = 12
 assert AIM.tag_id == DUE

@@ -6,14 +6,15 @@ from pathlib import Path
 import pytest
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
-from fieldcam.session.over_days.days import load_block_days, load_cluster_days
-from fieldcam.store.queries.history import find_capture_record, list_annotations
-from fieldcam.store.queries.usage import (
+from fieldcam.dataset.history import load_block_days, load_cluster_days
+from fieldcam.store.folder import DiskSpace
+from fieldcam.store.queries.captures import (
     estimate_bytes_per_capture,
     find_last_camera,
     list_recent_results,
 )
-from fieldcam.store.rows.judgements import (
+from fieldcam.store.queries.history import find_capture_record, list_annotations
+from fieldcam.store.rows.annotations import (
     Decision,
     FruitletMark,
     Note,
@@ -21,8 +22,7 @@ from fieldcam.store.rows.judgements import (
     TagCorrection,
     TargetCorrection,
 )
-from fieldcam.store.space import DiskSpace
-from fieldcam.values import Action, Answer, MarkKind, SavedCapture
+from fieldcam.types import Action, Answer, MarkKind, SavedCapture
 
 
 @pytest.fixture

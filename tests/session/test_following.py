@@ -13,14 +13,13 @@ from made.cues import good_cue
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import StorageError
-from fieldcam.session.aim.preview_file import PreviewFile, get_preview_folder
-from fieldcam.session.following import MonitorUpdate, NoWalk, PreviewStopped, WalkMonitor
+from fieldcam.session.aiming import PreviewFile, get_preview_folder
+from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped, WalkMonitor
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.read_only import open_read_only
-from fieldcam.values.cue import Cue
-from fieldcam.values.events import Previewed
-from fieldcam.values.state import WalkState
+from fieldcam.types.events import Previewed
+from fieldcam.types.state import Cue, WalkState
 
 PATIENCE_S = 60.0
 

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.session.deciding.decide import apply_command
-from fieldcam.session.doubt import CommandRefusedError
-from fieldcam.session.viewing import WalkView
+from fieldcam.session.actions.dispatch import apply_command
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.view import WalkView
 from fieldcam.store.connection import fetch_rows
-from fieldcam.values import EntryId, FruitletRef, MatchAnnotation
-from fieldcam.values.commands import (
+from fieldcam.types import EntryId, FruitletRef, MatchAnnotation
+from fieldcam.types.commands import (
     AddByHand,
     GoTo,
     MarkKing,

@@ -8,10 +8,13 @@ import pytest
 from walks.live import Walked, read, walked
 from walks.stored import FIRST_DAY
 
-from fieldcam.store.queries.calipers import get_fruit_names, list_caliper_sizes
-from fieldcam.store.queries.counted import list_match_annotations
-from fieldcam.values import EntryId, FruitletRef, MatchAnnotation
-from fieldcam.values.commands import (
+from fieldcam.store.queries.measurements import (
+    get_fruit_names,
+    list_caliper_sizes,
+    list_match_annotations,
+)
+from fieldcam.types import EntryId, FruitletRef, MatchAnnotation
+from fieldcam.types.commands import (
     AddByHand,
     MatchFruit,
     NameFruit,
@@ -19,8 +22,8 @@ from fieldcam.values.commands import (
     UndoLast,
     WriteCommand,
 )
-from fieldcam.values.events import ConfirmationRequested, Done, Refused, VerdictReady
-from fieldcam.values.state import DisplayedCapture
+from fieldcam.types.events import ConfirmationRequested, Done, Refused, VerdictReady
+from fieldcam.types.state import DisplayedCapture
 
 
 @pytest.fixture

@@ -10,15 +10,15 @@ import pytest
 from synced_folders import Laptop, give_each_folder_its_disk, images
 from walks.live import PATIENCE_S, walked
 
-from fieldcam.session.doubt import CommandRefusedError
-from fieldcam.session.going_home import BackgroundSync, summarize_sync
-from fieldcam.session.looking_up import run_query
+from fieldcam.session.background import BackgroundSync, summarize_sync
+from fieldcam.session.errors import CommandRefusedError
 from fieldcam.store.folder import DataFolder
-from fieldcam.sync.sending import PushProgress
-from fieldcam.tui.text.news import to_notice
-from fieldcam.values import DataKind
-from fieldcam.values.commands import StartSync
-from fieldcam.values.events import Done, SyncEnded, SyncOutcome, SyncResult
+from fieldcam.store.read_only import run_query
+from fieldcam.sync.push import PushProgress
+from fieldcam.tui.text.notices import to_notice
+from fieldcam.types import DataKind
+from fieldcam.types.commands import StartSync
+from fieldcam.types.events import Done, SyncEnded, SyncOutcome, SyncResult
 
 
 @pytest.fixture(autouse=True)
@@ -78,7 +78,7 @@ def test_an_unexpected_error_ends_the_sync(
     laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("fieldcam.session.going_home.push_folder", Mock(side_effect=error))
+    monkeypatch.setattr("fieldcam.session.background.push_folder", Mock(side_effect=error))
     (result,) = sync(laptop, str(tmp_path / "stick"))
     assert result.outcome is SyncOutcome.FAILED
 
@@ -87,7 +87,7 @@ def test_closing_reports_a_canceled_sync(
     laptop: Laptop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "fieldcam.session.going_home.push_folder", lambda *_: repeat(PushProgress(0, 1))
+        "fieldcam.session.background.push_folder", lambda *_: repeat(PushProgress(0, 1))
     )
     events: Queue[SyncEnded] = Queue()
     home = BackgroundSync(DataFolder(laptop.path, DataKind.FIELD), lambda: None, events.put)

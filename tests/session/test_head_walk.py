@@ -12,15 +12,15 @@ from walks.live import Heard, ToldAnalysis, read
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.session import shutter
-from fieldcam.session.calibrating import UNCALIBRATED_MESSAGE, LatestCalibration
-from fieldcam.session.live import LiveWalk
+from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
+from fieldcam.session.walk import LiveWalk
 from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.captures import load_raw
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.walk import ObjectRole
 from fieldcam.store.store import Store
-from fieldcam.values.commands import Accept, RestartAnalysis, Shoot
-from fieldcam.values.events import CameraFailed, CameraReady, Changed, Saved, VerdictReady
+from fieldcam.types.commands import Accept, RestartAnalysis, Shoot
+from fieldcam.types.events import CameraFailed, CameraReady, Changed, Saved, VerdictReady
 
 CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)
 

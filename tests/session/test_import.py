@@ -26,8 +26,7 @@ from recorded_pairs import (
 )
 from walks.stored import raw_pair, small_store
 
-from fieldcam.analysis.work import CaptureAnalyzer
-from fieldcam.codec.readings import EncodedResult
+from fieldcam.dataset.importer import ImportOptions, ImportOutcome, StorageOutcome, import_pairs
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -35,24 +34,22 @@ from fieldcam.errors import (
     StorageError,
     WorkerStoppedError,
 )
-from fieldcam.exchange.capture_folder import read_capture_folder
-from fieldcam.exchange.images import read_image
-from fieldcam.session.importing import ImportOptions, ImportOutcome, import_pairs
-from fieldcam.session.intake import StorageOutcome
+from fieldcam.io.capture_folders import read_capture_folder
+from fieldcam.io.images import read_image
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import list_blocks, list_visits
 from fieldcam.store.queries.history import list_cluster_captures
-from fieldcam.store.queries.resuming import (
+from fieldcam.store.queries.walks import (
     find_saved_capture,
     list_pending_captures,
     load_resume_state,
 )
 from fieldcam.store.recovery.integrity import full_check, rehash
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.rows.judgements import Decision
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store, open_store
-from fieldcam.values import (
+from fieldcam.types import (
     Action,
     AnalysisResult,
     Calibration,
@@ -63,7 +60,9 @@ from fieldcam.values import (
     Status,
     StereoPair,
 )
+from fieldcam.types.serialization import EncodedResult
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.worker.analyzer import CaptureAnalyzer
 
 THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
 

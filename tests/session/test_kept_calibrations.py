@@ -11,13 +11,13 @@ from walks.live import Walked, read, walked
 
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.session import shutter
-from fieldcam.session.calibrating import UNCALIBRATED_MESSAGE, LatestCalibration
+from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.resuming import find_saved_capture
-from fieldcam.values.commands import Accept, Shoot, StartPreview
-from fieldcam.values.events import CameraReady, Previewed, Saved
-from fieldcam.values.state import CameraState
+from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.types.commands import Accept, Shoot, StartPreview
+from fieldcam.types.events import CameraReady, Previewed, Saved
+from fieldcam.types.state import CameraState
 
 
 def calibrate(walk: Walked, comment: str = "") -> bytes:

@@ -9,11 +9,11 @@ import pytest
 from made.clusters import GROWN, Pose, later, made_view, ring
 from walks.revisited import DAYS, GONE, LEAF, TAG, TURNED, Revisited, revisited, without
 
-from fieldcam.growth.second_look import estimate_cutoff
-from fieldcam.session.over_days.last_visit import load_last_visit
+from fieldcam.dataset.comparison import load_last_visit
+from fieldcam.growth.rates import estimate_cutoff
+from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.fruit import CaliperIdentity, MissingFruitlet
-from fieldcam.store.rows.judgements import FruitletMark
-from fieldcam.tui.text.since_words import (
+from fieldcam.tui.text.walk import (
     format_growth_by_id,
     format_last_heading,
     format_last_sizes,
@@ -21,7 +21,7 @@ from fieldcam.tui.text.since_words import (
     format_second_view_hint,
     get_reliable_rates,
 )
-from fieldcam.values import Answer, MarkKind, Presence
+from fieldcam.types import Answer, MarkKind, Presence
 
 
 @pytest.fixture

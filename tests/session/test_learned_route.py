@@ -10,10 +10,10 @@ from walks.live import Walked, read
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.store.rows.orchard import Cluster, Route
-from fieldcam.values import AnalysisResult, ReasonCode, Status
-from fieldcam.values.commands import Accept, CorrectTag, GoTo, NextTree, Retake, Shoot, UndoLast
-from fieldcam.values.events import Alternative, ConfirmationRequested, Done, Refused, VerdictReady
-from fieldcam.values.state import WalkState
+from fieldcam.types import AnalysisResult, ReasonCode, Status
+from fieldcam.types.commands import Accept, CorrectTag, GoTo, NextTree, Retake, Shoot, UndoLast
+from fieldcam.types.events import Alternative, ConfirmationRequested, Done, Refused, VerdictReady
+from fieldcam.types.state import WalkState
 
 RETAKE = Status.RETAKE
 

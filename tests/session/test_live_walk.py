@@ -8,7 +8,7 @@ import pytest
 from made.readings import encoded
 from walks.live import ToldCamera, Walked, read, walked
 
-from fieldcam.camera.port import FlashStereoDevice
+from fieldcam.camera.interface import FlashStereoDevice
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -16,13 +16,13 @@ from fieldcam.errors import (
     StorageFullError,
     WorkerStoppedError,
 )
-from fieldcam.session.deciding.missing import MAX_FRUITLETS
+from fieldcam.session.actions.captures import MAX_FRUITLETS
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.counted import list_cluster_visits
 from fieldcam.store.queries.history import list_cluster_captures, list_visit_captures
+from fieldcam.store.queries.measurements import list_cluster_visits
 from fieldcam.store.queries.walks import get_expectation, load_route
 from fieldcam.store.rows.orchard import Route
-from fieldcam.values import (
+from fieldcam.types import (
     Action,
     Answer,
     ClusterState,
@@ -33,8 +33,8 @@ from fieldcam.values import (
     RawPair,
     ReasonCode,
 )
-from fieldcam.values import Status as VerdictStatus
-from fieldcam.values.commands import (
+from fieldcam.types import Status as VerdictStatus
+from fieldcam.types.commands import (
     Accept,
     AcceptCapture,
     AddByHand,
@@ -55,7 +55,7 @@ from fieldcam.values.commands import (
     UndoLast,
     WriteNote,
 )
-from fieldcam.values.events import (
+from fieldcam.types.events import (
     Alternative,
     AnalysisFailed,
     CameraFailed,
@@ -67,8 +67,7 @@ from fieldcam.values.events import (
     StorageFailed,
     VerdictReady,
 )
-from fieldcam.values.state import CameraState, Stage, WalkState
-from fieldcam.values.status import AnalysisState, AnalysisStatus
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, Stage, WalkState
 
 RETAKE, CONFIRM = VerdictStatus.RETAKE, VerdictStatus.CONFIRM
 

@@ -7,11 +7,11 @@ import pytest
 from walks.live import walked
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.session.old_files import verify_old_files
+from fieldcam.session.background import verify_old_files
 from fieldcam.store.recovery.integrity import NEWEST
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.tui.text.news import to_notice
-from fieldcam.values import events
+from fieldcam.tui.text.notices import to_notice
+from fieldcam.types import events
 
 
 def season(folder: Path) -> Path:
@@ -65,6 +65,6 @@ def test_internal_error_in_the_scan_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("fieldcam.session.old_files.rehash_old", lambda *_: 1 / 0)
+    monkeypatch.setattr("fieldcam.session.background.rehash_old", lambda *_: 1 / 0)
     season(tmp_path / "data")
     assert [type(event) for event in told_of(tmp_path / "data")] == [events.TaskFailed]

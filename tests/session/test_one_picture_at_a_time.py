@@ -10,12 +10,12 @@ import pytest
 from walks.live import ToldCamera, Walked, read, walked
 from walks.stored import FIRST_DAY
 
-from fieldcam.camera.port import FlashStereoDevice
+from fieldcam.camera.interface import FlashStereoDevice
 from fieldcam.store.queries.blocks import get_tree_by_tag
 from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.rows.orchard import Block
-from fieldcam.values import Answer, CaptureRecord, ClusterState, RawPair
-from fieldcam.values.commands import (
+from fieldcam.types import Answer, CaptureRecord, ClusterState, RawPair
+from fieldcam.types.commands import (
     Accept,
     AnswerQuestion,
     Command,
@@ -30,7 +30,7 @@ from fieldcam.values.commands import (
     Strike,
     SwitchTarget,
 )
-from fieldcam.values.events import (
+from fieldcam.types.events import (
     Changed,
     DateChange,
     DateConfirmationRequested,
@@ -39,7 +39,7 @@ from fieldcam.values.events import (
     Saved,
     VerdictReady,
 )
-from fieldcam.values.state import CameraState, WalkState
+from fieldcam.types.state import CameraState, WalkState
 
 BUSY = "A picture is being taken: wait until it is saved."
 

@@ -7,12 +7,12 @@ from pathlib import Path
 from emulated_gps import TRACK, told
 from walks.live import Walked, walked
 
-from fieldcam.positioning.fixes import Fix, Source
+from fieldcam.camera.gps import Fix, Source
 from fieldcam.store.queries.history import find_capture_record
-from fieldcam.tui.text.telling import format_progress
-from fieldcam.values import Position
-from fieldcam.values.commands import Refresh, Shoot
-from fieldcam.values.events import Changed, Done, PositionLost, Saved
+from fieldcam.tui.text.walk import format_progress
+from fieldcam.types import Position
+from fieldcam.types.commands import Refresh, Shoot
+from fieldcam.types.events import Changed, Done, PositionLost, Saved
 
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.5, str(n)) for n, at in enumerate(TRACK)]
 

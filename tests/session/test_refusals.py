@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import fieldcam.session
-from fieldcam.tui.text.news import to_notice
-from fieldcam.values.events import Alternative, Refused
+from fieldcam.tui.text.notices import to_notice
+from fieldcam.types.events import Alternative, Refused
 
 SENTENCES = {
     ("Fewer fruitlets than last visit.", Alternative.ANSWER_OR_RETAKE): (

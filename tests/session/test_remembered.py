@@ -10,18 +10,16 @@ from made.tracks import tracked_by_id
 from walks.grown import GROWN, LATER_DAYS, grown_field, photograph
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.app.ahead import Precomputer, process_requests
-from fieldcam.growth.outlook import GrowthReport
-from fieldcam.growth.places import Association, ClusterVisit, Track
-from fieldcam.growth.size_rule import SizeRule
-from fieldcam.session.over_days import block_growth, remembered
-from fieldcam.session.over_days.block_growth import CachedCluster, ForecastOutcome
-from fieldcam.session.over_days.growing import ClusterRows
-from fieldcam.session.over_days.remembered import forecast_block_cached
-from fieldcam.session.viewing import VisitView
+from fieldcam.dataset import forecast
+from fieldcam.dataset.clusters import ClusterRows
+from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
+from fieldcam.dataset.precompute import Precomputer, process_requests
+from fieldcam.growth.report import GrowthReport
+from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
+from fieldcam.session.view import VisitView
 from fieldcam.store.store import Store
-from fieldcam.values import ClusterState
-from fieldcam.values.events import Changed
+from fieldcam.types import ClusterState
+from fieldcam.types.events import Changed
 
 
 @pytest.fixture
@@ -38,7 +36,7 @@ def followed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
         found.append(rows.tag_id)
         return tracked_by_id(rows, visits, method)
 
-    monkeypatch.setattr(block_growth, "compute_tracks", tracks_of)
+    monkeypatch.setattr(forecast, "compute_tracks", tracks_of)
     return found
 
 
@@ -80,7 +78,7 @@ def test_an_accepted_cluster_is_followed_before_anybody_asks(
         orders.close()
         process_requests(theirs)
         assert followed == [11, 11, 12, 12]
-        assert sorted(remembered.load_cache(made.block)) == [11, 12]
+        assert sorted(forecast.load_cache(made.block)) == [11, 12]
 
 
 @pytest.mark.parametrize("spoilt", [b"", b"{", b'[{"rows": 1}]'])
@@ -89,11 +87,11 @@ def test_a_spoilt_cache_costs_only_time(
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with small_store(grown_field(tmp_path / "field")) as store:
-        remembered.save_cache(MadeWalk(store).block, ())
+        forecast.save_cache(MadeWalk(store).block, ())
         (file,) = (tmp_path / "cache").rglob("*.json")
         file.write_bytes(spoilt)
         assert asked(store).growth is not None
-        assert len(followed) == 4 and len(remembered.load_cache(MadeWalk(store).block)) == 2
+        assert len(followed) == 4 and len(forecast.load_cache(MadeWalk(store).block)) == 2
 
 
 def test_other_sources_follow_anew(
@@ -101,6 +99,6 @@ def test_other_sources_follow_anew(
 ) -> None:
     with small_store(grown_field(tmp_path)) as store:
         asked(store)
-        monkeypatch.setattr(remembered, "_hash_growth_source", lambda: "other")
+        monkeypatch.setattr(forecast, "_hash_growth_source", lambda: "other")
         asked(store)
         assert len(followed) == 8

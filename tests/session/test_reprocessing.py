@@ -9,28 +9,27 @@ from walks.grown import DAYS, START
 from walks.reread import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
 from walks.stored import small_store
 
+from fieldcam.dataset.clusters import compute_tracks, load_block_rows, load_visits
+from fieldcam.dataset.forecast import build_block_report, track_clusters
+from fieldcam.dataset.reprocess import ReprocessOutcome, activate_results, reprocess_captures
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
-from fieldcam.session.over_days.block_growth import build_block_report, track_clusters
-from fieldcam.session.over_days.choosing import activate_results
-from fieldcam.session.over_days.growing import compute_tracks, load_block_rows, load_visits
-from fieldcam.session.over_days.reprocessing import ReprocessOutcome, reprocess_captures
 from fieldcam.store.connection import fetch_rows
+from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.queries.calipers import list_named_fruitlets
 from fieldcam.store.queries.history import list_cluster_captures
-from fieldcam.store.queries.recipes import (
+from fieldcam.store.queries.measurements import list_named_fruitlets
+from fieldcam.store.queries.results import (
     CaptureResults,
     compute_totals,
     count_analyzed_differently,
     list_captures_as_first_analyzed,
     list_captures_by_config,
 )
-from fieldcam.store.queries.resuming import find_saved_capture
+from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.fruit import ManualMatch
-from fieldcam.store.rows.judgements import FruitletMark
-from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store
-from fieldcam.values import Expectation, FruitletSummary, MarkKind, SavedCapture
+from fieldcam.types import Expectation, FruitletSummary, MarkKind, SavedCapture
 
 
 @pytest.fixture

@@ -7,15 +7,14 @@ import pytest
 from walks.live import Walked, read, walked
 from walks.stored import raw_pair
 
-from fieldcam.session.over_days.days import load_block_days
-from fieldcam.session.summary import summarize_walk
-from fieldcam.store.queries.resuming import count_failed
-from fieldcam.store.queries.walks import load_route
-from fieldcam.store.rows.judgements import Decision, TagCorrection
+from fieldcam.dataset.history import load_block_days
+from fieldcam.session.view import summarize_walk
+from fieldcam.store.queries.walks import count_failed, load_route
+from fieldcam.store.rows.annotations import Decision, TagCorrection
 from fieldcam.store.rows.walk import AnalysisFailure
-from fieldcam.values import Action, EntryId, ReasonCode, Status
-from fieldcam.values.commands import Retake, SecondView, Shoot
-from fieldcam.values.events import Done, VerdictReady
+from fieldcam.types import Action, EntryId, ReasonCode, Status
+from fieldcam.types.commands import Retake, SecondView, Shoot
+from fieldcam.types.events import Done, VerdictReady
 
 
 @pytest.fixture

@@ -8,13 +8,13 @@ from called_commands import Capture, run
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.session.deciding.moving import go_to_next_tree
-from fieldcam.session.doubt import SetupConfirmationError
-from fieldcam.session.set_up.setting_up import WalkSetup
-from fieldcam.session.viewing import WalkView
+from fieldcam.session.actions.navigation import go_to_next_tree
+from fieldcam.session.errors import SetupConfirmationError
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.view import WalkView
 from fieldcam.store.queries.blocks import get_tree_by_tag
 from fieldcam.store.store import Store
-from fieldcam.values import PlannedRoute, PlannedStop, Setting
+from fieldcam.types import PlannedRoute, PlannedStop, Setting
 
 FIVE_COUNTS = {"1": 60, "2": 61, "3": 62, "4": 63, "5": 64}
 

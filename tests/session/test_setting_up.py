@@ -9,17 +9,16 @@ import pytest
 from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.exchange.route_table import read_route
-from fieldcam.session.doubt import SetupConfirmationError
-from fieldcam.session.set_up.setting_up import SetupState, WalkSetup
-from fieldcam.session.set_up.today import to_visit_date
+from fieldcam.io.route_table import read_route
+from fieldcam.session.errors import SetupConfirmationError
+from fieldcam.session.setup import SetupState, WalkSetup, to_visit_date
 from fieldcam.store.clock import Moment
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.values import Setting
-from fieldcam.values.events import DateChange
+from fieldcam.types import Setting
+from fieldcam.types.events import DateChange
 
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 

@@ -16,20 +16,20 @@ from made.readings import TAG, encoded, made_fruitlet, made_reading
 from walks.grown import DAYS, LATER_DAYS, grown_field
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.codec.forms import FruitletSchema
-from fieldcam.growth.size_rule import SizeRule, combine_views
-from fieldcam.session.over_days.days import load_cluster_days
+from fieldcam.dataset.history import load_cluster_days
+from fieldcam.growth.tracks import SizeRule, combine_views
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.calipers import (
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.store.queries.measurements import (
     list_caliper_sizes,
     list_named_fruitlets,
     pair_measurements,
 )
-from fieldcam.store.queries.history import find_capture_record
-from fieldcam.store.readings import build_result_row
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
-from fieldcam.store.rows.judgements import Decision
-from fieldcam.values import Action, EntryId, Fruitlet
+from fieldcam.types import Action, EntryId, Fruitlet
+from fieldcam.types.serialization import FruitletSchema
 
 Known = tuple[float | None, float | None]
 """A size and its standard deviation, mm."""
@@ -89,7 +89,7 @@ def test_a_file_that_knew_no_errors_has_unknown_ones(
         return {"id": fruitlet.id, "in_target": fruitlet.in_target, "diameter_mm": 9.0}
 
     with monkeypatch.context() as patch:
-        patch.setattr("fieldcam.store.readings._summarize_fruitlet", without)
+        patch.setattr("fieldcam.store.results._summarize_fruitlet", without)
         capture, _ = read(walk, walk.visit(), [(9.0, 0.1), (9.0, 0.2)])
     found = fetch_rows(walk.store.database, "SELECT diameter_mm, sd_mm FROM current_fruitlet")
     assert found == [{"diameter_mm": 9.0, "sd_mm": None}] * 2

@@ -11,17 +11,17 @@ from made.clusters import CAMERA
 from walks.grown import DAYS, LATER_DAYS, grown_field, photograph
 from walks.stored import MadeWalk, raw_pair, small_store
 
-from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
-from fieldcam.calibration.rectified_file import format_rectified_calibration
+from fieldcam.calibration.formats.document import CALIBRATION_NAMES
+from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.dataset.history import load_block_days, load_cluster_days
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.exchange.calipers.wide import format_wide_table
-from fieldcam.session.over_days.days import load_block_days, load_cluster_days
+from fieldcam.io.calipers.tables import format_wide_table
 from fieldcam.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.rows.judgements import Decision
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block
-from fieldcam.values import Action, SizeSource
+from fieldcam.types import Action, SizeSource
 
 
 @pytest.fixture

@@ -9,9 +9,9 @@ from screens import SMALL, Driven, drive
 from walks.live import Walked, read, walked
 
 from fieldcam.errors import CorruptResultError, InternalError, StorageError
-from fieldcam.session.viewing import WalkView
-from fieldcam.values import events
-from fieldcam.values.commands import Refresh, RestartAnalysis, Shoot, StartPreview, WriteNote
+from fieldcam.session.view import WalkView
+from fieldcam.types import events
+from fieldcam.types.commands import Refresh, RestartAnalysis, Shoot, StartPreview, WriteNote
 
 
 def fail(*args: object, **kwargs: object) -> NoReturn:
@@ -35,7 +35,7 @@ def assert_shutter_works(walk: Walked) -> None:
 def test_failed_command_is_reported_and_logged(walk: Walked, tmp_path: Path) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("fieldcam.session.live.apply_command", fail)
+        patch.setattr("fieldcam.session.walk.apply_command", fail)
         failed, _ = walk.after(WriteNote("note"), events.TaskFailed)
     assert isinstance(failed.error, InternalError)
     assert "ZeroDivisionError" in (tmp_path / "state/fieldcam/fieldcam.log").read_text()
@@ -60,7 +60,7 @@ def test_storage_error_while_repairing_a_result_is_reported(walk: Walked) -> Non
 
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("fieldcam.session.live.apply_command", raise_damaged)
+        patch.setattr("fieldcam.session.walk.apply_command", raise_damaged)
         patch.setattr(walk.store, "undo", raise_storage_error)
         walk.after(WriteNote("note"), events.StorageFailed)
     assert_shutter_works(walk)

@@ -3,7 +3,7 @@
 import pytest
 
 from fieldcam.errors import InputError
-from fieldcam.session.set_up.trunks import format_typical_load, parse_girth_mm
+from fieldcam.session.setup import format_typical_load, parse_girth_mm
 
 
 @pytest.mark.parametrize(

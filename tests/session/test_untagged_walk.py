@@ -16,17 +16,17 @@ from walks.stored import FIRST_DAY, MadeWalk, small_store
 from walks.untagged import CLUSTERS, NAME, untagged_block, untagged_field
 
 from fieldcam.errors import ExitCode
-from fieldcam.session.doubt import CommandRefusedError
-from fieldcam.session.set_up.setting_up import WalkSetup
-from fieldcam.session.viewing import VisitView
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.view import VisitView
 from fieldcam.store.queries.blocks import find_block, list_visits
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.rows.orchard import Spray
-from fieldcam.tui.text.setup_telling import Subject
-from fieldcam.tui.text.telling import build_banner, format_progress
-from fieldcam.values import FIRST_UNTAGGED_ID, AnalysisResult, Status
-from fieldcam.values.commands import Accept, CorrectTag, SecondView, UndoLast
-from fieldcam.values.events import Done, Refused
+from fieldcam.tui.text.setup import Subject
+from fieldcam.tui.text.walk import build_banner, format_progress
+from fieldcam.types import FIRST_UNTAGGED_ID, AnalysisResult, Status
+from fieldcam.types.commands import Accept, CorrectTag, SecondView, UndoLast
+from fieldcam.types.events import Done, Refused
 
 
 @pytest.fixture

@@ -10,21 +10,20 @@ from called_commands import Capture, run
 from walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.growth.places import Association
+from fieldcam.dataset.clusters import load_block_rows
+from fieldcam.dataset.forecast import load_block_record, track_clusters
+from fieldcam.dataset.history import load_block_days, load_cluster_days
+from fieldcam.growth.tracks import Association
 from fieldcam.growth.visits import group_visits
-from fieldcam.session.over_days.block_growth import load_block_record, track_clusters
-from fieldcam.session.over_days.days import load_block_days, load_cluster_days
-from fieldcam.session.over_days.growing import load_block_rows
-from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.session.setup import WalkSetup
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import find_block, get_day_corrections, list_visits
-from fieldcam.store.queries.calipers import (
+from fieldcam.store.queries.measurements import (
     list_caliper_sizes,
     list_named_fruitlets,
     pair_measurements,
 )
-from fieldcam.store.queries.resuming import load_resume_state
-from fieldcam.store.queries.walks import get_expectation
+from fieldcam.store.queries.walks import get_expectation, load_resume_state
 from fieldcam.store.rows.fruit import CaliperSize
 from fieldcam.store.store import Store
 

@@ -36,11 +36,10 @@ def association_score(seeds: range, clusters: int) -> tuple[float, float]:
 def visible_clouds(seed: int, clusters: int, index: int, day: float) -> dict[int, Points]:
     """True surface points of the target's visible fruitlets, from a quarter-size view."""
     from fieldcam.simulator.capture import draw_shot, get_calibration
-    from fieldcam.simulator.faults import Faults
-    from fieldcam.simulator.plan import BlockPlan
+    from fieldcam.simulator.plan import BlockPlan, Faults
     from fieldcam.simulator.render import Renderer
     from fieldcam.simulator.scene import build_scene
-    from fieldcam.values import Region
+    from fieldcam.types import Region
 
     block = BlockPlan.plan(seed, clusters)
     plan, full = block.clusters[index], get_calibration(block)

@@ -9,16 +9,14 @@ from hypothesis import strategies as st
 pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
 from fieldcam.simulator.capture import CALIBRATIONS, draw_shot, expose, make_raw_pair
-from fieldcam.simulator.faults import FaultKind, Faults
-from fieldcam.simulator.mesh import MeshPart, join_meshes
-from fieldcam.simulator.plan import BlockPlan
+from fieldcam.simulator.materials import tag_image
+from fieldcam.simulator.meshes import MeshPart, join_meshes, make_fruitlet
+from fieldcam.simulator.plan import BlockPlan, FaultKind, Faults
 from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.simulator.scene import build_scene
-from fieldcam.simulator.shapes import make_fruitlet
-from fieldcam.simulator.texture import tag_image
 from fieldcam.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
-from fieldcam.values import Region
-from fieldcam.vision.tags.detection import detect_tags
+from fieldcam.types import Region
+from fieldcam.vision.tags import detect_tags
 
 CALIBRATION = CALIBRATIONS[0]
 WINDOW = Region(560, 380, 880, 700)

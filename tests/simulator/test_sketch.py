@@ -3,14 +3,13 @@
 import numpy as np
 import pytest
 
-from fieldcam.codec.readings import load_result
 from fieldcam.simulator.capture import compute_camera_pose, draw_shot, get_calibration
-from fieldcam.simulator.faults import Faults
-from fieldcam.simulator.plan import BlockPlan
+from fieldcam.simulator.plan import BlockPlan, Faults
 from fieldcam.simulator.scene import build_scene, lay_out_cluster
 from fieldcam.simulator.sketch import ClusterSketch, SketchedVisit, sketch_visits
-from fieldcam.values import Status
-from fieldcam.vision.tags.detection import detect_tags
+from fieldcam.types import Status
+from fieldcam.types.serialization import load_result
+from fieldcam.vision.tags import detect_tags
 
 BLOCK = BlockPlan.plan(seed=3, clusters=5)
 

@@ -6,9 +6,8 @@ from made.readings import encoded, made_reading
 from walks.stored import FIRST_DAY, MadeWalk
 
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.readings import build_result_row
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch, MissingFruitlet
-from fieldcam.store.rows.judgements import (
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import (
     FruitletMark,
     Note,
     Skip,
@@ -16,10 +15,11 @@ from fieldcam.store.rows.judgements import (
     TargetCorrection,
     Undo,
 )
+from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch, MissingFruitlet
 from fieldcam.store.rows.orchard import BlockDetails, BlockSetting, DeviceName, Route, Spray
-from fieldcam.store.rows.row import Row
 from fieldcam.store.rows.walk import CapturePosition, VisitDay
-from fieldcam.values import Answer, EntryId, MarkKind, Reason, ReasonCode, Setting, Status, Verdict
+from fieldcam.types import Answer, EntryId, MarkKind, Reason, ReasonCode, Setting, Status, Verdict
 
 HOSTILE = "'; DROP TABLE entry; --\0\t\\N \N{GREEN APPLE}"
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from walks.stored import small_store
 
-from fieldcam.store.recovery.verifying import verify_folder
+from fieldcam.store.recovery.verify import verify_folder
 from fieldcam.store.rows.orchard import Block
 
 

@@ -17,15 +17,14 @@ from fieldcam.cli.main import main
 from fieldcam.errors import CorruptResultError, ExitCode
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.queries.resuming import list_pending_captures
+from fieldcam.store.queries.walks import list_pending_captures
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.readings import build_result_row, fetch_result
 from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.results import build_result_row, fetch_result, find_corrupt_results
 from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, compute_checksum
-from fieldcam.store.seals import find_corrupt_results
-from fieldcam.values.commands import Accept, GoTo
-from fieldcam.values.events import CorruptionFound, Done
-from fieldcam.values.state import Stage
+from fieldcam.types.commands import Accept, GoTo
+from fieldcam.types.events import CorruptionFound, Done
+from fieldcam.types.state import Stage
 
 Capture = pytest.CaptureFixture[str]
 

@@ -12,7 +12,7 @@ from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.store.connection import check_disk, translate_sqlite_errors
 from fieldcam.store.store import open_store
-from fieldcam.values import DataKind
+from fieldcam.types import DataKind
 
 
 class CardConnection(sqlite3.Connection):

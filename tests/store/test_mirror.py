@@ -15,10 +15,10 @@ from walks.stored import MadeWalk, small_store, unpack_old_version
 from fieldcam.errors import ExitCode, InputError, RemoteError, RemoteUnreachableError
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.journal import insert
-from fieldcam.store.mirror.sending import SCHEMA, MirrorResult, update_mirror
-from fieldcam.store.rows.judgements import Note
-from fieldcam.store.views import build_views
-from fieldcam.values import DataKind
+from fieldcam.store.postgres import SCHEMA, MirrorResult, update_mirror
+from fieldcam.store.rows.annotations import Note
+from fieldcam.store.schema import build_views
+from fieldcam.types import DataKind
 
 SECRET = "hunter2"
 KEYS = ("id", "result", "capture", "fruitlet", "tag_id", "capture_id", "visit_id")

@@ -9,12 +9,12 @@ from synced_folders import Laptop, Office
 from walks.stored import small_store
 
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.exchange.route_table import read_route
-from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.io.route_table import read_route
+from fieldcam.session.setup import WalkSetup
 from fieldcam.store.queries.blocks import find_block, get_trees, list_blocks
 from fieldcam.store.rows.orchard import Block, Operator, Tree
 from fieldcam.store.store import Store
-from fieldcam.tui.questions import answers
+from fieldcam.tui.dialogs import answers
 
 NFC, NFD = "S\u00fcdhang 2", "Su\u0308dhang 2"
 SPELLINGS = (NFD, "S\u00fcdhang\u00a02", "\ufeffS\u00fcd\u200bhang 2", "S\u00fcdhang  2 ")

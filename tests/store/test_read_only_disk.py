@@ -13,7 +13,7 @@ from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.store import open_store
-from fieldcam.values import DataKind
+from fieldcam.types import DataKind
 
 
 def pictures(folder: Path) -> int:

@@ -18,6 +18,8 @@ from recorded_pairs import AtOnce, FakeAnalyst, write_pairs
 from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.cli.main import main
+from fieldcam.dataset.backlog import analyze_backlog
+from fieldcam.dataset.importer import import_pairs
 from fieldcam.errors import (
     CorruptDatabaseError,
     ExitCode,
@@ -25,23 +27,20 @@ from fieldcam.errors import (
     StorageBusyError,
     StorageError,
 )
-from fieldcam.exchange.capture_folder import read_capture_folder
-from fieldcam.session.catching_up import analyze_backlog
-from fieldcam.session.importing import import_pairs
+from fieldcam.io.capture_folders import read_capture_folder
+from fieldcam.store.captures import Sidecar, dump_sidecar, load_sidecar
 from fieldcam.store.clock import Moment
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.facts import Sidecar, dump_sidecar, load_sidecar
 from fieldcam.store.folder import DATABASE_NAME, MARKER_NAME
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.recovery.integrity import full_check, rehash
-from fieldcam.store.recovery.mending import recover
+from fieldcam.store.recovery.repair import format_recovery, recover
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.recovery.words import format_recovery
-from fieldcam.store.rows.judgements import Decision
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.rows.walk import Capture
 from fieldcam.store.store import open_store
-from fieldcam.values import Action, DataKind, Position
+from fieldcam.types import Action, DataKind, Position
 
 KNOWN = (
     "SELECT capture.id, capture.tag_expected, capture.view, capture.calibration, visit.day,"
@@ -334,7 +333,7 @@ def test_whoever_sits_there_is_asked_before_anything_is_written(
     monkeypatch.setattr(terminal, "isatty", lambda: True)
     monkeypatch.setattr("sys.stdin", terminal)
     monkeypatch.setattr(
-        "fieldcam.cli.keeping.recovering._analyze_pending", lambda path: ()
+        "fieldcam.cli.maintenance._analyze_pending", lambda path: ()
     )  # takes the networks
     assert main(["--data", str(tmp_path), "recover", *options]) == ExitCode.OK
     assert ("no database: is fieldcam.db" in capsys.readouterr().err) is not bool(options)

@@ -10,12 +10,11 @@ from hypothesis import strategies as st
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.store.connection import connect, fetch_rows
-from fieldcam.store.migrations import migrate
-from fieldcam.store.rows.kinds import ANNOTATION_KINDS, KINDS, RESULT_COLUMNS, SETUP_KINDS
-from fieldcam.store.rows.row import Row, from_columns, to_columns
+from fieldcam.store.rows.base import Row, from_columns, to_columns
+from fieldcam.store.rows.registry import ANNOTATION_KINDS, KINDS, RESULT_COLUMNS, SETUP_KINDS
 from fieldcam.store.rows.walk import ResultRow
-from fieldcam.store.views import build_views
-from fieldcam.values import Action, MarkKind
+from fieldcam.store.schema import build_views, migrate
+from fieldcam.types import Action, MarkKind
 
 NUMBERS = st.floats(allow_nan=False, allow_infinity=False)
 SIZES = st.tuples(st.fixed_dictionaries({"id": st.integers(0, 9), "diameter_mm": NUMBERS}))

@@ -10,13 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from walks.stored import START, raw_pair
 
-from fieldcam.disk.raw_images import decode_raw, encode_raw
 from fieldcam.errors import ImageReadError, StorageError
+from fieldcam.io.images_raw import decode_raw, encode_raw
 from fieldcam.store.captures import load_raw
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import open_data_folder, resolve_data_path
 from fieldcam.store.store import open_store
-from fieldcam.values import DataKind, ImageU8, PixelFormat, RawPair
+from fieldcam.types import DataKind, ImageU8, PixelFormat, RawPair
 
 
 @pytest.mark.parametrize(

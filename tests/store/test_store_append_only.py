@@ -14,17 +14,17 @@ from hypothesis import strategies as st
 from walks.stored import MadeWalk, SteppingClock, small_store
 
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.rows.judgements import Decision, Note, Undo
+from fieldcam.store.rows.annotations import Decision, Note, Undo
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store
-from fieldcam.values import Action
+from fieldcam.types import Action
 
 WRITER = """
 import sys
 from pathlib import Path
 sys.path[:0] = {tests!r}
 from walks.stored import small_store
-from fieldcam.store.rows.judgements import Note
+from fieldcam.store.rows.annotations import Note
 from fieldcam.store.rows.orchard import Block
 with small_store(Path({folder!r})) as store:
     store.block(Block("shared"))

@@ -12,25 +12,25 @@ from hypothesis import strategies as st
 from made.readings import TAG, disc_mask, encoded, made_fruitlet, made_reading
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.session.over_days.growing import load_block_rows, load_cluster_rows, load_visits
+from fieldcam.dataset.clusters import load_block_rows, load_cluster_rows, load_visits
 from fieldcam.store.clock import get_machine_id
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.identity import identify
-from fieldcam.store.journal import insert
-from fieldcam.store.queries.calipers import (
+from fieldcam.store.journal import identify, insert
+from fieldcam.store.queries.history import list_annotations
+from fieldcam.store.queries.measurements import (
     PairedMeasurement,
     get_fruit_names,
     list_caliper_sizes,
+    list_cluster_visits,
+    list_match_annotations,
     list_named_fruitlets,
     pair_measurements,
 )
-from fieldcam.store.queries.counted import list_cluster_visits, list_match_annotations
-from fieldcam.store.queries.history import list_annotations
-from fieldcam.store.readings import build_result_row
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision, FruitletMark, TargetCorrection
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
-from fieldcam.store.rows.judgements import Decision, FruitletMark, TargetCorrection
-from fieldcam.values import Action, EntryId, FruitletRef, MarkKind
-from fieldcam.values import MatchAnnotation as Match
+from fieldcam.types import Action, EntryId, FruitletRef, MarkKind
+from fieldcam.types import MatchAnnotation as Match
 
 
 @pytest.fixture

@@ -21,15 +21,15 @@ from fieldcam.errors import (
 )
 from fieldcam.store.captures import load_raw
 from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.identity import identify
-from fieldcam.store.migrations import SCHEMA_VERSION
-from fieldcam.store.queries.resuming import find_saved_capture, list_pending_captures
+from fieldcam.store.folder import DiskSpace
+from fieldcam.store.journal import identify
+from fieldcam.store.queries.walks import find_saved_capture, list_pending_captures
 from fieldcam.store.recovery.integrity import FileFault, full_check, rehash
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.rows.judgements import Note
-from fieldcam.store.space import DiskSpace
+from fieldcam.store.rows.annotations import Note
+from fieldcam.store.schema import SCHEMA_VERSION
 from fieldcam.store.store import open_store
-from fieldcam.values import DataKind
+from fieldcam.types import DataKind
 
 
 def write_pair_only(path: Path, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:

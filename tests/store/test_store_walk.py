@@ -10,17 +10,21 @@ from made.readings import TAG, encoded, made_reading
 from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.store.queries.blocks import get_settings, list_blocks, list_sprays, list_visits
-from fieldcam.store.queries.durations import compute_visit_times
 from fieldcam.store.queries.history import (
     find_capture_record,
     list_cluster_captures,
     list_cluster_marks,
 )
-from fieldcam.store.queries.recipes import CaptureResults
-from fieldcam.store.queries.resuming import list_pending_captures, load_resume_state
-from fieldcam.store.queries.walks import get_expectation, load_route
-from fieldcam.store.readings import build_result_row, fetch_result
-from fieldcam.store.rows.judgements import (
+from fieldcam.store.queries.results import CaptureResults
+from fieldcam.store.queries.walks import (
+    compute_visit_times,
+    get_expectation,
+    list_pending_captures,
+    load_resume_state,
+    load_route,
+)
+from fieldcam.store.results import build_result_row, fetch_result
+from fieldcam.store.rows.annotations import (
     Decision,
     FruitletMark,
     Note,
@@ -28,11 +32,11 @@ from fieldcam.store.rows.judgements import (
     TagCorrection,
     TargetCorrection,
 )
+from fieldcam.store.rows.base import Row
 from fieldcam.store.rows.orchard import BlockSetting, Cluster, Route, Spray
-from fieldcam.store.rows.row import Row
 from fieldcam.store.rows.walk import AnalysisFailure, Event, EventKind
-from fieldcam.store.undoing import find_last_undoable
-from fieldcam.values import (
+from fieldcam.store.undo import find_last_undoable
+from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     Action,
     ClusterState,

@@ -20,8 +20,8 @@ from walks.stored import small_store, unpack_old_version
 
 import fieldcam
 from fieldcam.errors import ExitCode, StorageError
-from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.verifying import verify_folder
+from fieldcam.store.recovery.repair import recover
+from fieldcam.store.recovery.verify import verify_folder
 
 FORECAST_KEYS = ("reference", "initial", "persist", "abscise", "set_pct_of_initial", "clusters")
 

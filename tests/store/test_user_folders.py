@@ -4,13 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.camera.head.settings import settings_paths
-from fieldcam.camera.usb3vision.description import get_cache_folder
+from fieldcam.camera.rig.settings import settings_paths
+from fieldcam.camera.usb3vision.devices import get_cache_folder
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, InputError, StorageError
 from fieldcam.store.folder import find_data_path, open_data_folder, resolve_data_path
-from fieldcam.tui.questions import answers
-from fieldcam.values import DataKind
+from fieldcam.tui.dialogs import answers
+from fieldcam.types import DataKind
 
 Capture = pytest.CaptureFixture[str]
 NO_FOLDERS = ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME")

@@ -15,7 +15,7 @@ from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.store.folder import DATABASE_NAME, MARKER_NAME
 from fieldcam.store.objects import SIDECAR_SUFFIX, Objects
-from fieldcam.store.recovery.verifying import verify_folder
+from fieldcam.store.recovery.verify import verify_folder
 
 Capture = pytest.CaptureFixture[str]
 

@@ -10,7 +10,7 @@ from getpass import getuser
 from pathlib import Path
 from time import monotonic, sleep
 
-from fieldcam.sync.authorized_key import RRSYNC, build_authorized_line
+from fieldcam.sync.office import RRSYNC, build_authorized_line
 
 SSHD = "/usr/sbin/sshd"
 START_S = 20.0

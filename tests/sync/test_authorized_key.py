@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from fieldcam.errors import InputError
-from fieldcam.sync.authorized_key import build_authorized_line
+from fieldcam.sync.office import build_authorized_line
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ0Yx1vTzSjPcoS0m5pWv1c0Y1d9m8rX2bQm3mC6cVtQ"
 

@@ -80,7 +80,7 @@ def test_the_places_that_are_away_do_not_hold_up_the_others(
     back_up(laptop, stick / "fieldcam")
     back_up(laptop, tmp_path / "copy")
     (stick / "fieldcam").rename(tmp_path / "away")
-    monkeypatch.setattr("fieldcam.sync.targets._MEDIA", (tmp_path / "media",))
+    monkeypatch.setattr("fieldcam.sync.remotes._MEDIA", (tmp_path / "media",))
     laptop.walk(21)
     assert main(["--data", str(laptop.path), "sync"]) == ExitCode.OK
     assert "is not there. Plug the stick in" in capsys.readouterr().err

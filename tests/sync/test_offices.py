@@ -11,10 +11,9 @@ from synced_folders import Laptop, Office, images
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.store.folder import find_database
-from fieldcam.store.recovery.mending import recover
-from fieldcam.store.recovery.verifying import verify_folder
-from fieldcam.store.recovery.words import format_recovery
-from fieldcam.sync.names import ReceiptName
+from fieldcam.store.recovery.repair import format_recovery, recover
+from fieldcam.store.recovery.verify import verify_folder
+from fieldcam.sync.layout import ReceiptName
 from fieldcam.sync.office import list_device_statuses
 
 Capture = pytest.CaptureFixture[str]

@@ -18,13 +18,13 @@ from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, ImageOffloadedError
 from fieldcam.store.captures import read_capture
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.elsewhere import OFFLOADED_FOLDER
 from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.queries.resuming import find_saved_capture
-from fieldcam.store.recovery.lost_rows import check_images
-from fieldcam.store.recovery.mending import recover
+from fieldcam.store.objects import OFFLOADED_FOLDER
+from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.store.recovery.integrity import check_images
+from fieldcam.store.recovery.repair import recover
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.recovery.verifying import verify_folder
+from fieldcam.store.recovery.verify import verify_folder
 from fieldcam.store.store import Store
 
 Capture = pytest.CaptureFixture[str]

@@ -10,13 +10,13 @@ import pytest
 from synced_folders import Laptop, Office, images
 
 from fieldcam.cli.main import main
-from fieldcam.disk.copying import copy_durably
 from fieldcam.errors import ExitCode, RemoteUnreachableError
-from fieldcam.sync.memory import load_all_states
+from fieldcam.io.atomic import copy_durably
 from fieldcam.sync.office import list_device_statuses
-from fieldcam.sync.sending import push_folder
-from fieldcam.sync.taking import MISNAMED, NO_FILE
-from fieldcam.sync.targets import open_remote
+from fieldcam.sync.pull import MISNAMED, NO_FILE
+from fieldcam.sync.push import push_folder
+from fieldcam.sync.remotes import open_remote
+from fieldcam.sync.state import load_all_states
 
 Capture = pytest.CaptureFixture[str]
 
@@ -58,8 +58,8 @@ def test_a_host_that_is_away_is_named_with_one_colon(
     def away(target: str) -> None:
         raise RemoteUnreachableError("It is away.")
 
-    monkeypatch.setattr("fieldcam.sync.memory.list_remotes", lambda data: ("office:",))
-    monkeypatch.setattr("fieldcam.sync.targets.open_remote", away)
+    monkeypatch.setattr("fieldcam.sync.state.list_remotes", lambda data: ("office:",))
+    monkeypatch.setattr("fieldcam.sync.remotes.open_remote", away)
     assert sync(laptop) == ExitCode.OK
     assert "office: It is away." in capsys.readouterr().err
 
@@ -94,7 +94,7 @@ def test_a_stick_that_is_pulled_leaves_nothing_on_this_disk(tmp_path: Path, lapt
 def test_two_sticks_by_turns_are_two_places(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.sync.places.is_mounted", lambda folder: True)
+    monkeypatch.setattr("fieldcam.sync.remotes.is_mounted", lambda folder: True)
     mount, one, other = (tmp_path / name for name in ("mount", "one-stick", "other-stick"))
     office = Office(tmp_path / "office")
     office.admit(laptop)
@@ -131,7 +131,7 @@ def test_a_place_that_is_full_holds_up_no_other(
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         real(source, target)
 
-    monkeypatch.setattr("fieldcam.sync.folder.copy_durably", copy)
+    monkeypatch.setattr("fieldcam.sync.transport.copy_durably", copy)
     assert sync(laptop) == ExitCode.STORAGE
     assert f"{full} is full" in capsys.readouterr().err
     assert images(one) == images(laptop.path)
@@ -171,7 +171,7 @@ def test_a_target_that_takes_nothing_is_named_and_not_remembered(
         """As the system does, which names the file that it read."""
         raise OSError(number, os.strerror(number), str(source), None, str(target))
 
-    monkeypatch.setattr("fieldcam.sync.folder.copy_durably", refuse)
+    monkeypatch.setattr("fieldcam.sync.transport.copy_durably", refuse)
     slip = tmp_path / "slip"
     assert sync(laptop, slip) == ExitCode.STORAGE
     told = capsys.readouterr().err

@@ -13,8 +13,8 @@ from prerequisites import skip_unless_required
 from synced_folders import Laptop, Office, content, images
 
 from fieldcam.errors import InputError, RemoteError, RemoteUnreachableError
-from fieldcam.sync.names import get_object_path
-from fieldcam.sync.targets import (
+from fieldcam.sync.layout import get_object_path
+from fieldcam.sync.remotes import (
     normalize_address,
     normalize_existing_address,
     open_inbox,

@@ -10,20 +10,20 @@ from walks.stored import raw_pair
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.session.reading import ResultRecorder
+from fieldcam.session.results import ResultRecorder
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import find_database
 from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.queries.counted import list_cluster_visits
-from fieldcam.store.queries.resuming import list_pending_captures
-from fieldcam.store.recovery.mending import recover
+from fieldcam.store.queries.measurements import list_cluster_visits
+from fieldcam.store.queries.walks import list_pending_captures
+from fieldcam.store.recovery.repair import recover
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.store import open_store
 from fieldcam.sync.office import list_device_statuses
-from fieldcam.sync.places import identify_disk
-from fieldcam.sync.taking import UNNAMED
-from fieldcam.values import DataKind, Expectation
+from fieldcam.sync.pull import UNNAMED
+from fieldcam.sync.remotes import identify_disk
+from fieldcam.types import DataKind, Expectation
 
 
 @pytest.fixture(autouse=True)
@@ -70,7 +70,7 @@ def test_what_lies_on_the_same_disk_is_nowhere_safe(
     assert (laptop.standing().confirmed, laptop.standing().waiting) == (2, 2)
     office.path.rename(tmp_path / "far")
     assert laptop.standing().waiting == 2
-    monkeypatch.setattr("fieldcam.sync.places.gethostname", lambda: "another")
+    monkeypatch.setattr("fieldcam.sync.remotes.gethostname", lambda: "another")
     assert laptop.standing().waiting == 0
     inbox.rename(tmp_path / "away")
     assert main(["--data", str(laptop.path), "sync", "--status"]) == ExitCode.OK
@@ -92,7 +92,7 @@ def test_partitions_and_volumes_of_one_drive_are_one_disk(
         f"/dev/sdz2 {one} btrfs subvol=/home\n/dev/sdz2 {other} btrfs subvol=/\n"
         f"/dev/sdy1 {third} btrfs subvol=/\n"
     )
-    monkeypatch.setattr("fieldcam.sync.places.MOUNTS", mounts)
+    monkeypatch.setattr("fieldcam.sync.remotes.MOUNTS", mounts)
     assert identify_disk(one) == identify_disk(other) != identify_disk(third)
 
 
@@ -114,8 +114,8 @@ def test_what_was_taken_in_is_not_taken_twice(tmp_path: Path, inbox: Path) -> No
 def test_rows_in_many_files_all_arrive(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.sync.outgoing.MAX_ROWS", 4)
-    monkeypatch.setattr("fieldcam.sync.sending.PREFETCH_LOGS", 2)
+    monkeypatch.setattr("fieldcam.sync.logs.MAX_ROWS", 4)
+    monkeypatch.setattr("fieldcam.sync.push.PREFETCH_LOGS", 2)
     laptop, spare = Laptop(tmp_path / "one"), Laptop(tmp_path / "spare")
     laptop.walk(11, 12, 21, 22)
     assert laptop.send(inbox)[-1] == (4, 4)

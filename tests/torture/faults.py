@@ -10,11 +10,11 @@ from typing import TypeVar
 
 from made.readings import CAMERA
 
-from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.session.live import LiveWalk
-from fieldcam.values.commands import Shoot
-from fieldcam.values.events import AnalysisFailed, LiveEvent, Saved, VerdictReady
-from fieldcam.values.status import AnalysisState, WorkerConfig, WorkerLimits
+from fieldcam.session.walk import LiveWalk
+from fieldcam.types.commands import Shoot
+from fieldcam.types.events import AnalysisFailed, LiveEvent, Saved, VerdictReady
+from fieldcam.types.state import AnalysisState, WorkerConfig, WorkerLimits
+from fieldcam.worker.supervisor import Supervisor
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.paths import IMPORTS
 from torture.rowed_walk import QuickCamera, open_row

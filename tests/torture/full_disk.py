@@ -17,9 +17,9 @@ from random import Random
 
 from walks.live import ToldAnalysis, read
 
-from fieldcam.session.live import LiveWalk
-from fieldcam.values.commands import Accept, Command, GoTo, Shoot, SkipCluster
-from fieldcam.values.events import (
+from fieldcam.session.walk import LiveWalk
+from fieldcam.types.commands import Accept, Command, GoTo, Shoot, SkipCluster
+from fieldcam.types.events import (
     ConfirmationRequested,
     Done,
     LiveEvent,

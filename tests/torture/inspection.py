@@ -13,7 +13,7 @@ from fieldcam.store.connection import fetch_rows
 from fieldcam.store.recovery.integrity import full_check, rehash
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.store import Store
-from fieldcam.values.events import LiveEvent, Saved
+from fieldcam.types.events import LiveEvent, Saved
 
 
 @dataclass(slots=True)

@@ -21,18 +21,18 @@ from made.readings import CAMERA
 from processes import children
 from terminals import Terminal
 
-from fieldcam.analysis.supervisor import Supervisor
-from fieldcam.app.running import run_app
 from fieldcam.cli.launcher import launch
 from fieldcam.errors import SignalInterrupt, UiKilledError
-from fieldcam.session.live import LiveWalk
+from fieldcam.session.walk import LiveWalk
 from fieldcam.store.connection import connect_read_only
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.store import Store
-from fieldcam.values import EntryId
-from fieldcam.values.events import Listener, LiveEvent
-from fieldcam.values.status import WorkerConfig, WorkerLimits
+from fieldcam.tui.runner import run_app
+from fieldcam.types import EntryId
+from fieldcam.types.events import Listener, LiveEvent
+from fieldcam.types.state import WorkerConfig, WorkerLimits
+from fieldcam.worker.supervisor import Supervisor
 from torture.inspection import Announced, Losses, announcement, inspect, missing
 from torture.paths import IMPORTS
 from torture.rowed_walk import QuickCamera, open_folder, open_row

@@ -23,12 +23,12 @@ from sqlite_utils import Database
 from walks.live import ToldAnalysis, read
 
 from fieldcam.errors import StorageError
-from fieldcam.session.live import LiveWalk
+from fieldcam.session.walk import LiveWalk
 from fieldcam.store.connection import connect
 from fieldcam.store.store import Store
-from fieldcam.values import EntryId
-from fieldcam.values.commands import Shoot, SkipCluster
-from fieldcam.values.events import Done, LiveEvent, Saved, VerdictReady
+from fieldcam.types import EntryId
+from fieldcam.types.commands import Shoot, SkipCluster
+from fieldcam.types.events import Done, LiveEvent, Saved, VerdictReady
 from torture.disks import Disk, some
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.paths import IMPORTS
@@ -158,9 +158,9 @@ def _nothing(what: object) -> None:
 FLAWS: dict[str, dict[str, Callable[..., object]]] = {
     "": {},
     "rows": {"fieldcam.store.store.connect": _with_lazy_log},
-    "images": {"fieldcam.disk.durable.os.fsync": _nothing},
+    "images": {"fieldcam.io.atomic.os.fsync": _nothing},
     "names": {
-        "fieldcam.disk.durable.fsync_folder": _nothing,
+        "fieldcam.io.atomic.fsync_folder": _nothing,
         "fieldcam.store.objects.fsync_folder": _nothing,
     },
 }

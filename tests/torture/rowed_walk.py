@@ -6,11 +6,11 @@ from pathlib import Path
 from walks.live import ToldCamera
 from walks.stored import FIRST_DAY, raw_pair
 
+from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store, open_store
-from fieldcam.values import DataKind, EntryId, RawPair
+from fieldcam.types import DataKind, EntryId, RawPair
 
 TAGS = tuple(range(10, 80))
 SHAPE = (90, 120)

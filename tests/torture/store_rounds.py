@@ -22,14 +22,14 @@ from typing import Any
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
 from fieldcam.errors import StorageError, StorageFullError
-from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.session.setup import WalkSetup
 from fieldcam.store.connection import connect_read_only, fetch_rows
+from fieldcam.store.folder import DiskSpace
 from fieldcam.store.recovery.integrity import full_check, rehash
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.rows.judgements import Note
-from fieldcam.store.space import DiskSpace
+from fieldcam.store.rows.annotations import Note
 from fieldcam.store.store import Store, open_store
-from fieldcam.values import DataKind
+from fieldcam.types import DataKind
 
 
 def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:

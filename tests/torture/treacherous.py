@@ -6,10 +6,10 @@ from pathlib import Path
 from scripted_analysis import DEEDS
 from walks.live import read
 
-from fieldcam.analysis.child import serve
-from fieldcam.analysis.messages import Tags
-from fieldcam.safe_path import PYTHON
-from fieldcam.values import AnalysisResult, Expectation, SavedCapture
+from fieldcam._util.processes import PYTHON
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture
+from fieldcam.worker.main import serve
+from fieldcam.worker.protocol import Tags
 
 TREACHEROUS = (*PYTHON, "-m", "torture.treacherous", "12")
 """The command of a process to which one picture in twelve is bad."""

@@ -16,8 +16,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 from synced_folders import Laptop, Office, content, images
 
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
-from fieldcam.sync.folder import FolderTransport
-from fieldcam.sync.sending import push_folder
+from fieldcam.sync.push import push_folder
+from fieldcam.sync.transport import FolderTransport
 
 TAGS = st.lists(st.sampled_from([11, 12, 21, 22]), min_size=1, max_size=2, unique=True)
 WHICH = st.integers(0, 1)

@@ -6,10 +6,10 @@ from time import sleep
 from walks.live import ToldAnalysis, ToldCamera
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.app.running import run_app
-from fieldcam.session.live import LiveWalk
-from fieldcam.values import RawPair
-from fieldcam.values.events import Listener
+from fieldcam.session.walk import LiveWalk
+from fieldcam.tui.runner import run_app
+from fieldcam.types import RawPair
+from fieldcam.types.events import Listener
 
 EXPOSED = "exposed"
 

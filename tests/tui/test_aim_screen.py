@@ -10,11 +10,11 @@ from made.states import AIM, ROUTE, shown_with, verdict
 from screens import LARGE, SMALL, Driven, check_golden, drive
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
-from fieldcam.session.aim.automatic import AutoCapture
-from fieldcam.tui.remote import join_shutter_keys
+from fieldcam.session.aiming import AutoCapture
+from fieldcam.tui.keys import join_shutter_keys
 from fieldcam.tui.screens.aim_screen import AimScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.tui.text.aim_telling import (
+from fieldcam.tui.text.aim import (
     BEST,
     OUTSIDE,
     WORKING,
@@ -22,13 +22,12 @@ from fieldcam.tui.text.aim_telling import (
     build_cue_lines,
     format_range_bar,
 )
-from fieldcam.tui.text.letters import render_large, render_shape
-from fieldcam.tui.widgets.banner_view import GAP
-from fieldcam.values import FARTHEST_MM, NEAREST_MM, ClusterState, ImageU8, SavedCapture, Status
-from fieldcam.values.commands import Shoot, SkipCluster, Step, UndoLast
-from fieldcam.values.cue import Cue
-from fieldcam.values.events import CameraFailed, CameraReady, Previewed, Saved, StorageFailed
-from fieldcam.values.state import CameraState, WalkState
+from fieldcam.tui.text.glyphs import render_large, render_shape
+from fieldcam.tui.widgets.indicators import GAP
+from fieldcam.types import FARTHEST_MM, NEAREST_MM, ClusterState, ImageU8, SavedCapture, Status
+from fieldcam.types.commands import Shoot, SkipCluster, Step, UndoLast
+from fieldcam.types.events import CameraFailed, CameraReady, Previewed, Saved, StorageFailed
+from fieldcam.types.state import CameraState, Cue, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 PICTURE: ImageU8 = np.full((360, 480), 90, np.uint8)

@@ -9,8 +9,8 @@ from rich.cells import cell_len
 from slow_walk import walk_in
 from terminals import Terminal
 
-from fieldcam.tui.looks import Appearance, ImageStyle, choose_appearance
-from fieldcam.tui.text.ascii_only import has_utf8, to_ascii
+from fieldcam.tui.appearance import Appearance, ImageStyle, choose_appearance
+from fieldcam.tui.text.glyphs import has_utf8, to_ascii
 
 UMLAUT_IN_LATIN_1 = "\udcfc"
 

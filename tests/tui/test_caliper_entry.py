@@ -10,17 +10,17 @@ from textual.widgets import Input
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 from fieldcam.growth.agreement import Agreement
-from fieldcam.session.viewing import WalkView
+from fieldcam.session.view import WalkView
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
-from fieldcam.tui.looks import Appearance, ImageStyle
-from fieldcam.tui.text.history_words import format_agreement
-from fieldcam.tui.widgets.picture_view import CaptureView
-from fieldcam.tui.widgets.sizes_view import SizesView
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.text.history import format_agreement
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sizes import SizesView
 from fieldcam.tui.widgets.sketch import CaptureSketch
-from fieldcam.values import index_to_letters
-from fieldcam.values.commands import NameFruit
-from fieldcam.values.events import Done
-from fieldcam.values.state import WalkState
+from fieldcam.types import index_to_letters
+from fieldcam.types.commands import NameFruit
+from fieldcam.types.events import Done
+from fieldcam.types.state import WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 

@@ -16,7 +16,7 @@ from walks.stored import MadeWalk, small_store
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
 from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.tui.questions.offer import offer_demo
+from fieldcam.tui.dialogs.startup import offer_demo
 from fieldcam.tui.screens.walk_screen import WalkScreen
 
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
@@ -26,7 +26,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 def test_a_signal_while_a_picture_is_taken(
     tmp_path: Path, number: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.cli.app.open_app", lambda data, parser: walk_in(data))
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("aim, press Space")
         terminal.press(" ")
@@ -56,7 +56,7 @@ def test_a_defect_of_a_screen_is_in_the_log(
             defect()
 
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("fieldcam.cli.app.open_app", lambda data, parser: walk_in(data))
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     monkeypatch.setattr(WalkScreen, "action_skip", skip)
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("aim, press Space")
@@ -94,7 +94,7 @@ def test_the_window_shrinks_while_a_picture_is_taken(tmp_path: Path) -> None:
 def test_a_terminal_that_is_closed_ends_the_app(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.cli.app.open_app", lambda data, parser: walk_in(data))
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     terminal = Terminal(lambda: exit(main(["--data", str(tmp_path)])))
     terminal.wait_for("aim, press Space")
     pid = terminal.pid

@@ -6,10 +6,10 @@ import pytest
 from screens import LARGE, SMALL, Driven, drive, until
 from walks.stored import FIRST_DAY, small_store
 
-from fieldcam.session.set_up.setting_up import WalkSetup
-from fieldcam.store.space import DiskSpace
-from fieldcam.tui.questions.file_picker import FileDialog, FolderTree
-from fieldcam.tui.questions.setup_questions import SetupDialogs
+from fieldcam.session.setup import WalkSetup
+from fieldcam.store.folder import DiskSpace
+from fieldcam.tui.dialogs.file_picker import FileDialog, FolderTree
+from fieldcam.tui.dialogs.setup import SetupDialogs
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])

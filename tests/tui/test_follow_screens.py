@@ -15,12 +15,12 @@ from screens import check_golden, settled, text_of
 from textual.pilot import Pilot
 from walks.live import read
 
-from fieldcam.session.following import MonitorUpdate, NoWalk, PreviewStopped
-from fieldcam.tui.follow_app import MonitorApp
-from fieldcam.tui.screens.follow_screens import MonitorScreen
-from fieldcam.values import Action, ReasonCode, Status
-from fieldcam.values.cue import Cue
-from fieldcam.values.events import Previewed
+from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped
+from fieldcam.tui.monitor_app import MonitorApp
+from fieldcam.tui.screens.monitor_screens import MonitorScreen
+from fieldcam.types import Action, ReasonCode, Status
+from fieldcam.types.events import Previewed
+from fieldcam.types.state import Cue
 
 PHONE, TERMINAL = (48, 46), (80, 24)
 """Cells of a phone of 390x844 points held upright, and of a terminal."""
@@ -174,7 +174,7 @@ def test_no_key_changes_anything_but_the_colours(tmp_path: Path) -> None:
 
 
 def test_it_ends_with_whoever_started_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.tui.follow_app.PARENT_CHECK_S", 0.01)
+    monkeypatch.setattr("fieldcam.tui.monitor_app.PARENT_CHECK_S", 0.01)
 
     async def script(watching: Watching) -> None:
         assert watching.app.is_running

@@ -15,23 +15,18 @@ from screens import LARGE, SMALL, Driven, check_golden, drive
 from textual.widgets import OptionList
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.growth.places import Association, ClusterVisit, Track
-from fieldcam.growth.size_rule import SizeRule
-from fieldcam.session.over_days.block_growth import (
-    build_block_report,
-    load_crop_plan,
-    track_clusters,
-)
-from fieldcam.session.over_days.growing import ClusterRows, load_block_rows
-from fieldcam.session.viewing import WalkView
-from fieldcam.store.readings import build_result_row
-from fieldcam.store.rows.judgements import Decision
+from fieldcam.dataset.clusters import ClusterRows, load_block_rows
+from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
+from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
+from fieldcam.session.view import WalkView
+from fieldcam.store.folder import DiskSpace
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray
-from fieldcam.store.space import DiskSpace
-from fieldcam.tui.looks import Appearance, ImageStyle
-from fieldcam.tui.text.growth_words import format_scroll_hint, render_gauge
-from fieldcam.values import Action, Setting
-from fieldcam.values.state import WalkState
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.text.growth import format_scroll_hint, render_gauge
+from fieldcam.types import Action, Setting
+from fieldcam.types.state import WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 DAYS = (0, 4, 8)
@@ -71,7 +66,7 @@ def by_id_or_half(
 @pytest.fixture
 def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
-    monkeypatch.setattr("fieldcam.session.over_days.block_growth.compute_tracks", by_id_or_half)
+    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", by_id_or_half)
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
         for day in DAYS:
@@ -176,7 +171,7 @@ def test_only_what_changed_is_followed_again(grown: Grown, monkeypatch: pytest.M
         followed.append(rows.tag_id)
         return tracked_by_id(rows, visits)
 
-    monkeypatch.setattr("fieldcam.session.over_days.block_growth.compute_tracks", counting)
+    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", counting)
 
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
@@ -229,7 +224,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
             assert go_on.wait(60)
         return tracked_by_id(rows, visits)
 
-    monkeypatch.setattr("fieldcam.session.over_days.block_growth.compute_tracks", waiting)
+    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", waiting)
 
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
@@ -294,7 +289,7 @@ def test_rates_and_doubtful_matches_take_the_place_of_words_and_clusters(
 
 
 def test_a_doubtful_match_opens_on_its_days(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
 
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)

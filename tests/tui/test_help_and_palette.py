@@ -6,11 +6,17 @@ import pytest
 from made.states import AIM
 from screens import SMALL, Driven, drive
 
-from fieldcam.tui.looks import Appearance, apply_theme
-from fieldcam.tui.remembered import load_saved_theme, save_chosen_theme
-from fieldcam.tui.screens.page import MIN_SIZE
-from fieldcam.tui.themes import CONSOLE, DARK, LIGHT
-from fieldcam.values.commands import Accept, SkipCluster, UndoLast
+from fieldcam.tui.appearance import (
+    CONSOLE,
+    DARK,
+    LIGHT,
+    Appearance,
+    apply_theme,
+    load_saved_theme,
+    save_chosen_theme,
+)
+from fieldcam.tui.screens.base import MIN_SIZE
+from fieldcam.types.commands import Accept, SkipCluster, UndoLast
 
 OPENED = {
     "Walk": ("R      Retake", "Enter  Accept the picture", "Q      Quit"),

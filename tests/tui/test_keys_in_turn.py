@@ -7,8 +7,8 @@ from made.states import AIM
 from screens import SMALL, Driven, drive
 from textual.events import Key
 
-from fieldcam.tui.questions.forms import Field, FormDialog
-from fieldcam.values.commands import SkipCluster, WriteNote
+from fieldcam.tui.dialogs.basic import Field, FormDialog
+from fieldcam.types.commands import SkipCluster, WriteNote
 
 NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
 
@@ -56,7 +56,7 @@ def test_a_question_that_is_asked_again_begins_empty() -> None:
 
 
 def test_a_turn_that_never_ends_does_not_hold_the_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.tui.keys_in_turn.KEY_TIMEOUT_S", 0.05)
+    monkeypatch.setattr("fieldcam.tui.base_app.KEY_TIMEOUT_S", 0.05)
 
     async def script(driven: Driven) -> None:
         theme = driven.app.theme

@@ -8,14 +8,13 @@ import usb.core
 from made.states import AIM, ROUTE
 from screens import LARGE, SMALL, Driven, drive
 
-from fieldcam.camera.usb3vision.usb_faults import to_device_error
-from fieldcam.session.calibrating import UNCALIBRATED_MESSAGE
-from fieldcam.tui.text.news import to_notice
-from fieldcam.tui.text.telling import format_progress
-from fieldcam.values import ClusterState
-from fieldcam.values.events import CameraFailed, CameraReady, LiveEvent
-from fieldcam.values.state import CameraState, WalkState
-from fieldcam.values.status import AnalysisState, AnalysisStatus
+from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
+from fieldcam.session.calibration import UNCALIBRATED_MESSAGE
+from fieldcam.tui.text.notices import to_notice
+from fieldcam.tui.text.walk import format_progress
+from fieldcam.types import ClusterState
+from fieldcam.types.events import CameraFailed, CameraReady, LiveEvent
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))

@@ -11,26 +11,25 @@ from screens import LARGE, SMALL, Driven, check_golden, drive, until
 from textual.widgets import Input
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.calibration.stored_drift import TagSizes
-from fieldcam.session.battery import Battery
-from fieldcam.session.equipment import Disk
-from fieldcam.session.over_days.days import load_cluster_days
-from fieldcam.session.viewing import WalkView
-from fieldcam.store.rows.judgements import Decision, FruitletMark, Note, Skip
-from fieldcam.store.space import DiskSpace
+from fieldcam.calibration.drift import TagSizes
+from fieldcam.dataset.history import load_cluster_days
+from fieldcam.session.device_status import Battery, Disk
+from fieldcam.session.view import WalkView
+from fieldcam.store.folder import DiskSpace
+from fieldcam.store.rows.annotations import Decision, FruitletMark, Note, Skip
 from fieldcam.tui.screens import device_screen
 from fieldcam.tui.screens.block_screen import format_duration
-from fieldcam.tui.text.device_words import (
+from fieldcam.tui.text.device import (
     describe_battery,
     describe_calibration,
     describe_camera,
     describe_disk,
     describe_worker,
 )
-from fieldcam.tui.text.histogram import render_histogram
-from fieldcam.tui.text.history_words import format_caption, format_days
-from fieldcam.values import Action, ClusterState, MarkKind
-from fieldcam.values.commands import (
+from fieldcam.tui.text.glyphs import render_histogram
+from fieldcam.tui.text.history import format_caption, format_days
+from fieldcam.types import Action, ClusterState, MarkKind
+from fieldcam.types.commands import (
     AcceptCapture,
     AddByHand,
     GoTo,
@@ -39,9 +38,8 @@ from fieldcam.values.commands import (
     StartSync,
     UndoFruit,
 )
-from fieldcam.values.events import Refused
-from fieldcam.values.state import CameraState, WalkState
-from fieldcam.values.status import AnalysisState, AnalysisStatus
+from fieldcam.types.events import Refused
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
@@ -361,7 +359,7 @@ def test_growth_is_told_as_exactly_as_it_can_be(
     leaf = replace(second, day=first.day)
     back = replace(first, day=first.day + timedelta(days=1))
     assert "(no fruit grows so)" not in "".join(format_days([leaf, back]))
-    monkeypatch.setattr("fieldcam.tui.text.history_words.MAX_MM_PER_DAY", 0.4)
+    monkeypatch.setattr("fieldcam.tui.text.history.MAX_MM_PER_DAY", 0.4)
     assert list(format_days([leaf, back]))[3] == (
         "22 May  5: 11.00 mm, ~+0.50 a day (no fruit grows so)"
     )

@@ -16,14 +16,18 @@ from walks.live import read
 from walks.stored import MadeWalk, small_store
 
 from fieldcam.errors import MissingExtraError
-from fieldcam.session.viewing import WalkView
-from fieldcam.tui import looks
-from fieldcam.tui.looks import Appearance, ImageStyle, choose_appearance, detect_image_style
-from fieldcam.tui.themes import CONSOLE
-from fieldcam.tui.widgets.cell_picture import HALF_BLOCK
-from fieldcam.tui.widgets.picture_view import CaptureView
-from fieldcam.values import ImageU8, PixelFormat, Status
-from fieldcam.values.state import WalkState
+from fieldcam.session.view import WalkView
+from fieldcam.tui import appearance
+from fieldcam.tui.appearance import (
+    CONSOLE,
+    Appearance,
+    ImageStyle,
+    choose_appearance,
+    detect_image_style,
+)
+from fieldcam.tui.widgets.capture_view import HALF_BLOCK, CaptureView
+from fieldcam.types import ImageU8, PixelFormat, Status
+from fieldcam.types.state import WalkState
 
 WIDE = (160, 45)
 COLOURLESS = Appearance(ImageStyle.NONE, color=False)
@@ -52,20 +56,20 @@ def test_the_look_follows_the_terminal(
     environ: dict[str, str], expected: Appearance, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     loaded: list[str] = []
-    monkeypatch.setattr(looks, "find_spec", lambda name: object())
-    monkeypatch.setattr(looks, "import_module", loaded.append)
+    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
+    monkeypatch.setattr(appearance, "import_module", loaded.append)
     assert choose_appearance(environ, lambda: ImageStyle.SIXEL) == expected
     assert loaded == ["textual_image.widget"] * (expected.image_style is ImageStyle.SIXEL)
 
 
 def test_what_is_asked_for_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(looks, "find_spec", lambda name: None)
+    monkeypatch.setattr(appearance, "find_spec", lambda name: None)
     with pytest.raises(MissingExtraError, match="pictures"):
         choose_appearance({"TERM": "xterm", "FIELDCAM_PICTURES": "sixel"})
 
 
 def test_only_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(looks, "find_spec", lambda name: object())
+    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
     # Would raise ImportError, or write to the terminal.
     monkeypatch.setitem(sys.modules, "textual_image", None)
     monkeypatch.setattr("sys.stdin.isatty", lambda: False)
@@ -77,7 +81,7 @@ def test_the_terminal_says_what_it_can(monkeypatch: pytest.MonkeyPatch) -> None:
     vars(renderable).update(TGPImage="tgp", SixelImage="sixel", Image="tgp")
     vars(library).update(renderable=renderable)
     monkeypatch.setitem(sys.modules, "textual_image", library)
-    monkeypatch.setattr(looks, "find_spec", lambda name: object())
+    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
     for stream in ("stdin", "stdout"):
         monkeypatch.setattr(f"sys.{stream}.isatty", lambda: True)
     found = {}
@@ -239,7 +243,7 @@ def test_pixels_are_left_to_the_library(tmp_path: Path, monkeypatch: pytest.Monk
     vars(pillow).update(Image=SimpleNamespace(fromarray=lambda array: array, Image=object))
     for module in (ModuleType("textual_image"), library, pillow):
         monkeypatch.setitem(sys.modules, module.__name__, module)
-    monkeypatch.delitem(sys.modules, "fieldcam.tui.widgets.pixel_picture", raising=False)
+    monkeypatch.delitem(sys.modules, "fieldcam.tui.widgets.pixel_view", raising=False)
 
     async def script(driven: Driven) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))

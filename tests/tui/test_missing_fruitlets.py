@@ -9,15 +9,15 @@ from made.tracks import tracked_by_id
 from screens import LARGE, SMALL, Driven, drive
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.growth.places import ClusterVisit, Track
-from fieldcam.session.over_days.growing import ClusterRows
-from fieldcam.session.viewing import WalkView
+from fieldcam.dataset.clusters import ClusterRows
+from fieldcam.growth.tracks import ClusterVisit, Track
+from fieldcam.session.view import WalkView
+from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.fruit import MissingFruitlet
-from fieldcam.store.rows.judgements import FruitletMark
-from fieldcam.values import Answer, EntryId, FruitletRef, MarkKind
-from fieldcam.values.commands import ExplainMissing, UndoLast
-from fieldcam.values.events import Done, Refused
-from fieldcam.values.state import WalkState
+from fieldcam.types import Answer, EntryId, FruitletRef, MarkKind
+from fieldcam.types.commands import ExplainMissing, UndoLast
+from fieldcam.types.events import Done, Refused
+from fieldcam.types.state import WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
@@ -44,7 +44,7 @@ class Asked:
 
 @pytest.fixture
 def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Asked]:
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
         first, second = made.visit(), made.visit(2)
@@ -89,7 +89,7 @@ def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.Monke
     def without_e(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
         return tracked_by_id(rows, visits)[:3]
 
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", without_e)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", without_e)
 
     async def script(driven: Driven) -> None:
         await driven.tell(asked.state())
@@ -160,7 +160,7 @@ def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.M
 
         return tuple(map(there, tracked_by_id(rows, visits)))
 
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", without_c)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", without_c)
 
     async def script(driven: Driven) -> None:
         await driven.tell(asked.state())

@@ -9,19 +9,18 @@ from made.tracks import tracked_by_id
 from screens import SMALL, Driven, drive
 from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
 
-from fieldcam.session.set_up.setting_up import WalkSetup
-from fieldcam.session.viewing import WalkView
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.view import WalkView
 from fieldcam.store.store import Store
 from fieldcam.tui.app import BINDING_GROUPS
-from fieldcam.tui.keys import RESERVED_KEYS
-from fieldcam.tui.looks import Appearance, ImageStyle
-from fieldcam.tui.own_keys import read_keys
-from fieldcam.tui.questions.asking import ConfirmDialog
-from fieldcam.tui.screens.page import FullScreen
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.dialogs.basic import ConfirmDialog
+from fieldcam.tui.keys import RESERVED_KEYS, read_keys
+from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.values.commands import Accept, GoTo, MatchFruit, Shoot, Step
-from fieldcam.values.events import Saved
-from fieldcam.values.state import WalkState
+from fieldcam.types.commands import Accept, GoTo, MatchFruit, Shoot, Step
+from fieldcam.types.events import Saved
+from fieldcam.types.state import WalkState
 
 NO_PICTURES = Appearance(ImageStyle.NONE)
 PATHS = ("", "a", "o", "v", "2", "b", "b g", "i", "l", "e")
@@ -37,7 +36,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
 @pytest.fixture
 def state(store: Store, monkeypatch: pytest.MonkeyPatch) -> WalkState:
     """Return a second visit that stands at an undecided photo with missing fruitlets."""
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
     made = MadeWalk(store)
     made.accept(made.visit(), 11)
     visit = made.visit(2)

@@ -7,11 +7,11 @@ from made.states import AIM, verdict
 from screens import SMALL, Driven, drive
 
 from fieldcam.tui.app import BINDING_GROUPS
-from fieldcam.tui.own_keys import CustomKeys, read_keys
-from fieldcam.tui.text.news import format_refusal
-from fieldcam.values import ReasonCode, Status
-from fieldcam.values.commands import Accept, Retake, Shoot
-from fieldcam.values.events import Alternative, Refused
+from fieldcam.tui.keys import CustomKeys, read_keys
+from fieldcam.tui.text.notices import format_refusal
+from fieldcam.types import ReasonCode, Status
+from fieldcam.types.commands import Accept, Retake, Shoot
+from fieldcam.types.events import Alternative, Refused
 
 
 def read(folder: Path, text: str) -> CustomKeys:

@@ -6,8 +6,8 @@ import pytest
 from made.states import AIM
 from screens import SMALL, Driven, drive
 
-from fieldcam.tui.ready_words import MAX_CHARS, Presets, read_presets
-from fieldcam.values.commands import SkipCluster, WriteNote
+from fieldcam.tui.dialogs.presets import MAX_CHARS, Presets, read_presets
+from fieldcam.types.commands import SkipCluster, WriteNote
 
 USUAL = ("Scab",)
 

@@ -6,7 +6,7 @@ import pytest
 from made.states import AIM
 from screens import LARGE, SMALL, Driven, drive
 
-from fieldcam.values import ClusterState, Stop, WalkRoute
+from fieldcam.types import ClusterState, Stop, WalkRoute
 
 STATES = list(ClusterState)
 

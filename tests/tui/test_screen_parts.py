@@ -12,14 +12,14 @@ from textual.color import Color
 from textual.theme import Theme
 from walks.live import read
 
-from fieldcam.disk.raw_images import encode_raw
-from fieldcam.tui import themes
-from fieldcam.tui.environment import iter_variable_warnings
+from fieldcam.io.images_raw import encode_raw
+from fieldcam.tui import appearance
+from fieldcam.tui.runner import iter_variable_warnings
 from fieldcam.tui.sound import Bell, Player, Silence, Sound, Tune, choose_sound, synthesize
-from fieldcam.tui.text.letters import HEIGHT, render_large, render_shape
-from fieldcam.tui.text.telling import build_banner, format_sizes_heading, get_lights
-from fieldcam.tui.widgets.cell_picture import render_full_cells, render_half_blocks
-from fieldcam.tui.widgets.picture import (
+from fieldcam.tui.text.glyphs import HEIGHT, render_large, render_shape
+from fieldcam.tui.text.walk import build_banner, format_sizes_heading, get_lights
+from fieldcam.tui.widgets.capture_view import render_full_cells, render_half_blocks
+from fieldcam.tui.widgets.sketch import (
     EXCLUDED,
     OUTLINE,
     Crop,
@@ -28,18 +28,18 @@ from fieldcam.tui.widgets.picture import (
     render_capture,
     to_preview_rgb,
 )
-from fieldcam.values import PixelFormat, Reason, ReasonCode, Status, Verdict
+from fieldcam.types import PixelFormat, Reason, ReasonCode, Status, Verdict
 
 MIN_CONTRAST = 7.0
 
 
-@pytest.mark.parametrize("theme", themes.ALL_THEMES, ids=lambda theme: theme.name)
+@pytest.mark.parametrize("theme", appearance.ALL_THEMES, ids=lambda theme: theme.name)
 @pytest.mark.parametrize("name", ["primary", "success", "warning", "error", "foreground"])
 def test_status_colours_can_be_read_in_the_sun(theme: Theme, name: str) -> None:
     assert contrast(getattr(theme, name), theme.background) >= MIN_CONTRAST
 
 
-@pytest.mark.parametrize("theme", themes.ALL_THEMES, ids=lambda theme: theme.name)
+@pytest.mark.parametrize("theme", appearance.ALL_THEMES, ids=lambda theme: theme.name)
 def test_bars_can_be_read_in_the_sun(theme: Theme) -> None:
     assert contrast(theme.foreground, theme.panel) >= MIN_CONTRAST
     key, ground = (theme.variables[f"footer-{name}"] for name in ("key-foreground", "background"))
@@ -74,9 +74,9 @@ def test_a_light_claims_nothing_that_was_not_measured(tmp_path: Path) -> None:
 
 
 def test_one_key_leads_to_the_other_theme_and_back() -> None:
-    for theme in themes.ALL_THEMES:
-        other = themes.OPPOSITE_THEME[theme.name]
-        assert other != theme.name and themes.OPPOSITE_THEME[other] == theme.name
+    for theme in appearance.ALL_THEMES:
+        other = appearance.OPPOSITE_THEME[theme.name]
+        assert other != theme.name and appearance.OPPOSITE_THEME[other] == theme.name
 
 
 def contrast(colour: str | None, ground: str | None) -> float:

@@ -15,11 +15,11 @@ from walks.live import read
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
-from fieldcam.tui.text.letters import BLOCK
-from fieldcam.tui.text.news import to_notice
-from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.tui.widgets.sizes_view import SizesView
-from fieldcam.values import (
+from fieldcam.tui.text.glyphs import BLOCK
+from fieldcam.tui.text.notices import to_notice
+from fieldcam.tui.widgets.basic import BigButton
+from fieldcam.tui.widgets.sizes import SizesView
+from fieldcam.types import (
     Action,
     Answer,
     ClusterState,
@@ -29,7 +29,7 @@ from fieldcam.values import (
     Status,
     Verdict,
 )
-from fieldcam.values.commands import (
+from fieldcam.types.commands import (
     Accept,
     AnswerQuestion,
     CorrectTag,
@@ -45,7 +45,7 @@ from fieldcam.values.commands import (
     UndoLast,
     WriteNote,
 )
-from fieldcam.values.events import (
+from fieldcam.types.events import (
     CameraFailed,
     ConfirmationRequested,
     Done,
@@ -55,8 +55,7 @@ from fieldcam.values.events import (
     StorageFailed,
     VerdictReady,
 )
-from fieldcam.values.state import CameraState, WalkState
-from fieldcam.values.status import AnalysisState, AnalysisStatus
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))

@@ -11,9 +11,9 @@ from made.cues import good_cue
 from screens import LARGE, SMALL, Driven, check_golden, drive
 from walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
-from fieldcam.tui.widgets.preview_view import project_last_crop
-from fieldcam.values.events import Previewed
-from fieldcam.values.state import CameraState
+from fieldcam.tui.widgets.capture_view import project_last_crop
+from fieldcam.types.events import Previewed
+from fieldcam.types.state import CameraState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 

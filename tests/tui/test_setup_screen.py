@@ -13,21 +13,21 @@ from textual.widgets import Input, OptionList
 from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.session.aim.automatic import AutoCapture
-from fieldcam.session.set_up.setting_up import WalkSetup
+from fieldcam.session.aiming import AutoCapture
+from fieldcam.session.setup import WalkSetup
 from fieldcam.store.connection import fetch_rows
+from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.blocks import list_visits as visits_of
-from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store
-from fieldcam.tui.questions import answers
-from fieldcam.tui.questions.asking import ConfirmDialog
+from fieldcam.tui.dialogs import answers
+from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.tui.text.setup_telling import Subject
-from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.values import Setting, VisitSummary
-from fieldcam.values.commands import Shoot, WriteNote
-from fieldcam.values.events import DateChange, DateConfirmationRequested
+from fieldcam.tui.text.setup import Subject
+from fieldcam.tui.widgets.basic import BigButton
+from fieldcam.types import Setting, VisitSummary
+from fieldcam.types.commands import Shoot, WriteNote
+from fieldcam.types.events import DateChange, DateConfirmationRequested
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE

@@ -14,23 +14,26 @@ from screens import LARGE, SMALL, Driven, check_golden, drive
 from walks.live import read
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
-from fieldcam.growth.places import ClusterVisit, Track, TrackedVisit
-from fieldcam.session.over_days.followed import pair_captures
-from fieldcam.session.over_days.growing import ClusterRows
-from fieldcam.session.viewing import WalkView
+from fieldcam.dataset.clusters import ClusterRows
+from fieldcam.dataset.comparison import pair_captures
+from fieldcam.growth.tracks import ClusterVisit, Track, TrackedVisit
+from fieldcam.session.view import WalkView
+from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.fruit import ManualMatch
-from fieldcam.store.space import DiskSpace
-from fieldcam.tui.looks import Appearance, ImageStyle
-from fieldcam.tui.screens.pair_changes import format_side_effects
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.screens.matches import (
+    PairRow,
+    build_match_annotation,
+    format_pair_table,
+    format_side_effects,
+)
 from fieldcam.tui.screens.pair_sketch import PairSketch
-from fieldcam.tui.screens.pairs import PairRow, build_match_annotation, format_pair_table
-from fieldcam.tui.widgets.picture import draw_line
-from fieldcam.tui.widgets.picture_view import CaptureView
-from fieldcam.tui.widgets.sketch import Label, Painted, burn_in_labels
-from fieldcam.values import FruitletRef, MatchAnnotation, Presence, Sighting
-from fieldcam.values.commands import MatchFruit, NameFruit, UndoMatch
-from fieldcam.values.events import Done
-from fieldcam.values.state import DisplayedCapture, WalkState
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sketch import Label, Painted, burn_in_labels, draw_line
+from fieldcam.types import FruitletRef, MatchAnnotation, Presence, Sighting
+from fieldcam.types.commands import MatchFruit, NameFruit, UndoMatch
+from fieldcam.types.events import Done
+from fieldcam.types.state import DisplayedCapture, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 WORDS = Appearance(ImageStyle.NONE)
@@ -50,7 +53,7 @@ class Walked:
 @pytest.fixture
 def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", tracked_by_id)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
     with small_store(tmp_path) as store:
         made = MadeWalk(store)
         first, second = made.visit(), made.visit(2)
@@ -114,7 +117,7 @@ def test_what_was_said_is_shown_and_nothing_is_followed_twice(
         followed.append(len(rows.matches))
         return tracked_by_id(rows, visits)
 
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", counting)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", counting)
     word = MatchAnnotation(FruitletRef(walked.one, 2), FruitletRef(walked.other, 2))
 
     async def script(driven: Driven) -> None:
@@ -165,7 +168,7 @@ def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, .
 def test_what_a_word_changes_for_others_is_told(
     walked: Walked, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.session.over_days.followed.compute_tracks", matched)
+    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", matched)
     word = MatchAnnotation(FruitletRef(walked.one, 0), FruitletRef(walked.other, 1))
 
     async def script(driven: Driven) -> None:

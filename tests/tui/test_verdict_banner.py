@@ -7,8 +7,8 @@ import pytest
 from made.states import AIM, shown_with, verdict
 from walks.live import read
 
-from fieldcam.tui.text.telling import build_banner
-from fieldcam.values import ReasonCode, Status
+from fieldcam.tui.text.walk import build_banner
+from fieldcam.types import ReasonCode, Status
 
 
 @pytest.mark.parametrize("fruitlets", [3, 5, 7], ids=["fewer", "same", "more"])

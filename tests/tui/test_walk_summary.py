@@ -8,11 +8,11 @@ from made.states import AIM
 from screens import LARGE, SMALL, walk_text
 from walks.stored import MadeWalk, small_store
 
-from fieldcam.session.viewing import WalkView
-from fieldcam.store.rows.judgements import Decision, FruitletMark, Skip
-from fieldcam.tui.text.telling import build_done_banner, format_next_step, format_summary
-from fieldcam.values import Action, ClusterState, MarkKind
-from fieldcam.values.state import WalkSummary
+from fieldcam.session.view import WalkView
+from fieldcam.store.rows.annotations import Decision, FruitletMark, Skip
+from fieldcam.tui.text.walk import build_done_banner, format_next_step, format_summary
+from fieldcam.types import Action, ClusterState, MarkKind
+from fieldcam.types.state import WalkSummary
 
 SUMMARY = WalkSummary(8, 1, 2, 3, 1, (9, 10), True)
 

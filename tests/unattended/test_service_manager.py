@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from screens import SMALL, Driven
 
-from fieldcam.unattended.service_manager import (
+from fieldcam._util.systemd import (
     PINGS_PER_PERIOD,
     ServiceManager,
     ServiceState,

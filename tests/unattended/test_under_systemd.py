@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.unattended.unit_files import BUNDLED_FOLDER
+from fieldcam._util.systemd import BUNDLED_FOLDER
 
 SYSTEMD = Path("/usr/lib/systemd/systemd")
 WATCHDOG_S = 10

@@ -7,9 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam.cli.main import build_parser, main
-from fieldcam.errors import ExitCode
-from fieldcam.unattended.unit_files import (
+from fieldcam._util.systemd import (
     PROGRAM,
     UNITS,
     FileOutcome,
@@ -17,6 +15,8 @@ from fieldcam.unattended.unit_files import (
     install_units,
     load_unit_files,
 )
+from fieldcam.cli.main import build_parser, main
+from fieldcam.errors import ExitCode
 
 Capture = pytest.CaptureFixture[str]
 WORST = 1.6

@@ -8,15 +8,15 @@ import pytest
 from made.states import AIM
 from screens import SMALL, Driven
 
-from fieldcam.cli.main import main
-from fieldcam.errors import ExitCode
-from fieldcam.unattended.service_manager import ServiceManager
-from fieldcam.unattended.unit_news import (
+from fieldcam._util.systemd import (
     STICK,
+    ServiceManager,
     format_unit_message,
     pop_unit_messages,
     save_unit_message,
 )
+from fieldcam.cli.main import main
+from fieldcam.errors import ExitCode
 
 AT = datetime(2026, 5, 21, 21, 4)
 

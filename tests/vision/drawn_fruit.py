@@ -6,13 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.values import (
-    Calibration,
-    DisparityWindow,
-    Instance,
-    Mask,
-    Region,
-)
+from fieldcam.types import Calibration, DisparityWindow, Instance, Mask, Region
 
 Vectors = npt.NDArray[np.float64]
 CAMERA = Calibration(1440, 1080, 1717.0, 700.0, 495.0, 60.0)

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from drawn_fruit import CAMERA, Fruit, draw
 
-from fieldcam.values import Calibration, DisparityWindow, Mask, Region
+from fieldcam.types import Calibration, DisparityWindow, Mask, Region
 from fieldcam.vision.clouds import (
     PAPER_CLOUDS,
     CloudParameters,

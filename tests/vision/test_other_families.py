@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 from drawn_tags import draw_tag
 
-from fieldcam.calibration.aruco_families import MARKER_FAMILIES
-from fieldcam.exchange.images import read_image
-from fieldcam.values import ImageU8
-from fieldcam.vision.tags.other_families import IGNORED_FAMILIES, detect_other_family
+from fieldcam.calibration.boards import MARKER_FAMILIES
+from fieldcam.io.images import read_image
+from fieldcam.types import ImageU8
+from fieldcam.vision.tags import IGNORED_FAMILIES, detect_other_family
 
 GREY = np.full((400, 500), 120, np.uint8)
 

@@ -5,9 +5,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from fieldcam.values import FloatMap, Floats, Instance, Mask
-from fieldcam.vision.sizing.ellipse import EllipseFit, fit_ellipse
-from fieldcam.vision.sizing.outline import (
+from fieldcam.types import FloatMap, Floats, Instance, Mask
+from fieldcam.vision.ellipse import EllipseFit, fit_ellipse
+from fieldcam.vision.outline import (
     find_occluded_arc,
     find_true_edge,
     trace_pixel_outline,

@@ -10,18 +10,14 @@ import pytest
 from drawn_tags import IMAGE_CORNERS, draw_tag
 from made.evidence import UNREAD, evidence, judged, make_fruitlet, make_tag
 
-from fieldcam.values import (
-    DisparityWindow,
-    ImageU8,
-    ReasonCode,
-    Region,
-    StereoPair,
-    TagPose,
+from fieldcam.types import DisparityWindow, ImageU8, ReasonCode, Region, StereoPair, TagPose
+from fieldcam.vision.quality import (
+    match_patches,
+    measure_edge_blur_px,
+    measure_quality,
+    measure_tag_blur_px,
 )
-from fieldcam.vision.judging.eye_matches import match_patches
-from fieldcam.vision.judging.quality import measure_quality
-from fieldcam.vision.judging.sharpness import measure_edge_blur_px, measure_tag_blur_px
-from fieldcam.vision.tags.detection import detect_tags
+from fieldcam.vision.tags import detect_tags
 
 TAG_CORNERS_PX = 100 + 55.0 * IMAGE_CORNERS
 
@@ -158,8 +154,8 @@ def test_the_simulators_leaf_hides_the_tag_from_both_eyes(share: float) -> None:
     pytest.importorskip("embreex")
     from fieldcam.simulator import BlockPlan, Faults
     from fieldcam.simulator.capture import draw_shot, get_calibration
+    from fieldcam.simulator.render import find_tag_occluders
     from fieldcam.simulator.scene import build_scene, occlude_tag
-    from fieldcam.simulator.sightline import find_tag_occluders
 
     block = BlockPlan.plan(6_000_090, 1)
     plan, camera = block.clusters[0], get_calibration(block)

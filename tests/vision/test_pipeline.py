@@ -13,7 +13,7 @@ from made.evidence import make_tag
 from ramp_network import RampNetwork
 
 from fieldcam.errors import CalibrationError, PairMismatchError
-from fieldcam.values import (
+from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     AnalysisResult,
     Calibration,
@@ -35,8 +35,7 @@ from fieldcam.values import (
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.regions import compute_search_radius_px, get_tag_region
 from fieldcam.vision.segmentation import Detections
-from fieldcam.vision.stereo.matching import match_region
-from fieldcam.vision.stereo.raft import RaftMatcher
+from fieldcam.vision.stereo import RaftMatcher, match_region
 
 tag_pose = partial(make_tag, camera=CAMERA)
 NEAR = [

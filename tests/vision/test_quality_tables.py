@@ -8,11 +8,10 @@ from export.bench.__main__ import report
 from export.bench.machine import HIDDEN, machine, playable
 from export.bench.tables import CONTENDERS, PAPER
 from export.evaluate import Outcome
-from fieldcam.values import Region
+from fieldcam.types import Region
 from fieldcam.vision.clouds import compute_cloud
-from fieldcam.vision.sizing.diameters import size_fruitlet
-from fieldcam.vision.sizing.observations import build_observations
-from fieldcam.vision.sizing.parameters import SizingParameters
+from fieldcam.vision.outline import build_observations
+from fieldcam.vision.sizing import SizingParameters, size_fruitlet
 
 pytest.importorskip("embreex", reason="the simulator extra is not installed")
 

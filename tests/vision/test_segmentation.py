@@ -9,7 +9,7 @@ import numpy.typing as npt
 import pytest
 
 from fieldcam.errors import ModelError
-from fieldcam.values import Region
+from fieldcam.types import Region
 from fieldcam.vision.onnx_session import OnnxModel
 from fieldcam.vision.segmentation import (
     SIGNATURE,

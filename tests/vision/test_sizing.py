@@ -7,12 +7,17 @@ import numpy as np
 import pytest
 from drawn_fruit import CAMERA, Drawn, Fruit, draw
 
-from fieldcam.models import Uncertainty
-from fieldcam.values import DisparityWindow, Flag, Region
+from fieldcam.types import DisparityWindow, Flag, Region
 from fieldcam.vision.clouds import compute_cloud
-from fieldcam.vision.sizing.diameters import SizedOutline, size_by_paper, size_fruitlet
-from fieldcam.vision.sizing.observations import Observation, build_observations
-from fieldcam.vision.sizing.parameters import Corrections, SizingParameters
+from fieldcam.vision.model_registry import Uncertainty
+from fieldcam.vision.outline import Observation, build_observations
+from fieldcam.vision.sizing import (
+    Corrections,
+    SizedOutline,
+    SizingParameters,
+    size_by_paper,
+    size_fruitlet,
+)
 
 
 def observed_in(drawn: Drawn) -> list[Observation]:

@@ -9,17 +9,18 @@ import numpy.typing as npt
 import pytest
 from ramp_network import Array, RampNetwork
 
-from fieldcam.values import FloatMap, ImageU8, Region, StereoPair
+from fieldcam.types import FloatMap, ImageU8, Region, StereoPair
 from fieldcam.vision.onnx_session import Network
-from fieldcam.vision.stereo.matching import (
+from fieldcam.vision.stereo import (
+    RaftMatcher,
+    SgbmMatcher,
     crop_right,
     match_coarse,
     match_region,
     match_whole,
     resize_image,
+    upsample_disparity,
 )
-from fieldcam.vision.stereo.raft import RaftMatcher, upsample_disparity
-from fieldcam.vision.stereo.sgbm import SgbmMatcher
 
 
 def dotted_pair(disparity: Array) -> StereoPair:

@@ -11,10 +11,9 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 
-from fieldcam.cli.networks import load_verified_models, open_raft
-from fieldcam.values import BoolMask, FloatMap, ImageU8, Matcher, StereoPair
-from fieldcam.vision.stereo.matching import StereoMatcher, match_whole
-from fieldcam.vision.stereo.sgbm import SgbmMatcher
+from fieldcam.cli.common import load_verified_models, open_raft
+from fieldcam.types import BoolMask, FloatMap, ImageU8, Matcher, StereoPair
+from fieldcam.vision.stereo import SgbmMatcher, StereoMatcher, match_whole
 
 BOUND = 64
 # Error in px, share over 3 px or unknown: of all pixels with truth, then of those

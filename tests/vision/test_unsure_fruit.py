@@ -6,15 +6,8 @@ import numpy as np
 import pytest
 from made.evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
 
-from fieldcam.values import (
-    FIRST_UNTAGGED_ID,
-    DisparityWindow,
-    Expectation,
-    Flag,
-    ReasonCode,
-    Status,
-)
-from fieldcam.vision.judging.doubt import find_uncertain_spots
+from fieldcam.types import FIRST_UNTAGGED_ID, DisparityWindow, Expectation, Flag, ReasonCode, Status
+from fieldcam.vision.verdict import find_uncertain_spots
 
 BESIDE = (880.0, 610.0)
 FAR_ASIDE = (620.0, 300.0)

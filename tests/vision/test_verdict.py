@@ -17,13 +17,8 @@ from made.evidence import (
     spots,
 )
 
-from fieldcam.values import (
-    Calibration,
-    Expectation,
-    Flag,
-    Status,
-)
-from fieldcam.vision.judging.eye_matches import PatchMatches
+from fieldcam.types import Calibration, Expectation, Flag, Status
+from fieldcam.vision.quality import PatchMatches
 
 HALF_SIZE = Calibration(1440, 1080, 858.5, 719.5, 539.5, 60.0)
 """As with 2 x 2 pixels binned: 1.95 pixels a mm at 440 mm."""

@@ -8,8 +8,8 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from made.evidence import evidence, in_right, judged, make_fruitlet, make_tag, spots
 
-from fieldcam.values import FIRST_UNTAGGED_ID, Expectation, Flag, ReasonCode, Status, Verdict
-from fieldcam.vision.judging.evidence import Evidence
+from fieldcam.types import FIRST_UNTAGGED_ID, Expectation, Flag, ReasonCode, Status, Verdict
+from fieldcam.vision.quality import Evidence
 
 Fault = Callable[[Evidence], Evidence]
 SEVERITY = (Status.ACCEPT, Status.CONFIRM, Status.RETAKE)

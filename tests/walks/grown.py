@@ -7,10 +7,10 @@ from pathlib import Path
 from made.clusters import made_view, ring
 from made.readings import encoded
 
-from fieldcam.store.readings import build_result_row
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.fruit import CaliperIdentity
-from fieldcam.store.rows.judgements import Decision
-from fieldcam.values import Action, TagPose
+from fieldcam.types import Action, TagPose
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 START = {11: (9.0, 8.0, 7.5, 8.5), 12: (7.0, 7.5, 8.2, 9.1)}

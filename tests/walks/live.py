@@ -12,14 +12,12 @@ from typing import Self, TypeVar
 import numpy as np
 from made.readings import TAG, encoded, made_fruitlet, made_reading
 
-from fieldcam.camera.port import FlashStereoDevice
-from fieldcam.camera.preview import Preview
-from fieldcam.codec.readings import EncodedResult
+from fieldcam.camera.gps import Source
+from fieldcam.camera.interface import FlashStereoDevice, Preview
 from fieldcam.errors import CameraUnpluggedError
-from fieldcam.positioning.fixes import Source
-from fieldcam.session.calibrating import LatestCalibration
-from fieldcam.session.live import LiveWalk
-from fieldcam.values import (
+from fieldcam.session.calibration import LatestCalibration
+from fieldcam.session.walk import LiveWalk
+from fieldcam.types import (
     AnalysisResult,
     Calibration,
     EntryId,
@@ -31,11 +29,11 @@ from fieldcam.values import (
     TagPose,
     Verdict,
 )
-from fieldcam.values import Status as VerdictStatus
-from fieldcam.values.commands import Command, Shoot
-from fieldcam.values.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
-from fieldcam.values.state import WalkState
-from fieldcam.values.status import AnalysisState, AnalysisStatus
+from fieldcam.types import Status as VerdictStatus
+from fieldcam.types.commands import Command, Shoot
+from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WalkState
 from walks.stored import MadeWalk, raw_pair, small_store
 
 PATIENCE_S = 60.0

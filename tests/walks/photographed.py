@@ -7,11 +7,11 @@ from pathlib import Path
 import numpy as np
 from made.readings import CAMERA, TAG, encoded, made_fruitlet, made_reading
 
-from fieldcam.calibration.rectified_file import format_rectified_calibration
-from fieldcam.store.readings import build_result_row
+from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import FruitletMark, Note, TargetCorrection
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
-from fieldcam.store.rows.judgements import FruitletMark, Note, TargetCorrection
-from fieldcam.values import (
+from fieldcam.types import (
     AnalysisResult,
     DisparityWindow,
     EntryId,

@@ -9,16 +9,16 @@ from pathlib import Path
 from recorded_pairs import write_calibration
 
 from fieldcam import __version__
-from fieldcam.analysis.batch.pool import Pool
-from fieldcam.calibration.formats.documents import CALIBRATION_NAMES
-from fieldcam.codec.readings import dump_result
+from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.errors import AnalysisError, FieldcamError
-from fieldcam.models import find_models
 from fieldcam.store.calibrations import get_next_calibration_path
-from fieldcam.store.queries.recipes import AnalysisConfig
+from fieldcam.store.queries.results import AnalysisConfig
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.readings import fetch_result
-from fieldcam.values import Expectation, SavedCapture, Settings
+from fieldcam.store.results import fetch_result
+from fieldcam.types import Expectation, SavedCapture, Settings
+from fieldcam.types.serialization import dump_result
+from fieldcam.vision.model_registry import find_models
+from fieldcam.worker.batch import Pool
 from walks.grown import DAYS, grown_field
 
 SMALLER_MM = 0.3

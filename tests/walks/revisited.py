@@ -8,13 +8,13 @@ from pathlib import Path
 from made.clusters import Pose, Sphere, made_view, ring
 from made.readings import encoded
 
-from fieldcam.session.over_days.last_visit import LastVisit, load_last_visit
-from fieldcam.session.viewing import VisitView
-from fieldcam.store.readings import build_result_row
-from fieldcam.store.rows.judgements import Decision
-from fieldcam.values import Action, EntryId
-from fieldcam.values.state import WalkState
-from fieldcam.vision.judging.verdicts import combine_findings, judge_count
+from fieldcam.dataset.comparison import LastVisit, load_last_visit
+from fieldcam.session.view import VisitView
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision
+from fieldcam.types import Action, EntryId
+from fieldcam.types.state import WalkState
+from fieldcam.vision.verdict import combine_findings, judge_count
 from walks.stored import MadeWalk, small_store
 
 TAG, GONE, DAYS = 11, 1, 4

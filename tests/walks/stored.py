@@ -10,15 +10,15 @@ import numpy as np
 from made.readings import TAG, encoded, made_fruitlet, made_reading
 from sqlite_utils import Database
 
+from fieldcam.store.captures import Sidecar
 from fieldcam.store.clock import Moment
-from fieldcam.store.facts import Sidecar
-from fieldcam.store.readings import build_result_row
-from fieldcam.store.rows.judgements import Decision
+from fieldcam.store.folder import DiskSpace
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.rows.walk import Capture
-from fieldcam.store.space import DiskSpace
 from fieldcam.store.store import Store, open_store
-from fieldcam.values import Action, DataKind, EntryId, PixelFormat, RawPair, SavedCapture
+from fieldcam.types import Action, DataKind, EntryId, PixelFormat, RawPair, SavedCapture
 
 START = datetime(2026, 5, 21, 9, 0, 0, tzinfo=UTC)
 FIRST_DAY = date(2026, 5, 21)

@@ -7,13 +7,13 @@ import numpy as np
 from made.readings import encoded, made_fruitlet, made_reading
 from measuring.size_coverage import walked
 
-from fieldcam.growth.by_sizes.walked import SizeSample
+from fieldcam.growth.untagged import SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.store.readings import build_result_row
-from fieldcam.store.rows.judgements import Decision
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store
-from fieldcam.values import FIRST_UNTAGGED_ID, Action, EntryId, Expectation, Setting
+from fieldcam.types import FIRST_UNTAGGED_ID, Action, EntryId, Expectation, Setting
 from walks.stored import FIRST_DAY, MadeWalk, small_store
 
 DAYS = (3, 12)

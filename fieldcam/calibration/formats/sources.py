@@ -8,26 +8,45 @@ checked along the way, so an alias bomb is rejected before it is built and a fil
 """
 
 import codecs
+import re
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from fieldcam.calibration.formats.documents import CalibrationDocument
-from fieldcam.calibration.formats.kalibr import convert_kalibr, is_kalibr
-from fieldcam.calibration.formats.ost_text import is_ost, parse_ost
-from fieldcam.calibration.formats.printed import deduplicate_printouts, unwrap_mapping
-from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES, read_tarball
-from fieldcam.calibration.formats.yaml_entries import Entry, YamlError, parse_yaml_mappings
-from fieldcam.errors import CalibrationError
-from fieldcam.foreign.bounds import CALIBRATION, TARBALL
-from fieldcam.foreign.files import make_size_error, open_untrusted
+import yaml
 
+from fieldcam._util.limits import (
+    CALIBRATION,
+    MAX_YAML_DEPTH,
+    MAX_YAML_PARTS,
+    TARBALL,
+    make_size_error,
+    open_untrusted,
+)
+from fieldcam.calibration.formats.document import CalibrationDocument
+from fieldcam.calibration.formats.lenses import convert_kalibr, is_kalibr
+from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES, read_tarball
+from fieldcam.errors import CalibrationError
+
+LOADER = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
+"""The C loader is ten times faster if PyYAML was built with libyaml."""
+Entry = str | list["Entry"] | dict[str, "Entry"]
+OST_SECTION = re.compile(r"\[([^\[\]]{1,200})\]")
+OST_KEYS = {
+    "width": "image_width",
+    "height": "image_height",
+    "camera matrix": "camera_matrix",
+    "distortion": "distortion_coefficients",
+    "rectification": "rectification_matrix",
+    "projection": "projection_matrix",
+}
+"""The CameraInfo key for each `ost.txt` heading."""
+VOLATILE_KEYS = ("header",)
+"""The entries that may differ between printouts of the same CameraInfo."""
 LEFT, RIGHT = "left", "right"
 INTRINSICS, EXTRINSICS = "intrinsics", "extrinsics"
-PAIRS = ({INTRINSICS, EXTRINSICS}, {LEFT, RIGHT})
-"""The sets of documents that together describe a stereo camera."""
 WHOLE = "camera"
 """The key of a document that describes a whole rig or an unspecified camera."""
-
 TAR_STARTS = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ")
 TAR_MAGIC_AT = 257
 UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
@@ -46,9 +65,182 @@ UNSUPPORTED_FORMATS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
     (b"[LEFT_CAM", "a ZED camera settings file", AS_OPENCV),
 )
 """The magic bytes of unsupported formats, each with a description and a hint."""
-
 Documents = Mapping[str, CalibrationDocument]
 """Documents keyed by the camera or part that they describe."""
+
+
+class YamlError(Exception):
+    """YAML input is invalid. The message follows the file name, as in `is not valid YAML`."""
+
+
+def parse_yaml_mappings(text: str) -> list[dict[str, Entry]]:
+    """Return the one or more mapping documents of a YAML stream.
+
+    Errors after a complete document are ignored, because an interrupted printout can end anywhere.
+    """
+    found: list[dict[str, Entry]] = []
+    try:
+        for document in _parse_documents(text):
+            if isinstance(document, dict):
+                found.append(document)
+            elif not found:
+                raise YamlError("is not a calibration file: it has no named entries")
+    except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
+        if not found:
+            raise YamlError("is not valid YAML") from error
+    if not found:
+        raise YamlError("is not a calibration file: it has no named entries")
+    return found
+
+
+@dataclass(slots=True)
+class _OpenContainer:
+    """A list or mapping that is still being parsed."""
+
+    entry: list[Entry] | dict[str, Entry]
+    anchor: str | None
+    parts: int = 1
+    key: str | None = None
+
+
+@dataclass(slots=True)
+class _Builder:
+    """A builder of one document from parser events."""
+
+    stack: list[_OpenContainer] = field(default_factory=list)
+    anchors: dict[str, tuple[Entry, int]] = field(default_factory=dict)
+    """Each anchor's entry and its number of parts."""
+    done: Entry | None = None
+
+    def open(self, entry: list[Entry] | dict[str, Entry], anchor: str | None) -> None:
+        if len(self.stack) >= MAX_YAML_DEPTH:
+            raise YamlError("is nested too deeply for a calibration")
+        self.stack.append(_OpenContainer(entry, anchor))
+
+    def close(self) -> None:
+        ended = self.stack.pop()
+        self.add(ended.entry, ended.parts, ended.anchor)
+
+    def use(self, anchor: str | None) -> None:
+        if anchor is None or anchor not in self.anchors:
+            raise YamlError(f"uses the undefined alias {anchor!r}")
+        self.add(*self.anchors[anchor], None)
+
+    def add(self, entry: Entry, parts: int, anchor: str | None) -> None:
+        if anchor is not None:
+            self.anchors[anchor] = (entry, parts)
+        if not self.stack:
+            self.done = entry
+            return
+        holder = self.stack[-1]
+        holder.parts += parts
+        if holder.parts > MAX_YAML_PARTS:
+            raise YamlError("has too many entries for a calibration")
+        if isinstance(holder.entry, list):
+            holder.entry.append(entry)
+        elif holder.key is not None:
+            holder.entry[holder.key] = entry
+            holder.key = None
+        elif isinstance(entry, str):
+            holder.key = entry
+        else:
+            raise YamlError("has a key that is not plain text")
+
+
+def _parse_documents(text: str) -> Iterator[Entry]:
+    builder = _Builder()
+    for event in yaml.parse(text, Loader=LOADER):
+        match event:
+            case yaml.ScalarEvent():
+                builder.add(event.value, 1, event.anchor)
+            case yaml.AliasEvent():
+                builder.use(event.anchor)
+            case yaml.SequenceStartEvent():
+                builder.open([], event.anchor)
+            case yaml.MappingStartEvent():
+                builder.open({}, event.anchor)
+            case yaml.SequenceEndEvent() | yaml.MappingEndEvent():
+                builder.close()
+            case yaml.DocumentEndEvent():
+                if builder.done is not None:
+                    yield builder.done
+                builder = _Builder()
+
+
+def is_ost(text: str) -> bool:
+    """Return whether text is an `ost.txt` from ROS's camera_calibration."""
+    return OST_SECTION.search(text) is not None and "camera matrix" in text and "width" in text
+
+
+def parse_ost(text: str) -> dict[str, dict[str, Entry]]:
+    """Parse `ost.txt` into CameraInfo entries by section, such as `narrow_stereo/right`."""
+    image: dict[str, Entry] = {}
+    cameras: dict[str, dict[str, Entry]] = {}
+    section, name = image, ""
+    for line in text.splitlines():
+        stripped = line.strip()
+        if match := OST_SECTION.fullmatch(stripped):
+            if match[1] == "image":  # Occurs once per camera.
+                section = image = {}
+            else:
+                section = cameras[match[1]] = image.copy()
+            name = ""
+        elif stripped.lower() in OST_KEYS:
+            name = OST_KEYS[stripped.lower()]
+        elif name and stripped and not stripped.startswith("#"):
+            known = section.get(name)
+            section[name] = [*(known if isinstance(known, list) else []), *stripped.split()]
+    return cameras
+
+
+def deduplicate_printouts(path: Path, mappings: list[dict[str, Entry]]) -> dict[str, Entry]:
+    """Return the first of repeated printouts, raising CalibrationError if they differ.
+
+    Without `-n 1`, ROS prints the same camera repeatedly, and the last printout may be truncated.
+    """
+    first, *others = (
+        {name: entry for name, entry in mapping.items() if name not in VOLATILE_KEYS}
+        for mapping in mappings
+    )
+    if others and _is_truncated(others[-1], first):
+        others.pop()
+    if any(other != first for other in others):
+        raise CalibrationError(
+            f"{path} describes several different cameras.",
+            "Save each camera in its own file, left.yml and right.yml.",
+        )
+    return mappings[0]
+
+
+def unwrap_mapping(mapping: Mapping[str, object]) -> Mapping[str, object]:
+    """Return the only nested mapping, such as `camera_info`, if all other entries are text."""
+    inner = [entry for entry in mapping.values() if not isinstance(entry, str)]
+    if len(inner) == 1 and isinstance(inner[0], dict) and "data" not in inner[0]:
+        return inner[0]
+    return mapping
+
+
+def _is_truncated(last: Mapping[str, Entry], whole: Mapping[str, Entry]) -> bool:
+    """Return whether a printout is a truncated copy of another."""
+    names = list(whole)[: len(last)]
+    same = all(last.get(name) == whole[name] for name in names[:-1])
+    if list(last) != names or not same:
+        return False
+    return len(last) < len(whole) or last == whole or _is_prefix(last[names[-1]], whole[names[-1]])
+
+
+def _is_prefix(cut: Entry, whole: Entry) -> bool:
+    """Return whether an entry could be a prefix of another. A truncated key parses as text."""
+    if isinstance(cut, str):
+        texts = [whole] if isinstance(whole, str) else list(whole)
+        return any(isinstance(text, str) and text.startswith(cut) for text in texts)
+    if isinstance(cut, dict) and isinstance(whole, dict):
+        return _is_truncated(cut, whole)
+    return isinstance(whole, list) and cut == whole[: len(cut)]
+
+
+PAIRS = ({INTRINSICS, EXTRINSICS}, {LEFT, RIGHT})
+"""The sets of documents that together describe a stereo camera."""
 
 
 def open_documents(path: Path) -> Documents:

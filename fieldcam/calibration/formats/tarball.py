@@ -4,9 +4,9 @@ import tarfile
 import zlib
 from pathlib import Path, PurePosixPath
 
+from fieldcam._util.limits import CALIBRATION, TARBALL
+from fieldcam._util.sandbox import read_in_subprocess
 from fieldcam.errors import CalibrationError
-from fieldcam.foreign.bounds import CALIBRATION, TARBALL
-from fieldcam.foreign.child import read_in_subprocess
 
 STEMS = ("intrinsics", "extrinsics", "left", "right", "ost", "camchain")
 """File stems in order of precedence."""

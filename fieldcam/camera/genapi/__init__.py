@@ -6,12 +6,11 @@ ambiguous it follows the standard's reference implementation, except for operato
 `formula`).
 """
 
-from fieldcam.camera.genapi.access import Access
+from fieldcam.camera.genapi.bases import FloatFeature, IntegerFeature
 from fieldcam.camera.genapi.choices import BooleanFeature, CommandFeature, EnumerationFeature
+from fieldcam.camera.genapi.feature import Access
 from fieldcam.camera.genapi.feature_file import FeatureFile, extract_xml, load_feature_file
-from fieldcam.camera.genapi.listing import Entry, declared_entries, present_entries
-from fieldcam.camera.genapi.node_map import NodeMap
-from fieldcam.camera.genapi.number_features import FloatFeature, IntegerFeature
+from fieldcam.camera.genapi.node_map import Entry, NodeMap, declared_entries, present_entries
 from fieldcam.camera.genapi.registers import NoCamera, Registers
 
 __all__ = [

@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
+from fieldcam._util.limits import MAX_FORMULA_CHARS
 from fieldcam.camera.genapi.arithmetic import (
     BINARY,
     CONSTANTS,
@@ -25,7 +26,6 @@ from fieldcam.camera.genapi.arithmetic import (
     wrap,
 )
 from fieldcam.errors import FeatureAccessError, FeatureFileError
-from fieldcam.foreign.bounds import MAX_FORMULA_CHARS
 
 LEVELS: tuple[frozenset[str], ...] = (
     frozenset({"||"}),

@@ -1,22 +1,45 @@
-"""A camera's features by name, bound to its registers."""
+"""A camera's features by name, their dependencies, and listings for reports.
 
+In a listing, None means unknown. A problem with one feature is reported in its entry, so that the
+others are still listed.
+"""
+
+import math
+import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property
-from typing import TypeVar
+from typing import Any, TypeVar
 
-from fieldcam.camera.genapi import choices, numbers, texts
-from fieldcam.camera.genapi.dependents import Dependents
-from fieldcam.camera.genapi.elements import Element
-from fieldcam.camera.genapi.feature import Feature, Numeric, Scope
-from fieldcam.camera.genapi.feature_file import FeatureFile
-from fieldcam.camera.genapi.number_features import FloatFeature, IntegerFeature
-from fieldcam.camera.genapi.registers import RegisterCache, Registers
-from fieldcam.camera.genapi.visits import EvaluationGuard
-from fieldcam.errors import FeatureFileError, MissingFeatureError
+from fieldcam._util.limits import MAX_LISTING_CPU_S
+from fieldcam.camera.genapi import choices, numbers
+from fieldcam.camera.genapi import choices as texts
+from fieldcam.camera.genapi.bases import FloatFeature, IntegerFeature
+from fieldcam.camera.genapi.choices import (
+    BooleanFeature,
+    CategoryFeature,
+    EnumEntry,
+    EnumerationFeature,
+    RegisterFeature,
+    StringFeature,
+)
+from fieldcam.camera.genapi.feature import EvaluationGuard, Feature, Numeric, Scope, Visibility
+from fieldcam.camera.genapi.feature_file import Element, FeatureFile
+from fieldcam.camera.genapi.registers import NotConnectedError, RegisterCache, Registers
+from fieldcam.errors import (
+    CameraRefusedError,
+    FeatureAccessError,
+    FeatureFileError,
+    MissingFeatureError,
+)
 
+STRUCTURAL_TAGS = frozenset({"pFeature", "pPort", "pAlias", "pCastAlias", "pError", "pTerminal"})
+"""References that carry no value."""
+INVALIDATING_TAGS = frozenset({"pInvalidator", "pSelected"})
+"""These references also invalidate the nodes below the target, such as its register."""
+DELEGATING_TAGS = frozenset({"pValue", "pValueIndexed", "pValueDefault"})
 ROOT = "Root"
 Kind = TypeVar("Kind", bound=Feature)
-
 NODE_TYPES: Mapping[str, Callable[[Element, Scope, str], Feature]] = {
     "Boolean": choices.BooleanFeature,
     "Category": texts.CategoryFeature,
@@ -36,6 +59,74 @@ NODE_TYPES: Mapping[str, Callable[[Element, Scope, str], Feature]] = {
     "SwissKnife": numbers.SwissKnife,
 }
 """The node classes by XML tag. Port, ConfRom and similar tags are not features."""
+Entry = dict[str, Any]
+Found = TypeVar("Found")
+MAX_LISTED_REGISTER_BYTES = 256
+"""A longer register holds a file or table rather than a setting."""
+
+
+class Dependents:
+    """The dependency graph that determines which nodes a write invalidates."""
+
+    def __init__(self, nodes: Mapping[str, Element]) -> None:
+        self._nodes = nodes
+        self._found: dict[str, frozenset[str]] = {}
+
+    def affected_by(self, name: str) -> frozenset[str]:
+        """Return all nodes affected by a change to a node."""
+        if name not in self._found:
+            self._found[name] = self._reach(name)
+        return self._found[name]
+
+    def delegates(self, name: str) -> frozenset[str]:
+        """Return a node and all the nodes to which it delegates its value."""
+        return frozenset(self._collect_delegates(name, set()))
+
+    def _collect_delegates(self, name: str, visited: set[str]) -> set[str]:
+        """Return the delegates that are not yet in `visited`, and add them to it."""
+        found, rest = {name}, [name]
+        while rest:
+            here = rest.pop()
+            visited.add(here)
+            element = self._nodes.get(here)
+            children = element.children if element is not None else ()
+            below = (
+                {child.text for child in children if child.tag in DELEGATING_TAGS} - visited - found
+            )
+            found |= below
+            rest += below
+        return found
+
+    def _reach(self, name: str) -> frozenset[str]:
+        reached: set[str] = set()
+        visited: set[str] = set()
+        rest = [name]
+        while rest:
+            for effect, with_delegates in self._effects[rest.pop()]:
+                above = self._collect_delegates(effect, visited) if with_delegates else {effect}
+                rest += above - reached
+                reached |= above
+        return frozenset(reached)
+
+    @cached_property
+    def _effects(self) -> defaultdict[str, set[tuple[str, bool]]]:
+        """For each node, its dependents and whether their delegates are affected too."""
+        effects: defaultdict[str, set[tuple[str, bool]]] = defaultdict(set)
+        for name, element in self._nodes.items():
+            for reference in _references(element):
+                cause, effect = reference.text, name
+                if reference.tag == "pSelected":
+                    cause, effect = effect, cause
+                effects[cause].add((effect, reference.tag in INVALIDATING_TAGS))
+        return effects
+
+
+def _references(element: Element) -> Iterator[Element]:
+    """Yield the references of a node and of its nested elements."""
+    for child in element.children:
+        if child.tag[:1] == "p" and child.tag not in STRUCTURAL_TAGS:
+            yield child
+        yield from _references(child)
 
 
 class NodeMap:
@@ -169,3 +260,116 @@ class NodeMap:
             for name, element in self.document.nodes.items()
             if element.tag == "Port" and element.first("ChunkID", "pChunkID", "EventID")
         )
+
+
+def declared_entries(features: NodeMap) -> Iterator[Entry]:
+    """List the features from the feature file alone, for use with `NoCamera`."""
+    return _entries(features.root, _declared)
+
+
+def present_entries(features: NodeMap) -> Iterator[Entry]:
+    """List the features with the camera's current values.
+
+    Raises:
+        CameraUnpluggedError: If the camera is disconnected while listing.
+        CameraUnresponsiveError: If it stops responding.
+    """
+    return _entries(features.root, _present)
+
+
+def _entries(root: CategoryFeature, state: Callable[[Feature], Entry]) -> Iterator[Entry]:
+    listed_categories = {root.name}
+    yield from _undeclared_entries(0, root)
+    ends_s = time.process_time() + MAX_LISTING_CPU_S
+    for depth, feature in root.walk():
+        yield _entry(depth, feature, state if time.process_time() < ends_s else _raise_skipped)
+        if isinstance(feature, CategoryFeature) and feature.name not in listed_categories:
+            listed_categories.add(feature.name)
+            yield from _undeclared_entries(depth + 1, feature)
+
+
+def _undeclared_entries(depth: int, category: CategoryFeature) -> Iterator[Entry]:
+    """List a category's undeclared features, which indicate a truncated or faulty file."""
+    for name in category.absent:
+        yield {
+            "name": name,
+            "depth": depth,
+            "type": "missing",
+            "display_name": name,
+            "description": "",
+            "visibility": Visibility.BEGINNER,
+            "selects": [],
+            "access": None,
+            "problem": f"{category.name} lists it, but the file does not declare it.",
+        }
+
+
+def _entry(depth: int, feature: Feature, state: Callable[[Feature], Entry]) -> Entry:
+    entry = {
+        "name": feature.name,
+        "depth": depth,
+        "type": feature.kind,
+        "display_name": feature.display_name,
+        "description": feature.description,
+        "visibility": feature.visibility,
+        "selects": list(feature.selected),
+    }
+    try:
+        return entry | state(feature)
+    except (FeatureFileError, FeatureAccessError, CameraRefusedError) as error:
+        return entry | {"access": None, "problem": error.message}
+
+
+def _raise_skipped(feature: Feature) -> Entry:
+    raise FeatureAccessError("Skipped because the previous features took too long.")
+
+
+def _declared(feature: Feature) -> Entry:
+    access = feature.declared_access
+    return {"access": access, "conditional": feature.conditional} | _values(feature)
+
+
+def _present(feature: Feature) -> Entry:
+    access = feature.access
+    return {"access": access} | (_values(feature) if access.available else {})
+
+
+def _values(feature: Feature) -> Entry:
+    if isinstance(feature, IntegerFeature | FloatFeature):
+        return {
+            "unit": feature.unit,
+            "value": _try_query(lambda: _finite(feature.value)),
+            "min": _try_query(lambda: _finite(feature.min)),
+            "max": _try_query(lambda: _finite(feature.max)),
+            "increment": _try_query(lambda: _finite(feature.increment)),
+        }
+    if isinstance(feature, EnumerationFeature):
+        entries = [_choice(entry) for entry in feature.entries]
+        return {"value": _try_query(lambda: feature.value), "entries": entries}
+    if isinstance(feature, BooleanFeature | StringFeature):
+        return {"value": _try_query(lambda: feature.value)}
+    if isinstance(feature, RegisterFeature):
+        return {"value": _try_query(lambda: _hexadecimal(feature))}
+    return {}
+
+
+def _choice(entry: EnumEntry) -> Entry:
+    available = _try_query(lambda: entry.available)
+    return {"name": entry.symbol, "code": entry.code, "available": available}
+
+
+def _finite(value: float | None) -> float | None:
+    """Replace NaN and infinity, which a register's bits can encode, with None."""
+    return value if not isinstance(value, float) or math.isfinite(value) else None
+
+
+def _hexadecimal(feature: RegisterFeature) -> str | None:
+    return feature.value.hex() if feature.length <= MAX_LISTED_REGISTER_BYTES else None
+
+
+def _try_query(query: Callable[[], Found]) -> Found | None:
+    """Return a query's result, or None if its registers are unavailable or unreadable."""
+    try:
+        return query()
+    except (NotConnectedError, FeatureAccessError):
+        return None

@@ -7,12 +7,13 @@ pointers. Offsets follow the aravis and NI sources.
 
 import struct
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+import numpy as np
+
 from fieldcam.camera.genapi.registers import Registers
-from fieldcam.camera.usb3vision.channel import ChannelLimits
-from fieldcam.camera.usb3vision.gencp import HEADER_BYTES, WRITE_OVERHEAD_BYTES
+from fieldcam.camera.usb3vision.control import HEADER_BYTES, WRITE_OVERHEAD_BYTES, ChannelLimits
 from fieldcam.errors import CameraRefusedError, UnsupportedCameraError
 
 _TEXT_BYTES = 64
@@ -24,6 +25,17 @@ _MIN_RESPONSE_S = 1.0
 """Some cameras respond later than they claim to."""
 _MAX_PACKET_BYTES = 1 << 16
 _MAX_ALIGNMENT_LOG2 = 16
+STEADY_DRIFT = 1e-4
+"""Crystals agree to within 100 ppm."""
+MAX_ENTRIES = 64
+"""Real cameras have one to three."""
+_ENTRY = struct.Struct("<HBB I Q Q 20s 20x")
+_FORMAT_SHIFT, _FORMAT_MASK = 10, 0x3F
+_KNOWN_FORMATS = (0, 1)
+"""XML, plain and zipped."""
+_CONTENT_MASK = 0x7
+_DEVICE_CONTENT = 0
+"""The content type that describes the device rather than its buffers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,3 +151,104 @@ def _read_string(registers: Registers, address: int) -> str:
     except CameraRefusedError:
         return ""
     return content.split(b"\0", 1)[0].decode("utf-8", "replace").strip()
+
+
+@dataclass(frozen=True, slots=True)
+class DeviceClock:
+    """A linear mapping from device time to host time."""
+
+    device_ns: int
+    host_ns: int
+    """The host's time at `device_ns`."""
+    drift: float
+    """Host seconds per device second, minus one."""
+
+    def to_host_ns(self, device_ns: int) -> int:
+        """Convert a device timestamp to host time."""
+        elapsed_ns = device_ns - self.device_ns
+        return self.host_ns + elapsed_ns + round(elapsed_ns * self.drift)
+
+
+def fit_clock(samples: Sequence[ClockSample]) -> DeviceClock:
+    """Fit a clock to one or more samples, weighted by their uncertainty.
+
+    If the samples span too little time to improve on a crystal's known drift, only the offset is
+    fitted.
+    """
+    weight = np.array([1.0 / (sample.uncertainty_ns + 1_000) ** 2 for sample in samples])
+    weight /= weight.sum()
+    # Work relative to the first sample, because a float cannot hold years in nanoseconds.
+    first = samples[0]
+    device = np.array([float(sample.device_ns - first.device_ns) for sample in samples])
+    host = np.array([float(sample.host_ns - first.host_ns) for sample in samples])
+    center, offset = float(weight @ device), float(weight @ (host - device))
+    drift = 0.0
+    spread = device - center
+    uncertainty_ns = max(sample.uncertainty_ns for sample in samples) + 1_000
+    if np.ptp(device) * STEADY_DRIFT > 2 * uncertainty_ns:
+        slope = float(weight @ (spread * (host - device - offset)) / (weight @ spread**2))
+        drift = min(max(slope, -2 * STEADY_DRIFT), 2 * STEADY_DRIFT)
+    center_ns = round(center)
+    return DeviceClock(
+        first.device_ns + center_ns, first.host_ns + center_ns + round(offset), drift
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class ManifestEntry:
+    """The manifest entry of one description file."""
+
+    file_version: tuple[int, int, int]
+    """Major, minor, subminor."""
+    schema_version: tuple[int, int]
+    file_format: int
+    """The declared format. The actual format is detected from the content."""
+    describes_device: bool
+    address: int
+    length: int
+    sha1: bytes | None
+    """The 20-byte hash, or None if the camera provides none."""
+
+
+def parse_manifest_entry(content: bytes) -> ManifestEntry:
+    """Parse a 64-byte manifest entry."""
+    subminor, minor, major, schema, address, length, sha1 = _ENTRY.unpack(content)
+    return ManifestEntry(
+        (major, minor, subminor),
+        (schema >> 24, schema >> 16 & 0xFF),
+        schema >> _FORMAT_SHIFT & _FORMAT_MASK,
+        schema & _CONTENT_MASK == _DEVICE_CONTENT,
+        address,
+        length,
+        sha1 if any(sha1) else None,
+    )
+
+
+def read_manifest(registers: Registers, address: int) -> tuple[ManifestEntry, ...]:
+    """Read the camera's one or more manifest entries."""
+    count = read_u64(registers, address)
+    if not 1 <= count <= MAX_ENTRIES:
+        raise UnsupportedCameraError(
+            f"The camera reports an implausible number of description files: {count}."
+        )
+    return tuple(
+        parse_manifest_entry(registers.read(address + 8 + index * _ENTRY.size, _ENTRY.size))
+        for index in range(count)
+    )
+
+
+def sort_newest_first(entries: tuple[ManifestEntry, ...]) -> list[ManifestEntry]:
+    """Sort the device descriptions by schema and file version, newest first.
+
+    Unknown formats come last. If no entry claims to describe the device, all entries are used.
+    """
+    about_device = [entry for entry in entries if entry.describes_device]
+    return sorted(
+        about_device or entries,
+        key=lambda entry: (
+            entry.file_format in _KNOWN_FORMATS,
+            entry.schema_version,
+            entry.file_version,
+        ),
+        reverse=True,
+    )

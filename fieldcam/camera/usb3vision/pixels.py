@@ -11,11 +11,10 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.camera.usb3vision.frames import UsbFrame
-from fieldcam.camera.usb3vision.leaders import ImageInfo
+from fieldcam.camera.usb3vision.frames import ImageInfo, UsbFrame
 from fieldcam.camera.usb3vision.transport import Bytes
 from fieldcam.errors import UnsupportedCameraError
-from fieldcam.values import ImageU8, PixelFormat
+from fieldcam.types import ImageU8, PixelFormat
 
 Rows = Bytes
 """(H, n) uint8 bytes of each row, without padding."""

@@ -5,12 +5,14 @@ readers before closing. The mapping of error numbers was measured with pyusb 1.3
 1.0.26.
 """
 
+import errno
 import math
 from array import array
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from itertools import chain
+from pathlib import Path
 
 import libusb_package
 import usb.core
@@ -23,15 +25,128 @@ from fieldcam.camera.usb3vision.descriptors import (
     InterfaceRole,
     name_indices,
 )
-from fieldcam.camera.usb3vision.holders import find_holder
-from fieldcam.camera.usb3vision.transport import Bytes, LinkSpeed, TransferTimeoutError
-from fieldcam.camera.usb3vision.usb_faults import translate_usb_errors
-from fieldcam.errors import CameraBusyError, CameraUnpluggedError, DeviceError
+from fieldcam.camera.usb3vision.transport import (
+    Bytes,
+    EndpointStalledError,
+    LinkError,
+    LinkSpeed,
+    TransferOverflowError,
+    TransferTimeoutError,
+)
+from fieldcam.errors import (
+    CameraBusyError,
+    CameraPermissionError,
+    CameraUnpluggedError,
+    DeviceError,
+    UnsupportedCameraError,
+    UsbLibraryError,
+    UsbMemoryError,
+)
 
+_ROOT = Path("/")
+UDEV_RULE_PATH = "/etc/udev/rules.d/60-fieldcam-camera.rules"
+UDEV_RULE = (
+    'ACTION!="remove", SUBSYSTEM=="usb", ENV{DEVTYPE}=="usb_device", '
+    'ENV{ID_USB_INTERFACES}=="*:ef0500:*", MODE="0664", GROUP="plugdev", TAG+="uaccess", '
+    'ATTR{power/control}="on"'
+)
+"""The same line as in systemd/60-fieldcam-camera.rules."""
+_USBFS_MEMORY = "/sys/module/usbcore/parameters/usbfs_memory_mb"
+_CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
+    errno.ENODEV: (
+        CameraUnpluggedError,
+        "The camera was disconnected.",
+        "Check its cable at both ends. If this happened at a flash, check its power supply.",
+    ),
+    errno.EACCES: (
+        CameraPermissionError,
+        "You do not have permission to use the camera.",
+        f"Add this line to {UDEV_RULE_PATH}: {UDEV_RULE} - then run `sudo udevadm control"
+        " --reload` and reconnect the camera.",
+    ),
+    errno.EBUSY: (
+        CameraBusyError,
+        "Another program is using the camera.",
+        "Close it and try again.",
+    ),
+    errno.ENOMEM: (
+        UsbMemoryError,
+        "The kernel's memory limit for USB transfers was reached.",
+        f"Run: echo 256 | sudo tee {_USBFS_MEMORY}",
+    ),
+    errno.ETIMEDOUT: (TransferTimeoutError, "The camera sent nothing in time.", ""),
+    errno.EPIPE: (EndpointStalledError, "The camera halted a transfer.", "Retake the photo."),
+    errno.EOVERFLOW: (
+        TransferOverflowError,
+        "The camera sent more data than was requested.",
+        "Retake the photo.",
+    ),
+}
+_LINK = (LinkError, "The USB link reported an error.", "Use a shorter cable or another port.")
 _DIRECTION_IN = 0x80
 _TO_ENDPOINT = 0x02
 _SET_FEATURE = 0x03
 _ENDPOINT_HALT = 0
+
+
+def find_holder(bus: int, address: int, root: Path = _ROOT) -> str | None:
+    """Name the program or kernel driver that has a device open, or return None.
+
+    Only root can see other users' programs.
+    """
+    node = f"/dev/bus/usb/{bus:03d}/{address:03d}"
+    return _find_program(node, root / "proc") or _find_driver(
+        bus, address, root / "sys/bus/usb/devices"
+    )
+
+
+def _find_program(node: str, proc: Path) -> str | None:
+    for process in proc.glob("[0-9]*"):
+        try:
+            links = [str(link.readlink()) for link in (process / "fd").iterdir()]
+            if node in links and process.name != (proc / "self").readlink().name:
+                return f"{(process / 'comm').read_text().strip()} (process {process.name})"
+        except OSError:
+            continue
+    return None
+
+
+def _find_driver(bus: int, address: int, devices: Path) -> str | None:
+    for device in devices.glob(f"{bus}-*"):
+        try:
+            if int((device / "devnum").read_text()) != address:
+                continue
+        except (OSError, ValueError):
+            continue
+        for driver in sorted(device.glob(f"{device.name}:*/driver")):
+            if (name := driver.resolve().name) != "usbfs":
+                return f"the kernel driver {name}"
+    return None
+
+
+def to_device_error(error: usb.core.USBError) -> DeviceError:
+    """Return the DeviceError subclass instance for a failed libusb call."""
+    error_type, message, hint = _CAUSES.get(error.errno or 0, _LINK)
+    return error_type(message, hint)
+
+
+@contextmanager
+def translate_usb_errors() -> Iterator[None]:
+    """Convert any pyusb error in the block to a DeviceError."""
+    try:
+        yield
+    except usb.core.NoBackendError as error:
+        raise UsbLibraryError(
+            "libusb could not be started, so no USB camera can be used.",
+            "Check that this machine or container has access to USB devices, or install the"
+            " system's libusb (on Debian and Ubuntu: sudo apt install libusb-1.0-0).",
+        ) from error
+    except usb.core.USBError as error:
+        raise to_device_error(error) from error
+    except NotImplementedError as error:
+        raise UnsupportedCameraError(
+            "This system's USB library cannot drive the camera."
+        ) from error
 
 
 @dataclass(frozen=True, slots=True)

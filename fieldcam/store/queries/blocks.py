@@ -7,11 +7,12 @@ from itertools import combinations
 
 from sqlite_utils import Database
 
+from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError, StorageError
 from fieldcam.store.connection import fetch_as, fetch_rows
+from fieldcam.store.rows.base import from_columns
 from fieldcam.store.rows.orchard import Cluster
-from fieldcam.store.rows.row import from_columns
-from fieldcam.values import (
+from fieldcam.types import (
     TAG_SIZE_MM,
     BlockSummary,
     DayCorrection,
@@ -21,7 +22,6 @@ from fieldcam.values import (
     SprayRecord,
     VisitSummary,
 )
-from fieldcam.words import normalize_name
 
 SAME_BLOCK = " AND ".join(
     (

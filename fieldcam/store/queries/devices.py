@@ -7,8 +7,8 @@ from typing import Any
 from sqlite_utils import Database
 
 from fieldcam.store.connection import fetch_as, fetch_rows
-from fieldcam.store.logged_rows import LogRow
-from fieldcam.values import EntryId
+from fieldcam.store.log_rows import LogRow
+from fieldcam.types import EntryId
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,10 +8,10 @@ from typing import Any
 from sqlite_utils import Database
 
 from fieldcam.store.connection import fetch_as, fetch_rows
-from fieldcam.store.rows.judgements import Note
-from fieldcam.store.rows.kinds import ANNOTATION_KINDS
-from fieldcam.store.rows.row import from_columns
-from fieldcam.values import (
+from fieldcam.store.rows.annotations import Note
+from fieldcam.store.rows.base import from_columns
+from fieldcam.store.rows.registry import ANNOTATION_KINDS
+from fieldcam.types import (
     ActiveAnnotation,
     CaptureRecord,
     ClusterMark,

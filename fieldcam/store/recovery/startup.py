@@ -6,14 +6,14 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from fieldcam.disk.durable import to_storage_error
+from fieldcam._util.text import format_count
 from fieldcam.errors import StorageFullError
+from fieldcam.io.atomic import to_storage_error
+from fieldcam.store.captures import iter_sidecars
 from fieldcam.store.clock import now
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.elsewhere import read_offloaded_images
-from fieldcam.store.facts import iter_sidecars
-from fieldcam.store.identity import Identity
-from fieldcam.store.journal import Clock
+from fieldcam.store.journal import Clock, Identity
+from fieldcam.store.objects import read_offloaded_images
 from fieldcam.store.recovery.integrity import (
     FileFault,
     FileProblem,
@@ -25,19 +25,18 @@ from fieldcam.store.recovery.orphans import (
     adopt_pairs,
     find_orphans,
     has_pulled_files,
+    rebuild_captures,
     register_loose_files,
     remove_temp_files,
 )
-from fieldcam.store.recovery.rebuilding import rebuild_captures
-from fieldcam.store.seals import (
+from fieldcam.store.results import (
     CorruptResult,
     find_corrupt_results,
     format_corrupt_results,
     revoke_corrupt_results,
 )
 from fieldcam.store.store import Store
-from fieldcam.values import EntryId
-from fieldcam.words import format_count
+from fieldcam.types import EntryId
 
 CLOCK_TOLERANCE = timedelta(minutes=2)
 MAX_NAMED = 5

@@ -6,9 +6,15 @@ from dataclasses import dataclass
 from datetime import date
 from typing import ClassVar
 
-from fieldcam.store.rows.row import LetterLookup, Row, match_columns
-from fieldcam.store.rows.subjects import TAG_SUBJECT, ClusterSubject, make_result_subject
-from fieldcam.values import Answer, EntryId, FruitletRef, MatchAnnotation
+from fieldcam.store.rows.base import (
+    TAG_SUBJECT,
+    ClusterSubject,
+    LetterLookup,
+    Row,
+    make_result_subject,
+    match_columns,
+)
+from fieldcam.types import Answer, EntryId, FruitletRef, MatchAnnotation
 
 _ONE_TO_ONE = (
     "other.one_result = own.one_result AND other.other_result = own.other_result"

@@ -4,9 +4,8 @@ from dataclasses import dataclass
 from datetime import date
 from typing import ClassVar
 
-from fieldcam.store.rows.row import Row, match_columns
-from fieldcam.store.rows.subjects import BlockSubject
-from fieldcam.values import EntryId, Setting
+from fieldcam.store.rows.base import BlockSubject, Row, match_columns
+from fieldcam.types import EntryId, Setting
 
 
 @dataclass(frozen=True, slots=True)

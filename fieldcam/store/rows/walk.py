@@ -7,9 +7,8 @@ from enum import StrEnum
 from hashlib import sha256
 from typing import Any, ClassVar, Self
 
-from fieldcam.store.rows.row import Row, match_columns, to_columns
-from fieldcam.store.rows.subjects import BlockSubject
-from fieldcam.values import EntryId, Position
+from fieldcam.store.rows.base import BlockSubject, Row, match_columns, to_columns
+from fieldcam.types import EntryId, Position
 
 
 class EventKind(StrEnum):

@@ -7,26 +7,20 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 from textual.events import ScreenResume, ScreenSuspend
 
-from fieldcam.session.aim.automatic import AutoCapture
-from fieldcam.tui.looks import ImageStyle
-from fieldcam.tui.own_keys import make_configurable
-from fieldcam.tui.screens.at_cluster import CapturePage
-from fieldcam.tui.text.aim_telling import build_aim_banner, format_automatic
-from fieldcam.tui.text.news import Notice
-from fieldcam.tui.text.since_words import format_last_sizes, format_last_title
-from fieldcam.tui.text.telling import Tone, format_progress
-from fieldcam.tui.widgets.banner_view import BannerView
-from fieldcam.tui.widgets.buttons import CAPTURE, ButtonSpec, KeyButton
-from fieldcam.tui.widgets.cues_view import CuesView, RangeView
-from fieldcam.tui.widgets.fitting_picture import create_capture_view
-from fieldcam.tui.widgets.picture_view import CaptureView
-from fieldcam.tui.widgets.preview_view import PreviewView, project_last_crop
+from fieldcam.session.aiming import AutoCapture
+from fieldcam.tui.appearance import ImageStyle
+from fieldcam.tui.keys import make_configurable
+from fieldcam.tui.screens.base import CapturePage, create_capture_view
+from fieldcam.tui.text.aim import build_aim_banner, format_automatic
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.text.walk import Tone, format_last_sizes, format_last_title, format_progress
+from fieldcam.tui.widgets.basic import CAPTURE, ButtonSpec, KeyButton, PlainText
+from fieldcam.tui.widgets.capture_view import CaptureView, PreviewView, project_last_crop
+from fieldcam.tui.widgets.indicators import BannerView, CuesView, RangeView
 from fieldcam.tui.widgets.sketch import CaptureSketch
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values.commands import Shoot, StartPreview, StopPreview, Walk
-from fieldcam.values.cue import Cue
-from fieldcam.values.events import Previewed
-from fieldcam.values.state import CameraState, WalkState
+from fieldcam.types.commands import Shoot, StartPreview, StopPreview, Walk
+from fieldcam.types.events import Previewed
+from fieldcam.types.state import CameraState, Cue, WalkState
 
 AUTOMATIC = ButtonSpec("AUTOMATIC", "automatic", Tone.ASK)
 TO_WALK = ButtonSpec("WALK", "walk", Tone.PLAIN)

@@ -10,15 +10,15 @@ from textual.containers import Horizontal, Vertical
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from fieldcam.session.over_days.days import BlockDay, load_block_days
-from fieldcam.tui.screens.page import Page
+from fieldcam._util.text import format_optional
+from fieldcam.dataset.history import BlockDay, load_block_days
+from fieldcam.tui.screens.base import Page
 from fieldcam.tui.screens.route_screen import STATE_LABELS
-from fieldcam.tui.text.histogram import render_histogram
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values import PAUSE_S, ClusterState, Stop, cluster_number
-from fieldcam.values.commands import GoTo
-from fieldcam.values.state import WalkState
-from fieldcam.words import format_optional
+from fieldcam.tui.text.glyphs import render_histogram
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.types import PAUSE_S, ClusterState, Stop, cluster_number
+from fieldcam.types.commands import GoTo
+from fieldcam.types.state import WalkState
 
 CALIPER_S = 30
 """Seconds per cluster by caliper (Freeman et al.)."""

@@ -7,32 +7,31 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
-from fieldcam.session.over_days.cluster_history import ClusterHistory, load_history
+from fieldcam._util.text import format_count
+from fieldcam.dataset.history import ClusterHistory, load_history
+from fieldcam.tui.dialogs import answers
+from fieldcam.tui.dialogs.basic import ConfirmDialog, Field, FormDialog, TextDialog
 from fieldcam.tui.keys import FRUITLET_BINDINGS
-from fieldcam.tui.questions import answers
-from fieldcam.tui.questions.asking import ConfirmDialog, TextDialog
-from fieldcam.tui.questions.forms import Field, FormDialog
-from fieldcam.tui.screens.cluster_page import (
+from fieldcam.tui.screens.base import (
     CLUSTER_BINDINGS,
     NO_CLUSTERS,
     ClusterPage,
+    create_capture_view,
 )
-from fieldcam.tui.text.history_words import (
+from fieldcam.tui.text.history import (
     format_agreement,
     format_annotation,
     format_caption,
     format_capture_heading,
     format_fruit_name,
 )
-from fieldcam.tui.text.news import Notice
-from fieldcam.tui.widgets.days_view import DaysView, ScrollPanel
-from fieldcam.tui.widgets.fitting_picture import create_capture_view
-from fieldcam.tui.widgets.picture_view import CaptureView
-from fieldcam.tui.widgets.sizes_view import SizesView
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sizes import DaysView, ScrollPanel, SizesView
 from fieldcam.tui.widgets.sketch import CaptureSketch, get_letter
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values import EntryId, cluster_name
-from fieldcam.values.commands import (
+from fieldcam.types import EntryId, cluster_name
+from fieldcam.types.commands import (
     AcceptCapture,
     AddByHand,
     GoTo,
@@ -41,8 +40,7 @@ from fieldcam.values.commands import (
     UndoFruit,
     Walk,
 )
-from fieldcam.values.state import DisplayedCapture, WalkState
-from fieldcam.words import format_count
+from fieldcam.types.state import DisplayedCapture, WalkState
 
 NO_PHOTO = "This cluster has no photo yet."
 NO_OTHER_PHOTO = "This cluster has no other photo."

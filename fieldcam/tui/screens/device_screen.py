@@ -10,14 +10,17 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
-from fieldcam.calibration.stored_drift import TagSizes
-from fieldcam.models import Models
-from fieldcam.session.battery import read_batteries
-from fieldcam.session.equipment import Equipment, load_equipment, measure_tag_sizes
-from fieldcam.sync.targets import normalize_address
-from fieldcam.tui.questions.file_picker import FolderDialog
-from fieldcam.tui.screens.page import Page
-from fieldcam.tui.text.device_words import (
+from fieldcam.calibration.drift import TagSizes
+from fieldcam.session.device_status import (
+    Equipment,
+    load_equipment,
+    measure_tag_sizes,
+    read_batteries,
+)
+from fieldcam.sync.remotes import normalize_address
+from fieldcam.tui.dialogs.file_picker import FolderDialog
+from fieldcam.tui.screens.base import Page
+from fieldcam.tui.text.device import (
     describe_battery,
     describe_calibration,
     describe_camera,
@@ -27,10 +30,11 @@ from fieldcam.tui.text.device_words import (
     describe_sync,
     describe_worker,
 )
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values import EntryId
-from fieldcam.values.commands import Refresh, RestartAnalysis, StartSync, Walk
-from fieldcam.values.state import WalkState
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.types import EntryId
+from fieldcam.types.commands import Refresh, RestartAnalysis, StartSync, Walk
+from fieldcam.types.state import WalkState
+from fieldcam.vision.model_registry import Models
 
 GPS_REFRESH_S = 2.0
 MEDIA_FOLDERS = (Path("/run/media"), Path("/media"))

@@ -14,33 +14,29 @@ from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 from textual.worker import get_current_worker
 
-from fieldcam.growth.by_sizes.outlook import UntaggedReport
-from fieldcam.growth.outlook import GrowthReport
-from fieldcam.growth.warnings.doubtful import UncertainMatch, find_uncertain_matches
+from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
+from fieldcam.growth.forecast import UncertainMatch, find_uncertain_matches
+from fieldcam.growth.report import GrowthReport, UntaggedReport
 from fieldcam.report.growth_text import basis_lines, untagged_lines
-from fieldcam.session.over_days.block_growth import CachedCluster, ForecastOutcome
-from fieldcam.session.over_days.remembered import forecast_block_cached
-from fieldcam.tui.screens.page import Page
-from fieldcam.tui.text.growth_words import (
+from fieldcam.tui.screens.base import Page
+from fieldcam.tui.text.growth import (
     CLUSTERS_HINT,
     MATCHES_HINT,
     format_cluster_table,
     format_details,
     format_heading,
     format_match_table,
+    format_rates,
     format_scroll_hint,
-    format_verdict,
-)
-from fieldcam.tui.text.rate_words import format_rates
-from fieldcam.tui.text.size_words import (
     format_untagged_heading,
     format_untagged_warnings,
+    format_verdict,
 )
-from fieldcam.tui.widgets.days_view import ScrollPanel
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values import EntryId
-from fieldcam.values.commands import Walk
-from fieldcam.values.state import WalkState
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.sizes import ScrollPanel
+from fieldcam.types import EntryId
+from fieldcam.types.commands import Walk
+from fieldcam.types.state import WalkState
 
 ClusterCache = dict[EntryId, dict[int, CachedCluster]]
 """The tracked clusters by block and tag."""

@@ -6,9 +6,9 @@ from itertools import zip_longest
 from textual.app import ComposeResult
 from textual.containers import Vertical
 
+from fieldcam.tui.dialogs.basic import InfoDialog
 from fieldcam.tui.keys import KeyCommand
-from fieldcam.tui.questions.dialog import InfoDialog
-from fieldcam.tui.widgets.steady_text import PlainText
+from fieldcam.tui.widgets.basic import PlainText
 
 KEY_WIDTH, COLUMN = 7, 38
 CLOSE_HINT = "Any key closes this page."

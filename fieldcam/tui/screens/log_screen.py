@@ -7,11 +7,11 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
-from fieldcam.tui.screens.page import Page
-from fieldcam.tui.text.news import Notice
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values.commands import Walk
-from fieldcam.values.state import WalkState
+from fieldcam.tui.screens.base import Page
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.types.commands import Walk
+from fieldcam.types.state import WalkState
 
 
 class LogScreen(Page):

@@ -5,28 +5,26 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.session.over_days.followed import Pair
-from fieldcam.tui.screens.pairs import PairRow
-from fieldcam.tui.widgets.picture import (
+from fieldcam.dataset.comparison import Pair
+from fieldcam.tui.screens.matches import PairRow
+from fieldcam.tui.widgets.sketch import (
     OUTLINE,
     QUESTIONED,
     SELECTED,
     Crop,
-    RgbColor,
-    crop_around,
-    draw_line,
-    render_capture,
-)
-from fieldcam.tui.widgets.sketch import (
     Label,
     Painted,
+    RgbColor,
     Size,
+    crop_around,
+    draw_line,
     find_nearest,
     get_letter,
     get_target_fruitlets,
+    render_capture,
 )
-from fieldcam.values import Fruitlet, FruitletRef, ImageU8
-from fieldcam.values.state import DisplayedCapture
+from fieldcam.types import Fruitlet, FruitletRef, ImageU8
+from fieldcam.types.state import DisplayedCapture
 
 GAP = 40
 """The gap between the captures is the width divided by this."""

@@ -11,13 +11,13 @@ from textual.coordinate import Coordinate
 from textual.events import Resize
 from textual.widgets import DataTable
 
-from fieldcam.tui.screens.page import Page
-from fieldcam.tui.text.news import Notice
-from fieldcam.tui.text.telling import format_progress
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values import ClusterState, Stop, WalkRoute, cluster_number
-from fieldcam.values.commands import GoTo, UndoLast, Walk
-from fieldcam.values.state import WalkState
+from fieldcam.tui.screens.base import Page
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.text.walk import format_progress
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.types import ClusterState, Stop, WalkRoute, cluster_number
+from fieldcam.types.commands import GoTo, UndoLast, Walk
+from fieldcam.types.state import WalkState
 
 Trees = Sequence[Sequence[Stop]]
 StateLabels = Mapping[ClusterState, str]

@@ -9,13 +9,12 @@ from textual.containers import Horizontal
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from fieldcam.session.set_up.setting_up import SetupState, WalkSetup
-from fieldcam.tui.questions.setup_questions import Change, SetupDialogs, apply_change
-from fieldcam.tui.screens.page import FullScreen
-from fieldcam.tui.text.setup_telling import Subject, build_lines
-from fieldcam.tui.widgets.buttons import BigButton
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values.events import Listener
+from fieldcam.session.setup import SetupState, WalkSetup
+from fieldcam.tui.dialogs.setup import Change, SetupDialogs, apply_change
+from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.text.setup import Subject, build_lines
+from fieldcam.tui.widgets.basic import BigButton, PlainText
+from fieldcam.types.events import Listener
 
 HINT = "Arrows select a line, Enter changes it. Only the block is required."
 

@@ -7,29 +7,34 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
-from fieldcam.growth.warnings.doubtful import UncertainMatch
-from fieldcam.session.over_days.followed import ClusterComparison, Pair, load_comparison
+from fieldcam.dataset.comparison import ClusterComparison, Pair, load_comparison
+from fieldcam.growth.forecast import UncertainMatch
+from fieldcam.tui.appearance import ImageStyle
 from fieldcam.tui.keys import FRUITLET_BINDINGS, get_key_label
-from fieldcam.tui.looks import ImageStyle
-from fieldcam.tui.screens.cluster_page import CLUSTER_BINDINGS, NO_CLUSTERS, ClusterPage
-from fieldcam.tui.screens.pair_changes import collect_refs, format_side_effects
-from fieldcam.tui.screens.pair_sketch import PairSketch
-from fieldcam.tui.screens.pairs import (
+from fieldcam.tui.screens.base import (
+    CLUSTER_BINDINGS,
+    NO_CLUSTERS,
+    ClusterPage,
+    create_capture_view,
+)
+from fieldcam.tui.screens.matches import (
     PairRow,
     build_match_annotation,
     build_pair_rows,
+    collect_refs,
     find_unmatchable,
     format_pair_table,
+    format_side_effects,
 )
-from fieldcam.tui.text.news import Notice
-from fieldcam.tui.widgets.days_view import ScrollPanel
-from fieldcam.tui.widgets.fitting_picture import create_capture_view
-from fieldcam.tui.widgets.picture_view import CaptureView
+from fieldcam.tui.screens.pair_sketch import PairSketch
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sizes import ScrollPanel
 from fieldcam.tui.widgets.sketch import Sketch
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values import Answer, FruitletRef, cluster_name
-from fieldcam.values.commands import ExplainMissing, MatchFruit, UndoLast, UndoMatch, Walk
-from fieldcam.values.state import WalkState
+from fieldcam.types import Answer, FruitletRef, cluster_name
+from fieldcam.types.commands import ExplainMissing, MatchFruit, UndoLast, UndoMatch, Walk
+from fieldcam.types.state import WalkState
 
 LOADING = "Matching fruitlets across days."
 TOO_FEW = "This cluster does not have two accepted photos to compare yet."

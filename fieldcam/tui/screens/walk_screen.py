@@ -8,43 +8,36 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
-from fieldcam.growth.second_look import estimate_cutoff
-from fieldcam.session.over_days.days import load_cluster_days
-from fieldcam.session.over_days.last_visit import LastVisit
-from fieldcam.tui.keys import FRUITLET_BINDINGS
-from fieldcam.tui.own_keys import make_configurable
-from fieldcam.tui.questions.asking import PresetDialog, TextDialog
-from fieldcam.tui.ready_words import PresetList, load_presets
-from fieldcam.tui.screens.at_cluster import CapturePage
-from fieldcam.tui.text.news import Notice
-from fieldcam.tui.text.since_words import (
+from fieldcam.dataset.comparison import LastVisit
+from fieldcam.dataset.history import load_cluster_days
+from fieldcam.growth.rates import estimate_cutoff
+from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
+from fieldcam.tui.dialogs.presets import PresetList, load_presets
+from fieldcam.tui.keys import FRUITLET_BINDINGS, make_configurable
+from fieldcam.tui.screens.base import CapturePage, create_capture_view
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.text.walk import (
+    Banner,
+    build_banner,
+    build_not_saved_banner,
+    format_fruitlet_count,
     format_growth_by_id,
     format_last_heading,
     format_last_title,
     format_missing_label,
     format_missing_lines,
+    format_progress,
     format_second_view_hint,
+    format_sizes_heading,
     get_reliable_rates,
 )
-from fieldcam.tui.text.telling import (
-    Banner,
-    build_banner,
-    build_not_saved_banner,
-    format_fruitlet_count,
-    format_progress,
-    format_sizes_heading,
-)
-from fieldcam.tui.widgets.banner_view import BannerView
-from fieldcam.tui.widgets.buttons import BigButtons
-from fieldcam.tui.widgets.days_view import DaysView
-from fieldcam.tui.widgets.fitting_picture import create_capture_view
-from fieldcam.tui.widgets.lights_view import LightsView
-from fieldcam.tui.widgets.picture_view import CaptureView
-from fieldcam.tui.widgets.sizes_view import SizesView
+from fieldcam.tui.widgets.basic import BigButtons, PlainText
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.indicators import BannerView, LightsView
+from fieldcam.tui.widgets.sizes import DaysView, SizesView
 from fieldcam.tui.widgets.sketch import CaptureSketch, Unseen
-from fieldcam.tui.widgets.steady_text import PlainText
-from fieldcam.values import Answer
-from fieldcam.values.commands import (
+from fieldcam.types import Answer
+from fieldcam.types.commands import (
     Accept,
     AnswerQuestion,
     Command,
@@ -57,7 +50,7 @@ from fieldcam.values.commands import (
     Walk,
     WriteNote,
 )
-from fieldcam.values.state import CameraState, WalkState
+from fieldcam.types.state import CameraState, WalkState
 
 
 class WalkScreen(CapturePage):

@@ -1,0 +1,158 @@
+"""Resource limits for untrusted files, and readers that enforce them."""
+
+import os
+import stat
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import BinaryIO
+
+from fieldcam.errors import (
+    CalibrationError,
+    CameraSettingsError,
+    FeatureFileError,
+    ImageReadError,
+    InputError,
+)
+
+MIB = 2**20
+
+
+@dataclass(frozen=True, slots=True)
+class FileLimits:
+    """The resource limits for one kind of file."""
+
+    name: str
+    """The name used in messages, such as "calibration file"."""
+    max_bytes: int
+    error_type: type[InputError] = InputError
+    max_cpu_s: int = 5
+    """The CPU time limit of a parser subprocess, including interpreter startup."""
+    max_memory_bytes: int = 400 * MIB
+    """The memory limit of a parser subprocess."""
+
+    @property
+    def name_with_article(self) -> str:
+        """The name with its indefinite article."""
+        return f"{'an' if self.name[0] in 'aeiou' else 'a'} {self.name}"
+
+    def make_error(self, message: str, hint: str = "") -> InputError:
+        """Return an error of the type that this kind of file raises."""
+        return self.error_type(message, hint)
+
+
+CALIBRATION = FileLimits("calibration file", MIB, CalibrationError)
+TARBALL = FileLimits("calibration file", 512 * MIB, CalibrationError)
+"""A calibration archive includes its source images."""
+RIG_FILE = FileLimits("stereo camera description", MIB)
+CAMERA_SETTINGS = FileLimits("camera settings file", MIB, CameraSettingsError)
+FEATURES = FileLimits("feature file", 16 * MIB, FeatureFileError)
+"""GenICam XML, compressed or not. The largest known file is 4 MiB."""
+IMAGE = FileLimits("image", 128 * MIB, ImageReadError)
+TABLE = FileLimits("table", 64 * MIB)
+"""The largest known table has about 10,000 rows."""
+LOG = FileLimits("sync log file", 256 * MIB)
+"""25 results of about 100 KB each take 3 MB."""
+RECEIPT = FileLimits("receipt from an office", 64 * MIB)
+"""About 130 bytes per 25 results of a device."""
+REMOTE_ID_FILE = FileLimits("remote ID file", 64)
+PUBLIC_KEY = FileLimits("public key", 16 * 1024)
+
+MAX_PIXELS = 25_000_000
+"""Per image. The stereo camera has 1.6 million, and segmenting at this limit takes 2.4 GB."""
+MAX_IMAGE_PARTS = 100_000
+"""PNG chunks or JPEG segments. 10,000 is already unusual."""
+MAX_JPEG_SCANS = 100
+"""Each scan is a pass over all pixels. A progressive JPEG has about ten."""
+MAX_PNM_HEADER_BYTES = 4096
+
+MAX_YAML_PARTS = 50_000
+"""Scalars, lists and mappings in a calibration file, counting each use of an alias."""
+MAX_YAML_DEPTH = 20
+
+MAX_FEATURE_ELEMENTS = 100_000
+"""Per feature file, with structures expanded. The largest known file has 29,000."""
+MAX_XML_DEPTH = 32
+"""The nesting limit for feature files and workbook XML."""
+MAX_FORMULA_CHARS, MAX_FORMULA_TEXT = 20_000, 500_000
+"""Characters per formula and in all formulas. The longest known formula has 2,052."""
+MAX_NODE_VISITS = 100_000
+"""Node visits per feature access. The most expensive known feature takes 1,141."""
+MAX_LISTING_CPU_S = 3.0
+"""For listing all features, which takes half a second for a real camera."""
+
+MAX_TEXT_BYTES = 16 * MIB
+"""Per CSV table."""
+MAX_UNPACKED_BYTES = 64 * MIB
+"""For all parts of a workbook together."""
+MAX_ROWS = 200_000
+"""Nonempty rows per table."""
+LAST_ROW = 1_048_576
+"""The last row that spreadsheet programs support."""
+MAX_CELLS = 2_000_000
+"""Per sheet, counting empty cells that precede a filled one."""
+MAX_SHEETS = 400
+"""Enough for one sheet per day of the year."""
+MAX_TITLE_ROWS = 20
+"""Rows allowed above a table's header."""
+MAX_NAME_CHARS = 100
+"""Length of a tree, row or fruitlet name in a table."""
+MAX_FRUITS = 30_000
+"""Per caliper table. 4,000 clusters take seconds, and memory grows with their number."""
+MAX_WORKBOOK_ELEMENTS = 500_000
+"""XML elements per workbook. 10,000 rows of 12 cells have 250,000 and take seconds."""
+MAX_EMPTY_ELEMENTS = 100_000
+"""Empty XML elements per workbook, such as rows and cells that have only formatting."""
+
+
+def read_untrusted(path: Path, limits: FileLimits) -> bytes:
+    """Read a whole file, raising the limits' error if it is missing, unreadable or too large."""
+    with open_untrusted(path, limits) as file:
+        content = file.read(limits.max_bytes + 1)
+    if len(content) > limits.max_bytes:
+        raise make_size_error(str(path), limits)
+    return content
+
+
+@contextmanager
+def open_untrusted(path: Path, limits: FileLimits) -> Iterator[BinaryIO]:
+    """Open a regular file for reading, with the same checks as `read_untrusted`.
+
+    Pipes and devices are rejected because they may block or never end.
+    """
+    try:
+        # Without O_NONBLOCK, opening a pipe blocks until there is a writer.
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+        with open(descriptor, "rb") as file:  # noqa: PTH123 (it is a descriptor)
+            status = os.fstat(descriptor)
+            _check_regular_file(path, status.st_mode, limits)
+            if status.st_size > limits.max_bytes:
+                raise make_size_error(str(path), limits)
+            yield file
+    except FileNotFoundError as error:
+        raise limits.make_error(f"The {limits.name} {path} does not exist.") from error
+    except IsADirectoryError as error:
+        raise _make_folder_error(path, limits) from error
+    except OSError as error:
+        raise limits.make_error(f"Cannot read {path}: {error.strerror}.") from error
+    except ValueError as error:  # The path contains a NUL.
+        raise limits.make_error(f"Cannot read {path}: {error}.") from error
+
+
+def make_size_error(name: str, limits: FileLimits) -> Exception:
+    """Return the error for a file that exceeds its size limit, such as while unpacking."""
+    return limits.make_error(f"{name} is too large for {limits.name_with_article}.")
+
+
+def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:
+    if stat.S_ISDIR(mode):
+        raise _make_folder_error(path, limits)
+    if not stat.S_ISREG(mode):
+        raise limits.make_error(
+            f"{path} is a pipe or a device, not a file.", "Save it as a regular file."
+        )
+
+
+def _make_folder_error(path: Path, limits: FileLimits) -> Exception:
+    return limits.make_error(f"{path} is a folder, not {limits.name_with_article}.")

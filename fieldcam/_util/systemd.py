@@ -1,0 +1,237 @@
+"""Integration with systemd: status notifications, unit files and unit failure messages.
+
+Each installed systemd or udev file starts with a checksum of its content, so that files that
+someone else wrote or changed are recognized and left alone.
+"""
+
+import re
+import shlex
+import socket
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from enum import StrEnum
+from hashlib import sha256
+from pathlib import Path
+
+import fieldcam
+from fieldcam._util.paths import UserFolder, get_user_folder
+from fieldcam.errors import ExitCode
+from fieldcam.io.atomic import make_folder, write_durably
+
+PINGS_PER_PERIOD = 3
+"""The number of pings per watchdog period."""
+BUNDLED_FOLDER = Path(fieldcam.__file__).parent / "systemd"
+UNITS = Path("etc/systemd/system")
+RULES = Path("etc/udev/rules.d")
+_BY_FOLDER = (Path("etc/sysusers.d"), Path("etc/tmpfiles.d"))
+"""The destinations chosen by folder name, because all their files end in `.conf`."""
+PROGRAM = Path("usr/local/bin/fieldcam")
+"""The link that puts the program on every user's PATH."""
+_COMMAND_PATTERN = re.compile(r"(?:(?<=^ExecStart=)|(?<=^    ))fieldcam(?=\s)", re.MULTILINE)
+"""Matches the program name at the start of a command or continuation line."""
+_CHECKSUM_HEADER = "# Put here by `fieldcam systemd install`; sha256 of the rest: "
+STICK = "media-fieldcam-stick.mount"
+_SAFE_TO_REMOVE = "It is safe to remove the USB drive."
+_UNIT_LABELS = {
+    "fieldcam-sync.service": "Syncing photos to the office",
+    "fieldcam-stick.service": "Copying to the USB drive",
+    "fieldcam-verify.service": "Verifying the stored photos",
+    "fieldcam-console.service": "The app",
+    "fieldcam-kiosk.service": "The app",
+}
+_RESULT_MESSAGES = {
+    "oom-kill": "It ran out of memory.",
+    "start-limit-hit": "It crashed repeatedly.",
+    "timeout": "It timed out.",
+    "watchdog": "It stopped responding.",
+}
+"""The explanations by systemd's service result."""
+
+
+class ServiceState(StrEnum):
+    """A state message as defined by sd_notify(3)."""
+
+    READY = "READY=1"
+    ALIVE = "WATCHDOG=1"
+    STOPPING = "STOPPING=1"
+
+
+@dataclass(frozen=True, slots=True)
+class ServiceManager:
+    """The service manager that started this process. Without one, notifying does nothing."""
+
+    address: str = ""
+    """The socket's path, or its abstract name after `@`."""
+    ping_interval_s: float | None = None
+    """The interval between watchdog pings, or None if there is no watchdog."""
+
+    def notify(self, state: ServiceState) -> None:
+        """Send a notification, ignoring any error."""
+        if not self.address:
+            return
+        address = self.address.replace("@", "\0", 1) if self.address[0] == "@" else self.address
+        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
+            sender.setblocking(False)
+            sender.sendto(state.encode(), address)
+
+
+def get_service_manager(environment: Mapping[str, str]) -> ServiceManager:
+    """Build the manager from the environment, ignoring WATCHDOG_PID since the UI is a child."""
+    period_us = environment.get("WATCHDOG_USEC", "")
+    watches = period_us.isascii() and period_us.isdigit() and int(period_us) > 0
+    every_s = int(period_us) / 1e6 / PINGS_PER_PERIOD if watches else None
+    return ServiceManager(environment.get("NOTIFY_SOCKET", ""), every_s)
+
+
+class FileOutcome(StrEnum):
+    """The outcome for one file."""
+
+    WRITTEN = "written"
+    UNCHANGED = "unchanged"
+    KEPT = "kept because someone else wrote or changed it"
+    REMOVED = "removed"
+
+
+@dataclass(frozen=True, slots=True)
+class UnitFile:
+    """A file to install, with its path relative to the root folder."""
+
+    path: Path
+    text: str
+
+    @property
+    def checksummed(self) -> str:
+        """The text with its checksum header."""
+        return f"{_CHECKSUM_HEADER}{_hash_text(self.text)}\n{self.text}"
+
+
+def load_unit_files(program: Path = Path("fieldcam")) -> tuple[UnitFile, ...]:
+    """Return all bundled files, set up to run this program."""
+    started = shlex.quote(str(program)).replace("%", "%%")
+    found = sorted(path for path in BUNDLED_FOLDER.rglob("*") if path.is_file())
+    return tuple(
+        UnitFile(
+            _get_destination(path),
+            _COMMAND_PATTERN.sub(lambda _: started, path.read_text(encoding="utf-8")),
+        )
+        for path in found
+    )
+
+
+def install_units(root: Path, program: Path) -> Iterator[tuple[Path, FileOutcome]]:
+    """Install all files under a root folder, raising StorageError if one cannot be written."""
+    for file in load_unit_files(program):
+        target = root / file.path
+        found = _read_text(target) if target.exists() else None
+        if found == file.checksummed:
+            yield target, FileOutcome.UNCHANGED
+        elif found is None or _is_unmodified(found):
+            write_durably(target, file.checksummed.encode())
+            yield target, FileOutcome.WRITTEN
+        else:
+            yield target, FileOutcome.KEPT
+
+
+def link_program(root: Path, program: Path) -> tuple[Path, FileOutcome]:
+    """Link the program into /usr/local/bin, unless another one has that name."""
+    link = root / PROGRAM
+    if link.resolve() == program.resolve():
+        return link, FileOutcome.UNCHANGED
+    if link.exists():
+        return link, FileOutcome.KEPT
+    link.unlink(missing_ok=True)  # Remove a broken link.
+    make_folder(link.parent)
+    link.symlink_to(program)
+    return link, FileOutcome.WRITTEN
+
+
+def unlink_program(root: Path, program: Path) -> Iterator[tuple[Path, FileOutcome]]:
+    """Remove the link if it points to this program."""
+    link = root / PROGRAM
+    if link.is_symlink() and link.readlink() == program:
+        link.unlink()
+        yield link, FileOutcome.REMOVED
+
+
+def uninstall_units(root: Path) -> Iterator[tuple[Path, FileOutcome]]:
+    """Remove the installed files, including those of other versions."""
+    bundled = {root / file.path for file in load_unit_files()}
+    folders = [root / folder for folder in (UNITS, RULES, *_BY_FOLDER)]
+    for path in sorted(path for folder in folders for path in folder.rglob("*")):
+        # Links belong to systemd, which creates them when a unit is enabled.
+        if path.is_symlink() or not path.is_file():
+            continue
+        if _is_unmodified(_read_text(path)):
+            path.unlink()
+            if path.parent not in folders:
+                with suppress(OSError):  # The folder may hold other files.
+                    path.parent.rmdir()
+            yield path, FileOutcome.REMOVED
+        elif path in bundled:
+            yield path, FileOutcome.KEPT
+
+
+def _get_destination(path: Path) -> Path:
+    below = path.relative_to(BUNDLED_FOLDER)
+    if path.suffix == ".rules":
+        return RULES / below
+    named = next((folder for folder in _BY_FOLDER if folder.name == path.parent.name), UNITS)
+    return named / (below if named is UNITS else below.name)
+
+
+def _read_text(path: Path) -> str:
+    return path.read_text(encoding="utf-8", errors="replace")
+
+
+def _is_unmodified(text: str) -> bool:
+    """Return whether a file is unchanged since it was installed."""
+    header, _, rest = text.partition("\n")
+    return header == f"{_CHECKSUM_HEADER}{_hash_text(rest)}"
+
+
+def _hash_text(text: str) -> str:
+    return sha256(text.encode()).hexdigest()
+
+
+def format_unit_message(unit: str, monitor: Mapping[str, str], at: datetime) -> str:
+    """Describe a unit's outcome. `monitor` holds the MONITOR_* variables that systemd sets."""
+    if unit == STICK:
+        return _SAFE_TO_REMOVE
+    reason = _explain_result(
+        monitor.get("MONITOR_SERVICE_RESULT", ""), monitor.get("MONITOR_EXIT_STATUS", "")
+    )
+    what = f"{_UNIT_LABELS.get(unit, unit)} failed on {at:%d %b at %H:%M}."
+    return f"{what} {reason} Run `journalctl -u {unit}` for details."
+
+
+def _explain_result(result: str, status: str) -> str:
+    if result == "exit-code":
+        known = {str(code.value): code.meaning for code in ExitCode}
+        return known.get(status, f"It exited with status {status}.")
+    return _RESULT_MESSAGES.get(
+        result, f"systemd reports {result or 'failed'} {status}".strip() + "."
+    )
+
+
+def save_unit_message(unit: str, message: str) -> None:
+    """Save a unit's message for the next screen to show, replacing any earlier one."""
+    folder = _get_message_folder()
+    if folder is not None:
+        write_durably(folder / f"{unit.replace('/', '-')}.txt", f"{message}\n".encode())
+
+
+def pop_unit_messages() -> tuple[str, ...]:
+    """Return and delete all saved messages, oldest first."""
+    folder, messages = _get_message_folder(), []
+    with suppress(OSError):
+        for path in sorted(folder.glob("*.txt") if folder else (), key=lambda p: p.stat().st_mtime):
+            messages.append(path.read_text(encoding="utf-8", errors="replace").strip())
+            path.unlink()
+    return tuple(messages)
+
+
+def _get_message_folder() -> Path | None:
+    state = get_user_folder(UserFolder.STATE)
+    return None if state is None else state / "fieldcam" / "units"

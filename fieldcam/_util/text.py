@@ -1,0 +1,81 @@
+"""Helpers for formatting and parsing names and numbers."""
+
+import math
+import re
+import unicodedata
+
+from fieldcam.errors import InputError
+
+_THOUSANDS = re.compile(r"[1-9]\d{0,2}(,\d{3})+", re.ASCII)
+
+
+def format_count(count: int, noun: str) -> str:
+    """Format a count such as "1 tag" or "2 tags", for nouns with a regular plural."""
+    return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
+def is_valid_name(text: str) -> bool:
+    """Return whether text is a valid name: nonempty, trimmed and printable."""
+    return bool(text) and text == text.strip() and text.isprintable()
+
+
+def normalize_name(text: str) -> str:
+    """Return the form of a name in which names that look the same compare equal.
+
+    Removes invisible format characters (zero-width spaces, byte order marks, soft hyphens,
+    direction marks), collapses each run of whitespace to one space, trims both ends and
+    composes accents (Unicode NFC). Case is kept.
+
+    Args:
+        text: The name of a block, tree or operator, as typed, pasted or stored.
+    """
+    # Composing comes last, because a format character can separate a letter from its accent.
+    visible = "".join(char for char in text if unicodedata.category(char) != "Cf")
+    return unicodedata.normalize("NFC", " ".join(visible.split()))
+
+
+def format_optional(value: float | None, spec: str, unit: str = "") -> str:
+    """Format a number with a format spec and unit, or return a dash for None."""
+    return "-" if value is None else f"{value:{spec}}{unit}"
+
+
+def format_interval(interval: tuple[float, float], spec: str = ".0f") -> str:
+    """Format an interval such as "38–49", applying the format spec to both limits."""
+    low, high = interval
+    return f"{low:{spec}}{'–' if low >= 0 else ' to '}{high:{spec}}"
+
+
+def format_signed(value: float, digits: int = 2) -> str:
+    """Format a signed number with a typographic minus, for HTML rather than terminals."""
+    return f"{value:+.{digits}f}".replace("-", "\N{MINUS SIGN}")
+
+
+def format_sd(sd_mm: float | None) -> str:
+    """Format a standard deviation as a suffix such as " ±0.11", or "" for None."""
+    return "" if sd_mm is None else f" ±{sd_mm:.2f}"
+
+
+def escape_surrogates(text: str) -> str:
+    """Escape the non-UTF-8 bytes of a file name (PEP 383) so that it can be stored."""
+    return text.encode("utf-8", "backslashreplace").decode("utf-8")
+
+
+def parse_decimal(text: str) -> float:
+    """Parse a number with a decimal point or a decimal comma.
+
+    Raises:
+        InputError: If the text is not a number, or its comma could be a thousands separator.
+    """
+    stripped = text.strip()
+    if _THOUSANDS.fullmatch(stripped):
+        without = stripped.replace(",", "")
+        raise InputError(
+            f"{stripped} could mean {without} or a decimal. Write it without the comma."
+        )
+    try:
+        value = float(stripped.replace(",", "."))
+    except ValueError:
+        value = math.nan
+    if math.isnan(value):
+        raise InputError(f"{stripped or 'An empty value'} is not a number.")
+    return value

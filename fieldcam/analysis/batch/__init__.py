@@ -1,1 +1,0 @@
-"""Many stored pairs at once, in processes of this machine or of others."""

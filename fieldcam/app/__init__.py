@@ -1,1 +1,0 @@
-"""The composition root: which camera, analysis, store and screens a walk is made of."""

@@ -1,0 +1,282 @@
+"""The calibration procedure, from board images to a report and calibration files.
+
+`left.yml` and `right.yml` are ROS CameraInfo files. `intrinsics.yml` and `extrinsics.yml` follow
+OpenCV's stereo sample. `calibration.yml` combines those two and is stored with the captures. By
+convention, lengths in all of these files are in meters.
+"""
+
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from statistics import median
+
+import cv2
+import numpy as np
+import yaml
+
+from fieldcam.calibration.boards import (
+    MARKER_FAMILY,
+    Board,
+    BoardKind,
+    BoardView,
+    detect_marker_family,
+    find_corners,
+    match_corners,
+)
+from fieldcam.calibration.coverage import Coverage, PosedView, compute_coverage
+from fieldcam.calibration.formats.document import CALIBRATION_NAMES, MM_PER_UNIT, SERIALS, Array
+from fieldcam.calibration.rig import RigLens, StereoRig
+from fieldcam.calibration.solver import (
+    RawStereo,
+    ViewFit,
+    compute_rectified_rig,
+    compute_row_errors_px,
+    solve,
+)
+from fieldcam.errors import CalibrationError
+from fieldcam.types import ImageU8
+
+POOR_PX, POOR_ROWS_PX = 0.5, 0.5
+"""A good calibration is several times more accurate than this."""
+_MM_PER_METER = MM_PER_UNIT["m"]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class BoardPair:
+    """An unrectified stereo pair of a board."""
+
+    name: str
+    left: ImageU8
+    right: ImageU8
+
+    @property
+    def size_px(self) -> tuple[int, int]:
+        """The image width and height."""
+        return self.left.shape[1], self.left.shape[0]
+
+
+@dataclass(frozen=True, slots=True)
+class FailedDetection:
+    """A pair in which the board was not detected in both images."""
+
+    name: str
+    by_left: bool
+    """Whether any part of the board was detected in the left image."""
+    by_right: bool
+    markers: str = ""
+    """The marker family in the left image, if a ChArUco board was expected and not found."""
+
+    @property
+    def reason(self) -> str:
+        """The reason for the failure, such as `only the left camera sees the board`."""
+        if self.by_left and self.by_right:
+            return "the two images have too few corners in common"
+        if self.by_left or self.by_right:
+            return f"only the {'left' if self.by_left else 'right'} camera sees the board"
+        return "neither camera sees the board"
+
+
+@dataclass(frozen=True, slots=True)
+class BoardDetections:
+    """The board detections in all pairs."""
+
+    views: tuple[BoardView, ...]
+    unseen: tuple[FailedDetection, ...]
+    size_px: tuple[int, int]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ViewReport:
+    """One view of the board with its reprojection and epipolar errors."""
+
+    fit: ViewFit
+    rows_px: float
+    """The RMS row difference between the rectified images."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class CalibrationResult:
+    """A solved calibration with its quality measures."""
+
+    board: Board
+    camera: RawStereo
+    rig: StereoRig
+    views: tuple[ViewReport, ...]
+    unseen: tuple[FailedDetection, ...]
+    coverage: Coverage
+    """The coverage of the views that were used."""
+
+    @property
+    def kept(self) -> tuple[ViewReport, ...]:
+        """The views used in the solution."""
+        return tuple(each for each in self.views if not each.fit.drop_reason)
+
+    @property
+    def rms_px(self) -> float:
+        """The median over views of the worse camera's RMS reprojection error."""
+        return median(each.fit.worst_px for each in self.kept)
+
+    @property
+    def rows_px(self) -> float:
+        """The median epipolar error over views."""
+        return median(each.rows_px for each in self.kept)
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """Warnings about the calibration's quality. Empty if it is good."""
+        return tuple(self._warnings())
+
+    def _warnings(self) -> Iterator[str]:
+        if self.rms_px > POOR_PX:
+            yield (
+                f"The reprojection error is {self.rms_px:.2f} px. Is the board flat, and are"
+                " the images sharp?"
+            )
+        if self.rows_px > POOR_ROWS_PX:
+            yield f"The epipolar error is {self.rows_px:.2f} px. Are the pairs synchronized?"
+        missing = self.coverage.missing_hints
+        if missing:
+            yield f"No view shows the board {'; '.join(missing)}."
+
+
+def detect_board(board: Board, pair: BoardPair) -> BoardView | FailedDetection:
+    """Detect the board in one pair."""
+    left, right = find_corners(board, pair.left), find_corners(board, pair.right)
+    if view := match_corners(board, pair.name, left, right):
+        return view
+    by_left, by_right = bool(len(left.ids)), bool(len(right.ids))
+    no_board = board.kind is BoardKind.CHARUCO and not (by_left or by_right)
+    return FailedDetection(
+        pair.name, by_left, by_right, detect_marker_family(pair.left) if no_board else ""
+    )
+
+
+def detect_boards(board: Board, pairs: Iterable[BoardPair]) -> BoardDetections:
+    """Detect the board in all pairs, raising CalibrationError if their sizes differ."""
+    found: list[BoardView | FailedDetection] = []
+    size_px: tuple[int, int] | None = None
+    for pair in pairs:
+        if size_px is not None and pair.size_px != size_px:
+            raise CalibrationError(
+                f"{pair.name} is {pair.size_px[0]} x {pair.size_px[1]} pixels, but the"
+                f" previous pairs are {size_px[0]} x {size_px[1]}.",
+                "Use images from one camera with the same settings.",
+            )
+        size_px = pair.size_px
+        found.append(detect_board(board, pair))
+    if size_px is None:
+        raise CalibrationError("There are no pairs.")
+    return BoardDetections(
+        tuple(each for each in found if isinstance(each, BoardView)),
+        tuple(each for each in found if isinstance(each, FailedDetection)),
+        size_px,
+    )
+
+
+def calibrate(board: Board, detections: BoardDetections) -> CalibrationResult:
+    """Calibrate from the detections, raising CalibrationError if they are insufficient."""
+    if not detections.views:
+        _raise_no_views(board, detections.unseen)
+    solution = solve(detections.views, detections.size_px)
+    rig = compute_rectified_rig(solution.camera)
+    views = tuple(
+        ViewReport(fit, float(np.sqrt((compute_row_errors_px(rig, fit.view) ** 2).mean())))
+        for fit in solution.views
+    )
+    seen = [PosedView(each.view.left_px, each.view.right_px, each.pose) for each in solution.kept]
+    covered = compute_coverage(seen, detections.size_px)
+    return CalibrationResult(board, solution.camera, rig, views, detections.unseen, covered)
+
+
+def _raise_no_views(board: Board, unseen: tuple[FailedDetection, ...]) -> None:
+    ever = FailedDetection("", any(e.by_left for e in unseen), any(e.by_right for e in unseen))
+    raise CalibrationError(
+        f"No pair can be used: {ever.reason}.", _format_board_hint(board, unseen)
+    )
+
+
+def _format_board_hint(board: Board, unseen: tuple[FailedDetection, ...]) -> str:
+    wanted = (
+        f"Expected a {board.kind} board of {board.columns} x {board.rows} squares (not"
+        " corners). Specify another with --board and --squares."
+    )
+    families = {each.markers for each in unseen if each.markers}
+    if not families or families == {MARKER_FAMILY}:
+        return wanted
+    return (
+        f"The board has {' and '.join(sorted(families))} markers, but only {MARKER_FAMILY}"
+        " is supported. Print a board with --print-board, or use a checkerboard."
+    )
+
+
+def format_calibration_files(
+    camera: RawStereo, rig: StereoRig, serials: tuple[str, str] | None = None
+) -> dict[str, bytes]:
+    """Return the contents of the calibration files, by file name.
+
+    Args:
+        camera: The solved stereo camera.
+        rig: Its rectification.
+        serials: The left and right serial numbers, if they are known.
+    """
+    baseline_m = rig.rectified.baseline_mm / _MM_PER_METER
+    intrinsics = {
+        "M1": camera.left.camera_matrix,
+        "D1": camera.left.distortion[None],
+        "M2": camera.right.camera_matrix,
+        "D2": camera.right.distortion[None],
+    }
+    extrinsics = {
+        "R": camera.rotation,
+        "T": camera.translation_mm[:, None] / _MM_PER_METER,
+        "R1": rig.left.rotation,
+        "R2": rig.right.rotation,
+        "P1": _projection(rig, 0.0),
+        "P2": _projection(rig, baseline_m),
+    }
+    return {
+        "left.yml": _format_camera_info(rig, rig.left, 0.0),
+        "right.yml": _format_camera_info(rig, rig.right, baseline_m),
+        "intrinsics.yml": _format_opencv_yaml(rig.size_px, intrinsics),
+        "extrinsics.yml": _format_opencv_yaml(rig.size_px, extrinsics),
+        CALIBRATION_NAMES[0]: _format_opencv_yaml(
+            rig.size_px, {**intrinsics, **extrinsics}, serials
+        ),
+    }
+
+
+def _projection(rig: StereoRig, baseline_m: float) -> Array:
+    """Return the (3, 4) projection matrix of a camera `baseline_m` to the right."""
+    offset = np.array([-rig.rectified.focal_px * baseline_m, 0.0, 0.0])
+    return np.column_stack((rig.projection, offset))
+
+
+def _format_camera_info(rig: StereoRig, lens: RigLens, baseline_m: float) -> bytes:
+    """Format a CameraInfo as `rostopic echo` does, with row-major matrices."""
+    width, height = rig.size_px
+    entries = {
+        "height": height,
+        "width": width,
+        "distortion_model": "plumb_bob",
+        "D": lens.distortion.tolist(),
+        "K": lens.camera_matrix.ravel().tolist(),
+        "R": lens.rotation.ravel().tolist(),
+        "P": _projection(rig, baseline_m).ravel().tolist(),
+    }
+    text: str = yaml.safe_dump(entries, sort_keys=False, default_flow_style=None, width=1000)
+    return text.encode("ascii")
+
+
+def _format_opencv_yaml(
+    size_px: tuple[int, int],
+    matrices: Mapping[str, Array],
+    serials: tuple[str, str] | None = None,
+) -> bytes:
+    storage = cv2.FileStorage(".yml", cv2.FILE_STORAGE_WRITE | cv2.FILE_STORAGE_MEMORY)
+    storage.write("image_width", size_px[0])
+    storage.write("image_height", size_px[1])
+    for name, matrix in matrices.items():
+        storage.write(name, np.ascontiguousarray(matrix))
+    # OpenCV escapes apostrophes in a way that is invalid YAML.
+    named = "".join(f"{k}: {json.dumps(v)}\n" for k, v in zip(SERIALS, serials or (), strict=False))
+    return (storage.releaseAndGetString() + named).encode("ascii")

@@ -1,0 +1,77 @@
+"""The interface of a stereo camera, and its preview images."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Protocol, Self
+
+from fieldcam.types import Calibration, ImageU8, RawPair
+
+CAPTURE_TIMEOUT_S = 5.0
+"""The timeout for a triggered pair."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Preview:
+    """A small left image for aiming."""
+
+    left: ImageU8
+    """(h, w) grayscale or (h, w, 3) RGB."""
+    downsample: int
+    """The downsampling factor. Pixel 0 of the preview is pixel 0 of the full image."""
+    flash_ready: bool
+
+
+class FlashStereoDevice(Protocol):
+    """An open stereo camera with a flash.
+
+    Only one thread may use it at a time. After `close` it takes no more captures, and closing twice
+    is harmless.
+    """
+
+    @property
+    def serials(self) -> tuple[str, str]:
+        """The serial numbers of the left and right cameras."""
+        ...
+
+    @property
+    def calibration(self) -> Calibration | None:
+        """The rectified calibration, if the camera provides its own."""
+        ...
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """Warnings about problems that do not prevent captures."""
+        ...
+
+    def capture(self, deadline_s: float) -> RawPair:
+        """Trigger once and return the pair. A corrupted or unlit pair is never returned.
+
+        Raises:
+            CaptureTimeoutError: If no complete pair arrives within `deadline_s`.
+            CameraUnpluggedError: If the camera is disconnected.
+            DeviceError: If the pair is unusable.
+        """
+        ...
+
+    def preview(self, deadline_s: float) -> Preview | None:
+        """Return the left camera's current view without flash, or None if there is none yet.
+
+        This raises the same errors as `capture`, and uses no resources unless it is called.
+        """
+        ...
+
+    def check_connected(self) -> None:
+        """Raise CameraUnpluggedError if the idle camera was disconnected, without waking it."""
+        ...
+
+    def watch_shutter(self, pressed: Callable[[], None]) -> None:
+        """Register a callback for the camera's shutter button. Any thread may call it."""
+        ...
+
+    def close(self) -> None:
+        """Release the device."""
+        ...
+
+    def __enter__(self) -> Self: ...
+
+    def __exit__(self, *_: object) -> None: ...

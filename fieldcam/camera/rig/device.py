@@ -1,0 +1,415 @@
+"""A stereo rig of USB3 Vision cameras: captures, previews and the camera log."""
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Executor, Future, ThreadPoolExecutor, wait
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from datetime import datetime
+from enum import Enum, auto
+from logging.handlers import RotatingFileHandler
+from pathlib import Path
+from threading import Event
+from typing import Self
+
+import numpy as np
+
+from fieldcam._util.pixels import BAYER_CELLS
+from fieldcam.camera.interface import Preview
+from fieldcam.camera.rig.cameras import RigCamera
+from fieldcam.camera.rig.features import Adjustment, adjust, plan_flash, plan_preview
+from fieldcam.camera.rig.monitors import IdleTimer, ShutterWatch, is_line_high
+from fieldcam.camera.rig.opening import OpenRig
+from fieldcam.camera.rig.pairing import FramePair, Side, SideFrame, to_raw_pair
+from fieldcam.camera.rig.settings import SOFTWARE
+from fieldcam.errors import (
+    CameraPowerError,
+    CameraRefusedError,
+    CameraUnpluggedError,
+    CaptureTimeoutError,
+    DeviceError,
+    FeatureAccessError,
+    FlashError,
+    IncompleteFrameError,
+    MissingFeatureError,
+)
+from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair
+
+Received = list[SideFrame]
+PREVIEW_WIDTH_PX = 720
+"""The maximum preview width. A tag at 60 cm is then still about 40 px wide."""
+UNLIT_LEVEL = 12.0
+"""The mean gray level below which an image may not have been lit by the flash."""
+FLASH_GAIN = 1.5
+"""An image this many times brighter than daylight alone was lit by the flash."""
+PREVIEW_TARGET_LEVEL = 90.0
+"""The target mean gray level of previews."""
+MAX_PREVIEW_US, MIN_PREVIEW_US = 50_000.0, 20.0
+_MAX_STEP = 8.0
+_STRIDE = 8
+POWER_LOST_S = 0.25
+"""A camera that disconnects within this time after its flash and exposure probably lost power.
+
+The margin allows `SLICE_S` for the other camera to give up, plus delays on a busy machine.
+"""
+MAX_CAMERAS = 2
+log = logging.getLogger(__name__)
+LOGGER_NAME = "fieldcam.camera.rig"
+MAX_LOG_BYTES = 1 << 20
+
+
+def acquire_pair(rig: OpenRig, pool: Executor, ends_s: float) -> FramePair:
+    """Trigger, or wait for the trigger line, and return the resulting pair.
+
+    `ends_s` is on the monotonic clock. No thread is still reading a stream when this returns. It
+    raises IncompleteFrameError, CaptureTimeoutError, CameraUnpluggedError or any other stream
+    error.
+    """
+    by_line = rig.settings.trigger != SOFTWARE
+    if not by_line:
+        # With a line trigger, a frame that has already arrived is the wanted one.
+        list(pool.map(RigCamera.clear, rig.cameras))
+    canceled = Event()
+    fired_ns = None if by_line else time.monotonic_ns()
+
+    def receive(camera: RigCamera) -> Received:
+        try:
+            return camera.receive(rig.pairing.blocks, fired_ns, ends_s, canceled)
+        except CaptureTimeoutError:
+            raise
+        except DeviceError:
+            canceled.set()
+            raise
+
+    waiting = [pool.submit(receive, camera) for camera in rig.cameras]
+    try:
+        if not by_line:
+            rig.leader.fire()
+        wait(waiting)
+    finally:
+        canceled.set()
+        wait(waiting)
+    pair = rig.pairing.pair(_collect_frames(waiting))
+    if pair is None:
+        raise IncompleteFrameError(
+            "The left and right images are from different flashes.", "Retake the photo."
+        )
+    return pair
+
+
+def _collect_frames(waiting: Sequence[Future[Received]]) -> list[Received]:
+    """Return each camera's frames, or raise the most informative error."""
+    errors = [error for future in waiting if (error := future.exception()) is not None]
+    if not errors:
+        return [future.result() for future in waiting]
+    worst = min(errors, key=_rank_error)
+    if isinstance(worst, CaptureTimeoutError) and len(errors) < len(waiting):
+        silent = next(
+            camera
+            for camera, future in zip(Side, waiting, strict=True)
+            if future.exception() is worst
+        )
+        raise CaptureTimeoutError(
+            f"The {silent} camera sent no image in time.",
+            "Check its cable and the sync wire between the cameras, and retake the photo.",
+        ) from worst
+    raise worst
+
+
+def _rank_error(error: BaseException) -> int:
+    """Rank errors. A disconnection explains all others, and a timeout explains none."""
+    if isinstance(error, CameraUnpluggedError):
+        return 0
+    return 2 if isinstance(error, CaptureTimeoutError) else 1
+
+
+def measure_brightness(image: ImageU8) -> float:
+    """Return the mean gray level, 0 to 255, of a raw (H, W) or (H, W, 3) image."""
+    # Sample whole Bayer cells.
+    height, width = (length - length % _STRIDE for length in image.shape[:2])
+    cells = image[:height, :width].reshape(height // 2, 2, width // 2, -1)
+    return float(cells[:: _STRIDE // 2, :, :: _STRIDE // 2].mean())
+
+
+def has_flash(mean: float, ambient: float | None) -> bool:
+    """Return whether an image with this mean brightness was lit by the flash.
+
+    `ambient` is the brightness expected from daylight alone, if known. Only a nearly black image
+    counts as unlit, because rejecting a usable capture costs more than passing on a dark one for
+    the verdict to reject.
+    """
+    return mean >= UNLIT_LEVEL or (ambient is not None and mean > FLASH_GAIN * ambient + 1)
+
+
+def next_exposure_us(exposure_us: float, mean: float) -> float:
+    """Return the exposure that brings the preview to the target level, unless it is close."""
+    change = min(max(PREVIEW_TARGET_LEVEL / max(mean, 1.0), 1 / _MAX_STEP), _MAX_STEP)
+    if 0.7 < change < 1.4:
+        return exposure_us
+    return min(max(exposure_us * change, MIN_PREVIEW_US), MAX_PREVIEW_US)
+
+
+def make_preview_image(image: ImageU8, pixel_format: PixelFormat) -> tuple[ImageU8, int]:
+    """Return an (h, w) grayscale or (h, w, 3) RGB preview and its downsampling factor."""
+    # Skip whole Bayer cells to preserve the colors.
+    step = 2 * max(1, -(-image.shape[1] // (2 * PREVIEW_WIDTH_PX)))
+    cells = BAYER_CELLS.get(pixel_format)
+    if cells is None:
+        return np.ascontiguousarray(image[::step, ::step]), step
+    height, width = (length - length % step for length in image.shape)
+    whole = image[:height, :width]
+    red, green, other, blue = (whole[row::step, column::step] for row, column in cells)
+    mean_green = (green.astype(np.uint16) + other) // 2
+    return np.stack([red, mean_green.astype(np.uint8), blue], axis=-1), step
+
+
+class Lighting(Enum):
+    """The light source of the next exposure."""
+
+    FLASH = auto()
+    DAY = auto()
+
+
+@dataclass(slots=True)
+class _PreviewState:
+    """The exposure state learned from previews."""
+
+    exposure_us: float
+    per_us: float | None = None
+    """The mean gray level that daylight gives per microsecond of exposure."""
+    possible: bool = True
+
+
+class UsbStereoRig:
+    """A `FlashStereoDevice` that releases its cameras when idle and reopens them on demand."""
+
+    def __init__(self, open_cameras: Callable[[], OpenRig]) -> None:
+        """Open the cameras, raising the same errors as `open_rig`."""
+        self._open_cameras = open_cameras
+        self._lock = threading.RLock()
+        self._rig: OpenRig | None = open_cameras()
+        self.serials, self.notes = self._rig.serials, self._rig.notes
+        settings = self._rig.settings
+        self._settings = settings
+        self._aiming = _PreviewState(settings.preview_us)
+        self._streaming, self._light, self._flashed_s = False, Lighting.FLASH, float("-inf")
+        self._triggers = 0
+        self._watch: ShutterWatch | None = None
+        self._pool = ThreadPoolExecutor(MAX_CAMERAS, thread_name_prefix="eye")
+        self._thread_errors: list[Exception] = []
+        self._idle_timer = IdleTimer(
+            settings.rest_after_s, self._go_idle, self._thread_errors.append
+        )
+        self._log_condition("opened")
+
+    @property
+    def calibration(self) -> Calibration | None:
+        """None, because USB3 Vision cameras store no stereo calibration."""
+        return None
+
+    def capture(self, deadline_s: float) -> RawPair:
+        """Fire the flash and return the pair, as described in `FlashStereoDevice`.
+
+        This can also raise IncompleteFrameError, FlashError and CameraPowerError.
+        """
+        ends_s = time.monotonic() + deadline_s
+        with self._lock:
+            rig = self._wake()
+            self._set_lighting(rig, Lighting.FLASH)
+            self._await_flash(ends_s)
+            taken_at = datetime.now().astimezone()
+            pair = self._expose(rig, ends_s)
+            self._check_flash(pair)
+            self._triggers += 1
+            return to_raw_pair(pair, taken_at, self.serials, self._triggers)
+
+    def preview(self, deadline_s: float) -> Preview | None:
+        """Return a preview, or None if the flash cannot be disabled or a line is the trigger."""
+        self._raise_thread_error()
+        ends_s = time.monotonic() + deadline_s
+        with self._lock:
+            rig = self._wake()
+            if self._settings.trigger != SOFTWARE or not self._aiming.possible:
+                return None
+            try:
+                self._set_lighting(rig, Lighting.DAY)
+            except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
+                log.warning("no preview: %s", error.message)
+                self._aiming.possible = False
+                return None
+            with suppress(IncompleteFrameError):
+                pair = self._expose(rig, ends_s)
+                self._adjust_preview_exposure(rig, pair)
+                left, step = make_preview_image(pair.left.image, pair.left.pixel_format)
+                return Preview(left, step, self._flash_is_ready(rig))
+            return None
+
+    def check_connected(self) -> None:
+        """Check that the cameras respond, unless they were released while idle."""
+        self._raise_thread_error()
+        with self._lock:
+            for camera in () if self._rig is None else self._rig.cameras:
+                camera.ping()
+
+    def watch_shutter(self, pressed: Callable[[], None]) -> None:
+        """Register a callback for the shutter button, if the settings name its line."""
+        if not self._settings.shutter_line:
+            return
+        self._stop_watching()
+        with self._lock:
+            leader = self._wake().leader
+            self._watch = ShutterWatch(
+                leader, self._settings.shutter_line, self._lock, pressed, self._thread_errors.append
+            )
+
+    def close(self) -> None:
+        """Stop the background threads and release the cameras."""
+        self._idle_timer.close()
+        self._stop_watching()
+        with self._lock:
+            if self._rig is not None:
+                self._log_condition("closed")
+                self._rig.close()
+                self._rig = None
+        self._pool.shutdown()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _raise_thread_error(self) -> None:
+        """Raise a failure of the button or idle thread, so that the camera is reopened."""
+        if self._thread_errors:
+            raise self._thread_errors.pop()
+
+    def _wake(self) -> OpenRig:
+        self._idle_timer.reset()
+        if self._rig is None:
+            self._rig = self._open_cameras()
+            self._light = Lighting.FLASH
+        if not self._streaming:
+            self._rig.start()
+            self._streaming = True
+        return self._rig
+
+    def _go_idle(self) -> None:
+        """Stop the cameras to keep them cool, and release them unless a button is watched."""
+        with self._lock:
+            if self._rig is None:
+                return
+            self._streaming = False
+            try:
+                for camera in self._rig.cameras:
+                    camera.stop()
+            except DeviceError as error:
+                log.warning("going idle: %s", error)
+            if self._watch is None:
+                self._rig.close()
+                self._rig = None
+
+    def _stop_watching(self) -> None:
+        """Stop the button thread without holding the lock, which that thread may need."""
+        watch, self._watch = self._watch, None
+        if watch is not None:
+            watch.close()
+
+    def _set_lighting(self, rig: OpenRig, light: Lighting) -> None:
+        if light is self._light:
+            return
+        features = rig.leader.features
+        if light is Lighting.DAY:
+            line, exposure_us = self._settings.strobe_line, self._aiming.exposure_us
+            adjust(features, plan_preview(features, line, exposure_us))
+        else:
+            adjust(features, plan_flash(self._settings))
+        self._light = light
+
+    def _await_flash(self, ends_s: float) -> None:
+        """Wait for the flash to recharge, to avoid a dark image."""
+        ready_s = self._flashed_s + self._settings.flash_pause_s
+        time.sleep(max(0.0, min(ready_s, ends_s) - time.monotonic()))
+
+    def _flash_is_ready(self, rig: OpenRig) -> bool:
+        if self._settings.charged_line:
+            return is_line_high(rig.leader.features, self._settings.charged_line)
+        return time.monotonic() - self._flashed_s >= self._settings.flash_pause_s
+
+    def _expose(self, rig: OpenRig, ends_s: float) -> FramePair:
+        fired_before_s = rig.leader.fired_s
+        try:
+            return acquire_pair(rig, self._pool, ends_s)
+        except DeviceError as error:
+            after_s = time.monotonic() - rig.leader.fired_s - self._settings.exposure_us / 1e6
+            rig.pairing.restart()
+            self._log_condition(f"{type(error).__name__}: {error.message}")
+            lit = self._light is Lighting.FLASH and rig.leader.fired_s > fired_before_s
+            if lit and isinstance(error, CameraUnpluggedError) and after_s < POWER_LOST_S:
+                raise _make_power_error() from error
+            raise
+        finally:
+            if self._light is Lighting.FLASH:
+                self._flashed_s = rig.leader.fired_s
+
+    def _check_flash(self, pair: FramePair) -> None:
+        """Check both images for the flash, because a hand may cover one lens."""
+        per_us = self._aiming.per_us
+        ambient = None if per_us is None else per_us * self._settings.exposure_us
+        means = [measure_brightness(frame.image) for frame in (pair.left, pair.right)]
+        if not any(has_flash(mean, ambient) for mean in means):
+            raise FlashError(
+                "The flash did not fire.",
+                "Wait for it to charge, check its power and cable, and retake the photo.",
+            )
+
+    def _adjust_preview_exposure(self, rig: OpenRig, pair: FramePair) -> None:
+        mean, before_us = measure_brightness(pair.left.image), self._aiming.exposure_us
+        self._aiming.per_us = mean / before_us
+        exposure_us = next_exposure_us(before_us, mean)
+        if exposure_us != before_us:
+            self._aiming.exposure_us = exposure_us
+            adjust(rig.leader.features, [Adjustment("ExposureTime", exposure_us)])
+
+    def _log_condition(self, occasion: str) -> None:
+        for camera in () if self._rig is None else self._rig.cameras:
+            with suppress(DeviceError):
+                log.info("%s, camera %s: %s", occasion, camera.serial, camera.condition())
+
+
+def _make_power_error() -> CameraPowerError:
+    return CameraPowerError(
+        "The camera disconnected when its flash fired. Its port probably cannot supply"
+        " enough power.",
+        "Use a separate power supply or another port. If you unplugged the cable, reconnect it.",
+    )
+
+
+class _QuietHandler(RotatingFileHandler):
+    """A handler that does not print errors, such as a full disk, over the UI."""
+
+    def handleError(self, record: logging.LogRecord) -> None:
+        """Ignore the error, since a lost log line is harmless."""
+
+
+@contextmanager
+def camera_log(folder: Path) -> Iterator[None]:
+    """Log temperatures, link errors and failures to a rotating `camera.log` in a folder."""
+    folder.mkdir(parents=True, exist_ok=True)
+    handler = _QuietHandler(
+        folder / "camera.log", maxBytes=MAX_LOG_BYTES, backupCount=1, delay=True
+    )
+    handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
+    logger = logging.getLogger(LOGGER_NAME)
+    level, logger.propagate = logger.level, False
+    logger.setLevel(logging.INFO)
+    logger.addHandler(handler)
+    try:
+        yield
+    finally:
+        logger.removeHandler(handler)
+        logger.setLevel(level)
+        logger.propagate = True
+        handler.close()

@@ -1,0 +1,301 @@
+"""Configuration of a rig's cameras through their SFNC features.
+
+Each feature is set and read back, and any that a camera lacks is reported.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from fieldcam.camera.genapi import (
+    BooleanFeature,
+    EnumerationFeature,
+    FloatFeature,
+    IntegerFeature,
+    NodeMap,
+)
+from fieldcam.camera.rig.settings import RigSettings
+from fieldcam.errors import (
+    CameraRefusedError,
+    FeatureAccessError,
+    FeatureFileError,
+    MissingFeatureError,
+)
+
+Value = int | float | bool | str
+Numbers = BooleanFeature | FloatFeature | IntegerFeature
+READBACK_TOLERANCE = 0.01
+"""The relative tolerance of a value that is read back, because cameras round to their clock."""
+OFF = "Off"
+USER_OUTPUT = "UserOutput"
+EXPOSURE_ACTIVE = "ExposureActive"
+
+
+class Need(Enum):
+    """How important it is that a feature can be set."""
+
+    MUST = auto()
+    """No capture is possible without it."""
+    SHOULD = auto()
+    """Captures continue with a warning."""
+    IF_PRESENT = auto()
+    """It is skipped silently if the camera lacks it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Adjustment:
+    """The desired value of one feature."""
+
+    name: str
+    value: Value
+    selector: tuple[str, str] | None = None
+    """The selector and entry to set first, if the camera has that selector."""
+    need: Need = Need.SHOULD
+    alternative_entries: tuple[str, ...] = ()
+    """Alternative selector entries, because the standard lets cameras choose which to offer."""
+
+    @property
+    def label(self) -> str:
+        """The feature name with its selector entry, if any."""
+        return self.name if self.selector is None else f"{self.name}[{self.selector[1]}]"
+
+
+@dataclass(slots=True)
+class AdjustmentResult:
+    """The outcome of applying adjustments."""
+
+    values: dict[str, Value] = field(default_factory=dict)
+    """The values read back from the camera, by label."""
+    warnings: list[str] = field(default_factory=list)
+    """A warning for each adjustment that failed."""
+
+
+def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
+    """Apply adjustments in order and read them back.
+
+    A required adjustment that fails raises MissingFeatureError, FeatureAccessError or
+    CameraRefusedError.
+    """
+    done = AdjustmentResult()
+    for each in wanted:
+        if each.need is Need.IF_PRESENT and not has_feature(features, each.name):
+            continue
+        try:
+            found = _set(features, each)
+        except (
+            MissingFeatureError,
+            FeatureAccessError,
+            CameraRefusedError,
+            FeatureFileError,
+        ) as error:
+            if each.need is Need.MUST:
+                raise
+            warning = _prefix_entry(each, error.message)
+            done.warnings += [] if warning in done.warnings else [warning]
+            continue
+        done.values[each.label] = found
+        if not _is_close(found, each.value):
+            done.warnings.append(f"{each.label} was set to {each.value} but reads back as {found}.")
+    return done
+
+
+def has_feature(features: NodeMap, name: str) -> bool:
+    """Return whether the camera has a feature and it is currently available."""
+    return name in features and features[name].available
+
+
+def _prefix_entry(wanted: Adjustment, message: str) -> str:
+    """Prefix a message with the selector entry, unless the message already names it."""
+    if wanted.selector is None or wanted.selector[1] in message:
+        return message
+    return f"{wanted.selector[1]}: {message}"
+
+
+def _set(features: NodeMap, wanted: Adjustment) -> Value:
+    if wanted.selector is not None and has_feature(features, wanted.selector[0]):
+        features.enumeration(wanted.selector[0]).value = _choose_entry(
+            features, wanted, *wanted.selector
+        )
+    feature = features[wanted.name]
+    if not feature.readable or not _is_close(read_feature(features, wanted.name), wanted.value):
+        _write(features, wanted.name, wanted.value)
+        feature.refresh()
+    return read_feature(features, wanted.name) if feature.readable else wanted.value
+
+
+def _choose_entry(features: NodeMap, wanted: Adjustment, selector: str, entry: str) -> str:
+    offered = features.enumeration(selector).symbols
+    return next((each for each in (entry, *wanted.alternative_entries) if each in offered), entry)
+
+
+def _write(features: NodeMap, name: str, value: Value) -> None:
+    feature, plain = features[name], _normalize_switch(value)
+    if isinstance(feature, EnumerationFeature):
+        feature.value = ("Off", "On")[value] if isinstance(value, bool) else str(value)
+    elif isinstance(feature, Numbers) and not isinstance(plain, str):
+        feature.assign(plain)
+    else:
+        raise MissingFeatureError(f"The camera's feature {name} does not accept {value}.")
+
+
+def read_feature(features: NodeMap, name: str) -> Value:
+    """Read a simple feature, raising MissingFeatureError or FeatureAccessError."""
+    feature = features[name]
+    if isinstance(feature, EnumerationFeature | Numbers):
+        return feature.value
+    raise MissingFeatureError(f"The camera's feature {name} has no simple value.")
+
+
+def _is_close(found: Value, wanted: Value) -> bool:
+    found, wanted = _normalize_switch(found), _normalize_switch(wanted)
+    if isinstance(found, str) or isinstance(wanted, str):
+        return found == wanted
+    return abs(found - wanted) <= READBACK_TOLERANCE * abs(wanted)
+
+
+def _normalize_switch(value: Value) -> Value:
+    """Convert On and Off to Booleans, because cameras use either."""
+    return {"On": True, "Off": False}.get(value, value) if isinstance(value, str) else value
+
+
+class CameraRole(Enum):
+    """A camera's role in its rig."""
+
+    ALONE = auto()
+    LEADER = auto()
+    """Receives the trigger, fires the flash and triggers the follower."""
+    FOLLOWER = auto()
+
+
+def plan_setup(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+    """Return the adjustments that stay fixed while the camera is open, in order."""
+    return [
+        Adjustment("AcquisitionMode", "Continuous", need=Need.IF_PRESENT),
+        *_image_format(settings),
+        *_exposure(settings),
+        *_trigger(settings, role),
+        *_lines(settings, role),
+        *([] if role is CameraRole.FOLLOWER else _input_lines(settings)),
+    ]
+
+
+def plan_flash(settings: RigSettings) -> list[Adjustment]:
+    """Return the adjustments that make the leader fire the flash on every exposure."""
+    return [Adjustment("ExposureTime", settings.exposure_us), *_strobe(settings)]
+
+
+def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[Adjustment]:
+    """Return the adjustments that disable the flash on `line` for previews.
+
+    The standard does not require a line source `Off`. The fallbacks are a user output held low, and
+    then making the line an input.
+
+    Raises:
+        FeatureAccessError: If the flash cannot be disabled.
+        MissingFeatureError: If the camera lacks a needed feature.
+    """
+    if not line:
+        raise FeatureAccessError("The rig fires its flash on its own.")
+    selector = ("LineSelector", line)
+    if has_feature(features, selector[0]):
+        adjust(features, [Adjustment(*selector, need=Need.MUST)])
+    sources = (
+        features.enumeration("LineSource").symbols if has_feature(features, "LineSource") else ()
+    )
+    low = next((source for source in sources if source.startswith(USER_OUTPUT)), None)
+    if OFF in sources:
+        dark = [Adjustment("LineSource", OFF, selector, Need.MUST)]
+    elif low is not None and has_feature(features, "UserOutputValue"):
+        dark = [
+            Adjustment("UserOutputValue", False, ("UserOutputSelector", low), Need.MUST),
+            Adjustment("LineSource", low, selector, Need.MUST),
+        ]
+    else:
+        dark = [_line_mode(line, "Input", Need.MUST)]
+    return [*dark, Adjustment("ExposureTime", exposure_us)]
+
+
+def _image_format(settings: RigSettings) -> list[Adjustment]:
+    found = []
+    if settings.pixel_format is not None:
+        found.append(Adjustment("PixelFormat", settings.pixel_format))
+    if settings.throughput_bytes_per_s is not None:
+        found.append(Adjustment("DeviceLinkThroughputLimitMode", True, need=Need.IF_PRESENT))
+        found.append(Adjustment("DeviceLinkThroughputLimit", settings.throughput_bytes_per_s))
+    return found
+
+
+def _exposure(settings: RigSettings) -> list[Adjustment]:
+    """Disable all automatic controls, which would make the two images and sizes differ."""
+    all_gains, ratio = ("GainSelector", "All"), "BalanceRatio"
+    others = ("AnalogAll", "Tap1", "DigitalAll")
+    found = [
+        Adjustment("ExposureMode", "Timed", need=Need.IF_PRESENT),
+        Adjustment("ExposureAuto", OFF, need=Need.IF_PRESENT),
+        Adjustment("GainAuto", OFF, all_gains, Need.IF_PRESENT, others),
+        Adjustment("BalanceWhiteAuto", OFF, need=Need.IF_PRESENT),
+        Adjustment("ExposureTime", settings.exposure_us),
+        Adjustment("Gain", settings.gain_db, all_gains, alternative_entries=others),
+    ]
+    colors = (("Red", settings.white_balance_red), ("Blue", settings.white_balance_blue))
+    found += [
+        Adjustment(ratio, value, (f"{ratio}Selector", color))
+        for color, value in colors
+        if value is not None
+    ]
+    return found
+
+
+def _trigger(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+    selector, others = ("TriggerSelector", "FrameStart"), ("ExposureStart",)
+    source = settings.follower_line if role is CameraRole.FOLLOWER else settings.trigger
+    return [
+        Adjustment("TriggerSource", source, selector, Need.MUST, others),
+        Adjustment("TriggerActivation", "RisingEdge", selector, Need.IF_PRESENT, others),
+        Adjustment("TriggerDelay", 0.0, selector, Need.IF_PRESENT, others),
+        Adjustment("TriggerMode", True, selector, Need.MUST, others),
+    ]
+
+
+def _lines(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+    if role is CameraRole.FOLLOWER:
+        return [_line_mode(settings.follower_line, "Input", Need.IF_PRESENT)]
+    found = [*_timer(settings), *_strobe(settings)]
+    if role is CameraRole.LEADER:
+        selector = ("LineSelector", settings.sync_line)
+        found += [
+            _line_mode(settings.sync_line, "Output", Need.IF_PRESENT),
+            Adjustment("LineSource", EXPOSURE_ACTIVE, selector, Need.MUST),
+        ]
+    return found
+
+
+def _input_lines(settings: RigSettings) -> list[Adjustment]:
+    """Configure the input lines, so that a nonexistent one causes a warning."""
+    named = (settings.shutter_line, settings.charged_line)
+    return [_line_mode(line, "Input", Need.SHOULD) for line in named if line]
+
+
+def _strobe(settings: RigSettings) -> list[Adjustment]:
+    line = settings.strobe_line
+    if not line:
+        return []
+    source = Adjustment("LineSource", settings.strobe_source, ("LineSelector", line))
+    return [_line_mode(line, "Output", Need.IF_PRESENT), source]
+
+
+def _timer(settings: RigSettings) -> list[Adjustment]:
+    if not settings.strobe_line or not settings.strobe_source.startswith("Timer"):
+        return []
+    selector = ("TimerSelector", settings.strobe_source.removesuffix("Active"))
+    found = [
+        Adjustment("TimerTriggerSource", "ExposureStart", selector),
+        Adjustment("TimerDelay", 0.0, selector, Need.IF_PRESENT),
+    ]
+    if settings.flash_us is not None:
+        found.append(Adjustment("TimerDuration", settings.flash_us, selector))
+    return found
+
+
+def _line_mode(line: str, mode: str, need: Need) -> Adjustment:
+    return Adjustment("LineMode", mode, ("LineSelector", line), need)

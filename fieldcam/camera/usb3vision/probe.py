@@ -1,0 +1,376 @@
+"""Diagnostics: candidate USB devices, and a full dump of a camera's registers and features."""
+
+import ctypes
+import struct
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import usb.core
+import usb.util
+from usb.backend import IBackend
+
+from fieldcam.camera.genapi import Entry, NodeMap, Registers, extract_xml, present_entries
+from fieldcam.camera.usb3vision.bootstrap import (
+    ManifestEntry,
+    read_bootstrap,
+    read_manifest,
+    sort_newest_first,
+)
+from fieldcam.camera.usb3vision.control import ControlChannel
+from fieldcam.camera.usb3vision.descriptors import BOS, interface_classes
+from fieldcam.camera.usb3vision.devices import (
+    AttachedCamera,
+    claim_attached,
+    fetch_description,
+    load_description,
+    port_name,
+)
+from fieldcam.camera.usb3vision.pyusb_transport import (
+    link_speed,
+    load_libusb,
+    read_strings,
+    translate_usb_errors,
+)
+from fieldcam.camera.usb3vision.transport import LinkSpeed
+from fieldcam.errors import (
+    CameraRefusedError,
+    CameraUnpluggedError,
+    DeviceError,
+    FeatureFileError,
+    UnsupportedCameraError,
+)
+
+Layout = tuple[tuple[int, int, str], ...]
+"""The offset, length in bytes and name of each register."""
+_TEXT_BYTES = 64
+ABRM: Layout = (
+    (0x000, 4, "GenCP version"),
+    (0x004, 64, "manufacturer name"),
+    (0x044, 64, "model name"),
+    (0x084, 64, "family name"),
+    (0x0C4, 64, "device version"),
+    (0x104, 64, "manufacturer info"),
+    (0x144, 64, "serial number"),
+    (0x184, 64, "user-defined name"),
+    (0x1C4, 8, "device capability"),
+    (0x1CC, 4, "maximum response time, ms"),
+    (0x1D0, 8, "manifest table address"),
+    (0x1D8, 8, "SBRM address"),
+    (0x1E0, 8, "device configuration"),
+    (0x1E8, 4, "heartbeat timeout, ms"),
+    (0x1EC, 4, "message channel id"),
+    (0x1F0, 8, "timestamp"),
+    (0x1FC, 8, "timestamp increment"),
+    (0x204, 4, "access privilege"),
+    (0x208, 4, "protocol endianness"),
+    (0x20C, 4, "implementation endianness"),
+)
+SBRM: Layout = (
+    (0x00, 4, "U3V version"),
+    (0x04, 8, "U3VCP capability"),
+    (0x0C, 8, "U3VCP configuration"),
+    (0x14, 4, "maximum command transfer length"),
+    (0x18, 4, "maximum acknowledge transfer length"),
+    (0x1C, 4, "number of stream channels"),
+    (0x20, 8, "SIRM address"),
+    (0x28, 4, "SIRM length"),
+    (0x2C, 8, "EIRM address"),
+    (0x34, 4, "EIRM length"),
+    (0x38, 8, "IIDC2 address"),
+    (0x40, 4, "current speed"),
+)
+SIRM: Layout = (
+    (0x00, 4, "SI info"),
+    (0x04, 4, "SI control"),
+    (0x08, 8, "required payload size"),
+    (0x10, 4, "required leader size"),
+    (0x14, 4, "required trailer size"),
+    (0x18, 4, "maximum leader size"),
+    (0x1C, 4, "payload transfer size"),
+    (0x20, 4, "payload transfer count"),
+    (0x24, 4, "payload final transfer 1 size"),
+    (0x28, 4, "payload final transfer 2 size"),
+    (0x2C, 4, "maximum trailer size"),
+)
+EIRM: Layout = (
+    (0x00, 4, "EI control"),
+    (0x04, 4, "maximum event transfer length"),
+    (0x08, 4, "event test control"),
+)
+BLOCKS = {"ABRM": ABRM, "SBRM": SBRM, "SIRM": SIRM, "EIRM": EIRM}
+"""The register blocks, each listed before those that it points to."""
+_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS = 1, 3, 7, 8, 9, 0x0B, 0xE0
+_DEVICE = (
+    "<BBHBBBBHHHBBBB",
+    "bLength bDescriptorType bcdUSB bDeviceClass bDeviceSubClass bDeviceProtocol "
+    "bMaxPacketSize0 idVendor idProduct bcdDevice iManufacturer iProduct iSerialNumber "
+    "bNumConfigurations",
+)
+_CONFIGURATION = (
+    "<BBHBBBBB",
+    "bLength bDescriptorType wTotalLength bNumInterfaces bConfigurationValue iConfiguration "
+    "bmAttributes bMaxPower",
+)
+_INTERFACE = (
+    "<9B",
+    "bLength bDescriptorType bInterfaceNumber bAlternateSetting bNumEndpoints bInterfaceClass "
+    "bInterfaceSubClass bInterfaceProtocol iInterface",
+)
+_ENDPOINT = (
+    "<BBBBHB",
+    "bLength bDescriptorType bEndpointAddress bmAttributes wMaxPacketSize bInterval",
+)
+_LONG_ENDPOINT = (_ENDPOINT[0] + "BB", _ENDPOINT[1] + " bRefresh bSynchAddress")
+_LONG_ENDPOINT_BYTES = 9
+_STORE_BYTES = 5
+_FROM_DEVICE, _GET_DESCRIPTOR = 0x80, 6
+
+
+@dataclass(frozen=True, slots=True)
+class RegisterContent:
+    """The content of one register."""
+
+    block: str
+    name: str
+    address: int
+    content: bytes
+    """Empty if the camera refused the read."""
+    problem: str = ""
+
+    @property
+    def number(self) -> int:
+        """The little-endian value, or 0 if the camera refused the read."""
+        return int.from_bytes(self.content, "little")
+
+    @property
+    def text(self) -> str:
+        """The content formatted for display."""
+        if not self.content:
+            return self.problem
+        if len(self.content) == _TEXT_BYTES:
+            return self.content.partition(b"\0")[0].decode("utf-8", "replace")
+        return f"0x{self.number:0{2 * len(self.content)}x} = {self.number}"
+
+
+def read_blocks(registers: Registers) -> Iterator[RegisterContent]:
+    """Read each register of the ABRM, and then of the SBRM, SIRM and EIRM if present.
+
+    Registers with side effects, such as the timestamp latch, are not touched.
+
+    Raises:
+        CameraUnresponsiveError: If the camera stops responding.
+        CameraUnpluggedError: If it is disconnected.
+    """
+    pointers = {"ABRM address": 0}
+    for block, layout in BLOCKS.items():
+        base = pointers.get(f"{block} address")
+        if base is None:
+            continue
+        for each in _read_block(registers, block, base, layout):
+            if each.number:
+                pointers.setdefault(each.name, each.number)
+            yield each
+
+
+def _read_block(
+    registers: Registers, block: str, base: int, layout: Layout
+) -> Iterator[RegisterContent]:
+    for offset, length, name in layout:
+        address = base + offset
+        try:
+            yield RegisterContent(block, name, address, registers.read(address, length))
+        except CameraRefusedError as error:
+            yield RegisterContent(block, name, address, b"", error.message)
+
+
+@dataclass(slots=True)
+class CameraReport:
+    """A camera's diagnostics, filled in order so that a disconnection keeps the earlier parts."""
+
+    camera: AttachedCamera
+    registers: list[RegisterContent] = field(default_factory=list)
+    manifest: tuple[ManifestEntry, ...] = ()
+    description: bytes = b""
+    """The newest GenICam XML, even if invalid. It stays zipped if it cannot be extracted."""
+    features: list[Entry] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
+    """A message for each part that could not be read."""
+
+
+def probe_camera(
+    camera: AttachedCamera, cache: Path, backend: IBackend | None = None
+) -> CameraReport:
+    """Claim a camera temporarily and read it without changes, recording any errors."""
+    report = CameraReport(camera)
+    try:
+        with closing(claim_attached(camera, backend)) as link:
+            _fill_report(ControlChannel(link.control_out, link.control_in), cache, report)
+    except DeviceError as error:
+        report.problems.append(str(error))
+    return report
+
+
+def _fill_report(channel: ControlChannel, cache: Path, report: CameraReport) -> None:
+    for register in read_blocks(channel):
+        report.registers.append(register)
+    with _record_problems(report):
+        bootstrap = read_bootstrap(channel)
+        channel.limits = bootstrap.limits
+        report.manifest = read_manifest(channel, bootstrap.manifest_address)
+        entries = sort_newest_first(report.manifest)
+        with suppress(UnsupportedCameraError, CameraRefusedError, FeatureFileError):
+            # Keep the raw file if it cannot be unzipped, so that someone can inspect it.
+            report.description = fetch_description(channel, entries[0], cache)
+            report.description = extract_xml(report.description)
+        found = load_description(channel, entries, cache)
+        report.problems += [found.note] if found.note else []
+        features = NodeMap(found.document, channel)
+        for entry in present_entries(features):
+            report.features.append(entry)
+
+
+@contextmanager
+def _record_problems(report: CameraReport) -> Iterator[None]:
+    try:
+        yield
+    except (CameraRefusedError, UnsupportedCameraError, FeatureFileError) as error:
+        report.problems.append(str(error))
+
+
+NON_CAMERA_CLASSES = frozenset((_AUDIO, _HID, _PRINTER, _STORAGE, _HUB, _SMART_CARD, _WIRELESS))
+"""The interface classes of devices that are certainly not cameras."""
+
+
+@dataclass(frozen=True, slots=True)
+class UsbDevice:
+    """A USB device and its descriptors."""
+
+    usb_id: tuple[int, int]
+    """The vendor and product IDs."""
+    bus: int
+    address: int
+    port: str
+    """The Linux name of the port."""
+    speed: LinkSpeed
+    names: tuple[str, ...]
+    """The vendor, product and serial number strings, which are empty if missing."""
+    descriptors: bytes
+    """The device descriptor, followed by each configuration's descriptors."""
+    object_store: bytes
+    """The binary device object store (BOS), or empty if there is none."""
+    error: DeviceError | None
+    """The error that prevented reading the names and the object store."""
+
+
+@dataclass(frozen=True, slots=True)
+class Survey:
+    """The USB devices connected to this machine."""
+
+    candidates: tuple[UsbDevice, ...]
+    """The possible cameras, sorted by bus and port."""
+    skipped: int
+    """The number of hubs, keyboards, disks and similar devices."""
+
+
+def survey_bus(backend: IBackend | None = None) -> Survey:
+    """List all USB devices that could be cameras, opening only those and claiming none.
+
+    Raises:
+        UsbLibraryError: If libusb cannot be started.
+    """
+    found: list[UsbDevice] = []
+    skipped = 0
+    with translate_usb_errors():
+        devices = list(usb.core.find(find_all=True, backend=backend))
+    for device in devices:
+        # The device may disconnect or withhold its descriptors.
+        with suppress(usb.core.USBError, NotImplementedError, CameraUnpluggedError):
+            raw = b"".join(_descriptors(device))
+            if interface_classes(raw) <= NON_CAMERA_CLASSES:
+                skipped += 1
+            else:
+                found.append(_inspect_device(device, raw))
+    return Survey(tuple(sorted(found, key=lambda each: (each.bus, each.port))), skipped)
+
+
+def _inspect_device(device: usb.core.Device, raw: bytes) -> UsbDevice:
+    indices = (device.iManufacturer, device.iProduct, device.iSerialNumber)
+    names, error = read_strings(device, indices)
+    store = b"" if error else _object_store(device)
+    return UsbDevice(
+        (device.idVendor, device.idProduct),
+        device.bus or 0,
+        device.address or 0,
+        port_name(device.bus or 0, device.port_numbers or ()),
+        link_speed(device),
+        tuple(names),
+        raw,
+        store,
+        error,
+    )
+
+
+def _descriptors(device: usb.core.Device) -> Iterator[bytes]:
+    """Rebuild the raw descriptors from pyusb's parsed ones, without opening the device."""
+    yield _pack_descriptor(device, _DEVICE)
+    for configuration in device:
+        yield _pack_descriptor(configuration, _CONFIGURATION)
+        yield bytes(configuration.extra_descriptors)
+        for interface in configuration:
+            yield _pack_descriptor(interface, _INTERFACE)
+            yield bytes(interface.extra_descriptors)
+            yield from (_endpoint(endpoint) for endpoint in interface)
+
+
+def _endpoint(endpoint: usb.core.Endpoint) -> bytes:
+    """Pack an endpoint descriptor, which is longer for audio devices."""
+    short = _pack_descriptor(endpoint, _ENDPOINT)
+    is_long = short[0] >= _LONG_ENDPOINT_BYTES
+    own = _pack_descriptor(endpoint, _LONG_ENDPOINT) if is_long else short
+    return own + bytes(endpoint.extra_descriptors)
+
+
+def _pack_descriptor(parsed: object, layout: tuple[str, str]) -> bytes:
+    form, names = layout
+    return struct.pack(form, *(getattr(parsed, name) for name in names.split()))
+
+
+def _object_store(device: usb.core.Device) -> bytes:
+    """Read the BOS, or return b"" if there is none, as before USB 2.1."""
+    try:
+        header = _request_store(device, _STORE_BYTES)
+        return _request_store(device, int.from_bytes(header[2:4], "little"))
+    except (usb.core.USBError, NotImplementedError):
+        return b""
+    finally:
+        usb.util.dispose_resources(device)
+
+
+def _request_store(device: usb.core.Device, length: int) -> bytes:
+    return bytes(device.ctrl_transfer(_FROM_DEVICE, _GET_DESCRIPTOR, BOS << 8, 0, length))
+
+
+class _LibusbVersion(ctypes.Structure):
+    """`struct libusb_version`."""
+
+    _fields_ = [
+        ("major", ctypes.c_uint16),
+        ("minor", ctypes.c_uint16),
+        ("micro", ctypes.c_uint16),
+        ("nano", ctypes.c_uint16),
+        ("rc", ctypes.c_char_p),
+        ("describe", ctypes.c_char_p),
+    ]
+
+
+def libusb_version() -> str:
+    """Return the version of the libusb in use, such as "1.0.26", or "" if there is none."""
+    backend = load_libusb()
+    if backend is None:
+        return ""
+    ask = backend.lib.libusb_get_version
+    ask.restype = ctypes.POINTER(_LibusbVersion)
+    version = ask().contents
+    return f"{version.major}.{version.minor}.{version.micro}"

@@ -1,0 +1,318 @@
+"""`fieldcam calibrate`: calibrating the camera from images of a board."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import re
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from fieldcam.cli.arguments import (
+    Parser,
+    Subparsers,
+    add_command,
+    add_json,
+    add_paper,
+    make_plausible_parser,
+    parse_positive_count,
+)
+from fieldcam.cli.console import emit_either, format_table, narrate, show_progress
+from fieldcam.cli.print_tags import PRINT_HINT
+from fieldcam.errors import CaptureTimeoutError, InputError
+from fieldcam.types.plausibility import BOARD_SQUARE_MM
+
+if TYPE_CHECKING:
+    from fieldcam.calibration.boards import Board
+    from fieldcam.calibration.procedure import BoardPair, CalibrationResult
+    from fieldcam.camera.interface import FlashStereoDevice
+    from fieldcam.io.capture_folders import PairFolder
+
+CAPTURE_TIMEOUT_S = 5.0
+BOARDS = ("checkerboard", "charuco")
+SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
+MEASURE_HINT = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
+COVERAGE_NAME, REPORT_NAME = "coverage.png", "report.json"
+
+
+def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> None:
+    """Capture board pairs into a new or empty folder, guiding the user until there are enough.
+
+    Each pair is written before the next is taken, so an interruption loses nothing. The camera is
+    configured by the data folder's camera.toml, and its DeviceError is passed on.
+    """
+    from fieldcam.camera.discovery import open_camera
+
+    _check_empty(folder)
+    with open_camera(data) as camera:
+        # Created only now, so that a missing camera leaves no empty folder.
+        _create_folder(folder)
+        narrate(
+            f"Saving images to {folder}. Ctrl+C stops, and `fieldcam calibrate {folder}` uses them."
+        )
+        _capture_until_done(camera, folder, board, enough)
+
+
+def _check_empty(folder: Path) -> None:
+    from fieldcam.io.atomic import to_storage_error
+
+    try:
+        if folder.exists() and any(folder.iterdir()):
+            raise InputError(f"{folder} is not empty.", "Choose a new folder for the images.")
+    except OSError as error:
+        raise to_storage_error(folder, error) from error
+
+
+def _create_folder(folder: Path) -> None:
+    from fieldcam.io.atomic import make_folder, to_storage_error
+
+    try:
+        make_folder(folder)
+    except OSError as error:
+        raise to_storage_error(folder, error) from error
+
+
+def _capture_until_done(camera: FlashStereoDevice, folder: Path, board: Board, enough: int) -> None:
+    from fieldcam.calibration.coverage import Guide
+    from fieldcam.calibration.procedure import FailedDetection, detect_board
+
+    guide: Guide | None = None
+    while guide is None or not guide.done:
+        try:
+            pair = _capture_pair(camera, f"{1 if guide is None else guide.kept + 1:03d}")
+        except CaptureTimeoutError as error:
+            narrate(error.message)
+            continue
+        guide = guide or Guide(pair.size_px, enough)
+        found = detect_board(board, pair)
+        if isinstance(found, FailedDetection):
+            narrate(f"{found.reason[:1].upper()}{found.reason[1:]}. {guide.instruction}")
+            continue
+        advice = guide.consider(found)
+        if advice.keep:
+            _save_pair(folder, pair, camera.serials)
+        narrate(advice.text)
+
+
+def _capture_pair(camera: FlashStereoDevice, name: str) -> BoardPair:
+    from fieldcam.calibration.procedure import BoardPair
+    from fieldcam.calibration.rectification import demosaic_pair
+
+    pair = demosaic_pair(camera.capture(CAPTURE_TIMEOUT_S))
+    return BoardPair(name, pair.left, pair.right)
+
+
+def _save_pair(folder: Path, pair: BoardPair, serials: tuple[str, str]) -> None:
+    from fieldcam.io.atomic import write_durably
+    from fieldcam.io.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
+    from fieldcam.io.images import encode_png
+
+    if not (rig_file := folder / SERIALS_FILE_NAME).exists():
+        write_durably(rig_file, encode_rig_serials(serials))
+    for side, image in (("left", pair.left), ("right", pair.right)):
+        write_durably(folder / f"{pair.name}_{side}.png", encode_png(image))
+
+
+def register(commands: Subparsers[Parser]) -> None:
+    """Register the `calibrate` command."""
+    parser = add_command(
+        commands, "calibrate", "calibrate the camera from images of a board", _run_calibrate
+    )
+    parser.add_argument(
+        "folder",
+        type=Path,
+        nargs="?",
+        metavar="DIR",
+        help="pairs <n>_left.png and <n>_right.png, or folders left and right",
+    )
+    parser.add_argument(
+        "--board",
+        choices=BOARDS,
+        default=BOARDS[0],
+        help="the board's pattern (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--squares",
+        type=parse_squares,
+        default=(9, 6),
+        metavar="CxR",
+        help="columns and rows of squares, not corners (default: 9x6)",
+    )
+    parser.add_argument(
+        "--square-mm",
+        type=make_plausible_parser(BOARD_SQUARE_MM),
+        default=20.0,
+        metavar="MM",
+        help="the measured side of a printed square (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--out",
+        type=Path,
+        metavar="DIR",
+        help="a new folder for the result (default: the data folder, where the app uses it)",
+    )
+    parser.add_argument(
+        "--camera", action="store_true", help="first capture the pairs into DIR with the camera"
+    )
+    parser.add_argument(
+        "--views",
+        type=parse_positive_count,
+        default=20,
+        metavar="N",
+        help="the number of pairs to capture (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--print-board",
+        type=Path,
+        metavar="OUT.pdf",
+        help="only write the board as a PDF for printing",
+    )
+    add_paper(parser)
+    add_json(parser)
+
+
+def parse_squares(text: str) -> tuple[int, int]:
+    """Parse the numbers of columns and rows, such as 9x6."""
+    match = SQUARES.fullmatch(text)
+    if match is None:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number of squares such as 9x6")
+    return int(match[1]), int(match[2])
+
+
+def _run_calibrate(arguments: argparse.Namespace) -> None:
+    from fieldcam.calibration.boards import Board, BoardKind
+
+    columns, rows = arguments.squares
+    board = Board(BoardKind(arguments.board), columns, rows, arguments.square_mm)
+    if arguments.print_board is not None:
+        _print_board(arguments, board)
+    elif arguments.folder is None:
+        raise InputError(
+            "The folder of image pairs is missing.", "See `fieldcam calibrate --help`."
+        )
+    else:
+        _calibrate_folder(arguments, board)
+
+
+def _print_board(arguments: argparse.Namespace, board: Board) -> None:
+    from fieldcam.io.atomic import check_new_target, write_target
+    from fieldcam.report.documents.calibration import board_report
+    from fieldcam.report.printables import Paper, encode_pdf, make_board_sheet
+
+    check_new_target(arguments.print_board, ".pdf", "the board is written as PDF")
+    paper = Paper[arguments.paper.upper()]
+    write_target(arguments.print_board, encode_pdf([make_board_sheet(board, paper)], paper))
+    file = {"file": str(arguments.print_board), "paper": arguments.paper}
+    size = f"{board.columns}x{board.rows} squares of {board.square_mm:g} mm"
+    lines = (f"{arguments.print_board}: {board.kind}, {size}.", PRINT_HINT, MEASURE_HINT)
+    emit_either(arguments.json, {**file, "board": board_report(board)}, lines)
+
+
+def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
+    from fieldcam.calibration.procedure import calibrate, detect_boards
+    from fieldcam.io.capture_folders import read_pair_folder, read_rig_serials
+
+    if arguments.out is not None:
+        _check_new(arguments.out)
+    if arguments.camera:
+        from fieldcam.store.folder import resolve_data_path
+
+        capture_board_pairs(
+            arguments.folder, board, arguments.views, resolve_data_path(arguments.data)
+        )
+    found, serials = read_pair_folder(arguments.folder), read_rig_serials(arguments.folder)
+    for problem in found.problems:
+        narrate(problem.text)
+    out = arguments.out or _get_default_output(arguments)
+    pairs = show_progress(_read_pairs(found), len(found.pairs), "pair")
+    result = calibrate(board, detect_boards(board, pairs))
+    _write_calibration(out, result, serials)
+    if arguments.out is None:
+        narrate("The app will use this calibration from now on.")
+    _print_result(arguments, result, out)
+
+
+def _check_new(out: Path) -> None:
+    """Raise InputError before any work is done if the output folder exists."""
+    if out.exists():
+        raise InputError(
+            f"{out} already exists, and calibrations are never overwritten.",
+            "Choose a new folder with --out.",
+        )
+
+
+def _get_default_output(arguments: argparse.Namespace) -> Path:
+    """Return the folder for a new calibration that the app will use."""
+    from fieldcam.store.calibrations import get_next_calibration_path
+    from fieldcam.store.folder import open_data_folder, resolve_data_path
+    from fieldcam.types import DataKind
+
+    data = open_data_folder(resolve_data_path(arguments.data), DataKind.FIELD)
+    return get_next_calibration_path(data.path, datetime.now(UTC).astimezone().date())
+
+
+def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
+    from fieldcam.calibration.procedure import BoardPair
+    from fieldcam.io.images import read_pair
+
+    for paths in found.pairs:
+        yield BoardPair(paths.name, *read_pair(paths.left, paths.right))
+
+
+def _write_calibration(
+    out: Path, result: CalibrationResult, serials: tuple[str, str] | None
+) -> None:
+    from fieldcam.calibration.procedure import format_calibration_files
+    from fieldcam.io.atomic import write_folder_durably
+    from fieldcam.io.images import encode_png
+    from fieldcam.report.coverage_plot import draw_coverage
+    from fieldcam.report.documents.calibration import calibration_report
+
+    report = json.dumps(calibration_report(result), indent=1, allow_nan=False)
+    files = {
+        **format_calibration_files(result.camera, result.rig, serials),
+        REPORT_NAME: report.encode("ascii") + b"\n",
+        COVERAGE_NAME: encode_png(draw_coverage(result)),
+    }
+    write_folder_durably(out, files)
+
+
+def _print_result(arguments: argparse.Namespace, result: CalibrationResult, out: Path) -> None:
+    from fieldcam.report.documents.calibration import calibration_report
+
+    document = {"out": str(out), **calibration_report(result)}
+    lines = (
+        *format_table(_format_views(result), "<>>>>><"),
+        "",
+        *_format_summary(result),
+        f"Wrote {out}.",
+    )
+    emit_either(arguments.json, document, lines)
+
+
+def _format_views(result: CalibrationResult) -> list[list[str]]:
+    rows = [["view", "left px", "right px", "rows px", "range mm", "tilt", "used"]]
+    for each in result.views:
+        judged = each.fit
+        errors = (judged.left_rms_px, judged.right_rms_px, each.rows_px)
+        held = (f"{judged.pose.range_mm:.0f}", f"{judged.pose.tilt_deg:.0f}°")
+        used = f"no: {judged.drop_reason}" if judged.drop_reason else "yes"
+        rows.append([judged.view.name, *(f"{error:.2f}" for error in errors), *held, used])
+    rows += [[each.name, "-", "-", "-", "-", "-", f"no: {each.reason}"] for each in result.unseen]
+    return rows
+
+
+def _format_summary(result: CalibrationResult) -> Iterator[str]:
+    camera, (left, right) = result.rig.rectified, (result.camera.left, result.camera.right)
+    used, taken = len(result.kept), len(result.views) + len(result.unseen)
+    yield (
+        f"Used {used} of {taken} pairs. Reprojection error: {result.rms_px:.2f} px (median view)."
+    )
+    yield (
+        f"Baseline {result.camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f}"
+        f" px (left {left.camera_matrix[0, 0]:.1f}, right {right.camera_matrix[0, 0]:.1f})."
+    )
+    yield f"Vertical error after rectification: {result.rows_px:.2f} px."
+    yield from (f"Warning: {warning}" for warning in result.warnings)

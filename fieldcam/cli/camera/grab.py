@@ -1,0 +1,181 @@
+"""`fieldcam camera grab`: capturing stereo pairs into a folder."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from fieldcam.cli.arguments import (
+    Parser,
+    Subparsers,
+    add_command,
+    add_json,
+    parse_positive_count,
+    parse_tag_id,
+)
+from fieldcam.cli.camera.devices import CHECK_CABLE
+from fieldcam.cli.console import emit, emit_json, format_table, narrate, show_progress
+from fieldcam.errors import CameraUnpluggedError, DeviceError, InputError, StorageError
+from fieldcam.types import ReasonCode
+
+if TYPE_CHECKING:
+    from fieldcam.camera.grab import Brightness, GrabbedPair
+    from fieldcam.camera.interface import FlashStereoDevice
+
+Entry = dict[str, Any]
+STEREO_WARNINGS = {
+    ReasonCode.SWAPPED_CAMERAS: "Objects appear farther right in the right image, so the"
+    " cameras are swapped. Exchange `left` and `right` in camera.toml (see docs/camera.md).",
+    ReasonCode.MISPAIRED: "The left and right images show different scenes. Check `layout` in"
+    " camera.toml, and whether something is blocking one lens.",
+}
+"""The warnings about the order of the left and right images."""
+
+
+def register(actions: Subparsers[Parser]) -> None:
+    """Register the `camera grab` command."""
+    parser = add_command(actions, "grab", "capture stereo pairs into a folder", _run_grab)
+    parser.add_argument(
+        "out", type=Path, metavar="OUT_DIR", help="the folder, created if necessary"
+    )
+    parser.add_argument(
+        "--count",
+        type=parse_positive_count,
+        default=1,
+        metavar="N",
+        help="the number of pairs (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--tag",
+        type=parse_tag_id,
+        default=0,
+        metavar="ID",
+        help="the tag number to use in file names (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--serial", metavar="S", help="the serial number of the left or right camera"
+    )
+    add_json(parser)
+
+
+def _run_grab(arguments: argparse.Namespace) -> None:
+    """Capture pairs, and report those that succeeded even if an error follows."""
+    _check_folder(arguments.out)
+    taken: list[GrabbedPair] = []
+    failure: DeviceError | StorageError | None = None
+    try:
+        for grabbed in show_progress(_capture_pairs(arguments), arguments.count, "pair"):
+            taken.append(grabbed)
+    except (DeviceError, StorageError) as error:
+        if not taken:
+            raise
+        failure = error
+    if arguments.json:
+        emit_json(_build_document(taken, failure))
+    else:
+        for line in _format_pairs(taken):
+            emit(line)
+        narrate(f"To use `fieldcam import` on {arguments.out}, add a calibration.yml to it.")
+    for sides in dict.fromkeys(
+        grabbed.pairing_problem for grabbed in taken if grabbed.pairing_problem is not None
+    ):
+        narrate(STEREO_WARNINGS[sides])
+    if failure is not None:
+        raise failure
+
+
+def _check_folder(folder: Path) -> None:
+    """Check that the folder can be written before the flash fires, without creating it."""
+    try:
+        existing = next(each for each in (folder, *folder.absolute().parents) if each.exists())
+    except OSError as error:
+        raise InputError(f"Cannot write to {folder}: {error.strerror}.") from error
+    if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):
+        reason = "it is not a folder" if not existing.is_dir() else "permission denied"
+        raise InputError(f"Cannot write to {existing}: {reason}.", "Choose a writable folder.")
+
+
+def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
+    from fieldcam.camera.discovery import open_camera
+    from fieldcam.camera.grab import grab_pairs
+    from fieldcam.session.setup import format_clock_warning, to_visit_date
+    from fieldcam.store.clock import now
+    from fieldcam.store.folder import find_data_path
+
+    if (warning := format_clock_warning(to_visit_date(now()), ())) is not None:
+        narrate(f"{warning} The output folder is named after this date.")
+    with open_camera(find_data_path(arguments.data)) as camera:
+        _check_serial(camera, arguments.serial)
+        for note in camera.notes:
+            narrate(note)
+        yield from grab_pairs(camera, arguments.out, arguments.tag, arguments.count)
+
+
+def _check_serial(camera: FlashStereoDevice, serial: str | None) -> None:
+    if serial is not None and serial not in camera.serials:
+        sides = " and ".join(camera.serials)
+        raise CameraUnpluggedError(
+            f"The attached camera has the serial numbers {sides}, not {serial}.", CHECK_CABLE
+        )
+
+
+def _build_document(
+    taken: Sequence[GrabbedPair], failure: DeviceError | StorageError | None
+) -> Entry:
+    first = taken[0].raw
+    height_px, width_px = first.left.shape[:2]
+    return {
+        "serials": {"left": first.left_serial, "right": first.right_serial},
+        "pixel_format": first.pixel_format,
+        "size_px": [width_px, height_px],
+        "pairs": [_pair_to_dict(grabbed) for grabbed in taken],
+        "problem": None if failure is None else failure.message,
+    }
+
+
+def _pair_to_dict(grabbed: GrabbedPair) -> Entry:
+    raw, file = grabbed.raw, grabbed.file
+    return {
+        "left": str(file.left),
+        "right": str(file.right),
+        "taken_at": raw.taken_at.isoformat(),
+        "trigger": raw.trigger_ordinal,
+        "timestamps_ns": {"left": raw.left_timestamp_ns, "right": raw.right_timestamp_ns},
+        "took_ms": round(grabbed.took_ms, 1),
+        "saved_ms": round(grabbed.saved_ms, 1),
+        "light": {
+            "left": _exposure_to_dict(grabbed.left),
+            "right": _exposure_to_dict(grabbed.right),
+        },
+        "eyes": grabbed.pairing_problem,
+    }
+
+
+def _exposure_to_dict(light: Brightness) -> Entry:
+    return {"mean": round(light.mean, 2), "clipped_fraction": round(light.clipped_fraction, 5)}
+
+
+def _format_pairs(taken: Sequence[GrabbedPair]) -> Iterator[str]:
+    first = taken[0].raw
+    height_px, width_px = first.left.shape[:2]
+    sides = f"left {first.left_serial}, right {first.right_serial}"
+    yield f"{sides}: {width_px} x {height_px} pixels each, {first.pixel_format}"
+    rows = [["left file", "took ms", "saved ms", "mean left", "right", "clipped left", "right"]]
+    rows += [_format_row(grabbed) for grabbed in taken]
+    yield from format_table(rows, "<>>>>>>")
+
+
+def _format_row(grabbed: GrabbedPair) -> list[str]:
+    left, right = grabbed.left, grabbed.right
+    return [
+        f"{grabbed.file.left.parent.name}/{grabbed.file.left.name}",
+        f"{grabbed.took_ms:.0f}",
+        f"{grabbed.saved_ms:.0f}",
+        f"{left.mean:.1f}",
+        f"{right.mean:.1f}",
+        f"{left.clipped_fraction:.1%}",
+        f"{right.clipped_fraction:.1%}",
+    ]

@@ -1,0 +1,237 @@
+"""The findings of `fieldcam camera probe` as text, JSON or a zip for driver developers."""
+
+from __future__ import annotations
+
+import io
+import json
+import platform
+import zipfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from fieldcam import __version__
+from fieldcam._util.text import format_count
+from fieldcam.cli.camera.devices import camera_to_dict, format_camera
+from fieldcam.cli.camera.features import format_features
+from fieldcam.cli.console import format_table, get_screen_width, sanitize
+
+if TYPE_CHECKING:
+    from fieldcam.camera.usb3vision.bootstrap import ManifestEntry
+    from fieldcam.camera.usb3vision.probe import CameraReport, Survey, UsbDevice
+
+README = """\
+What is in this bundle
+----------------------
+versions.txt        of fieldcam, Python, the kernel and libusb
+probe.json          everything below in one document
+usb/PORT.bin        a device's descriptors as bytes: device, configurations; then the
+                    binary object store, where it gives one
+usb/PORT.txt        the same for reading
+cameras/PORT/       of each USB3 Vision camera: its registers, its GenICam file
+                    (description.xml), its features with their present values, and
+                    what it refused (problems.txt)
+
+PORT is the socket as Linux names it: 2-1.3 is socket 3 of a hub in socket 1 of bus 2.
+
+What it tells about you
+-----------------------
+Names, serial numbers and ids of the USB devices that could be a camera; a phone or a
+webcam may be among them. A camera's user-defined name, where somebody gave it one. The
+versions of your kernel and libraries. No pictures, no files, nothing of hubs,
+keyboards, disks and the like.
+
+What it cannot tell: how the camera is triggered
+------------------------------------------------
+If the camera is not a USB3 Vision camera, a record of the bus while its own program
+takes one picture is needed too. On Linux:
+
+1. Install tshark (Debian, Ubuntu: sudo apt install tshark), and run: sudo modprobe usbmon
+2. A record holds ALL that goes over a bus, keystrokes of a USB keyboard too. Unplug
+   everything else from the camera's bus, type nothing secret, and end it by Ctrl+C.
+3. Find the bus of the camera: BUS is the number before the dash in PORT.
+4. How it starts. Unplug the camera, then:
+       sudo tshark -i usbmonBUS -w start.pcapng
+   Plug it in, wait 5 seconds, open its own program, wait for the first picture, end.
+5. One trigger. With the program open and nothing moving:
+       sudo tshark -i usbmonBUS -w trigger.pcapng
+   Wait 5 seconds, take ONE picture, wait 5 seconds, end.
+6. The same again with another exposure time, into exposure.pcapng, and with the head's
+   own button instead of the program, into button.pcapng.
+
+On Windows, where the camera's own program may only run: install Wireshark with USBPcap,
+choose the USBPcap interface that the camera is on, and record the same four things.
+
+Send with the records: this bundle; which exposure times were set; the pictures that the
+program saved. Long transfers are cut in a record. That does no harm: their lengths,
+their order and their beginnings are what is needed.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Findings:
+    """The findings of one probe."""
+
+    survey: Survey
+    reports: tuple[CameraReport, ...]
+
+
+def get_versions() -> dict[str, str]:
+    """Return the versions of the software involved in USB transfers."""
+    from fieldcam.camera.usb3vision.probe import libusb_version
+
+    return {
+        "fieldcam": __version__,
+        "python": platform.python_version(),
+        "kernel": f"{platform.system()} {platform.release()} {platform.machine()}",
+        "libusb": libusb_version(),
+    }
+
+
+def findings_to_dict(findings: Findings) -> dict[str, Any]:
+    """Convert the findings to JSON, with bytes in hexadecimal."""
+    return {
+        "versions": get_versions(),
+        "devices": [_device_to_dict(device) for device in findings.survey.candidates],
+        "left_out": findings.survey.skipped,
+        "cameras": [_report_to_dict(report) for report in findings.reports],
+    }
+
+
+def format_findings(findings: Findings) -> Iterator[str]:
+    """Format the findings as text."""
+    for device in findings.survey.candidates:
+        yield from format_device(device)
+        yield ""
+    yield _format_summary(findings.survey)
+    for report in findings.reports:
+        yield ""
+        yield from format_camera(report.camera)
+        yield from format_report(report)
+
+
+def format_device(device: UsbDevice) -> Iterator[str]:
+    """Format a USB device and its descriptors."""
+    from fieldcam.camera.usb3vision.descriptors import describe_descriptors
+
+    names = sanitize(" ".join(filter(None, device.names))) or "unnamed"
+    yield f"USB {device.port} (bus {device.bus}, address {device.address}): {names}"
+    for line in describe_descriptors(device.descriptors + device.object_store):
+        yield f"  {line}"
+    if device.error is not None:
+        yield f"  error: {device.error}"
+
+
+def format_report(report: CameraReport) -> Iterator[str]:
+    """Format the problems, registers, manifest and features of a USB3 Vision camera."""
+    known = str(report.camera.error)
+    yield from (f"  problem {sanitize(each)}" for each in report.problems if each != known)
+    if report.registers:
+        yield from ("", *format_registers(report))
+    if report.manifest:
+        yield from ("", *map(_format_manifest_entry, report.manifest))
+    if report.features:
+        yield from ("", *format_features(report.features, width=get_screen_width()))
+
+
+def format_registers(report: CameraReport) -> list[str]:
+    """Format a table of the bootstrap registers."""
+    rows = [
+        [each.block, f"{each.address:x}", each.name, sanitize(each.text)]
+        for each in report.registers
+    ]
+    return format_table([["block", "address", "register", "content"], *rows], "<><<")
+
+
+def _format_summary(survey: Survey) -> str:
+    found = format_count(len(survey.candidates), "USB device")
+    return (
+        f"{found} may be a camera; {survey.skipped} others (hubs, keyboards, disks) were skipped."
+    )
+
+
+def _format_manifest_entry(entry: ManifestEntry) -> str:
+    version = ".".join(map(str, entry.file_version))
+    schema = ".".join(map(str, entry.schema_version))
+    return (
+        f"Description file {version}, GenApi {schema}, format {entry.file_format}, "
+        f"{entry.length} bytes at {entry.address:x}"
+    )
+
+
+def _device_to_dict(device: UsbDevice) -> dict[str, Any]:
+    vendor, product, serial = device.names
+    return {
+        "usb_id": f"{device.usb_id[0]:04x}:{device.usb_id[1]:04x}",
+        "vendor": vendor,
+        "product": product,
+        "serial": serial,
+        "port": device.port,
+        "bus": device.bus,
+        "address": device.address,
+        "speed": device.speed.name.lower(),
+        "descriptors": device.descriptors.hex(),
+        "object_store": device.object_store.hex(),
+        "trouble": None if device.error is None else device.error.message,
+    }
+
+
+def _report_to_dict(report: CameraReport) -> dict[str, Any]:
+    return camera_to_dict(report.camera) | {
+        "registers": [
+            {
+                "block": each.block,
+                "name": each.name,
+                "address": each.address,
+                "content": each.content.hex(),
+                "problem": each.problem or None,
+            }
+            for each in report.registers
+        ],
+        "manifest": [_manifest_to_dict(entry) for entry in report.manifest],
+        "features": report.features,
+        "problems": report.problems,
+    }
+
+
+def _manifest_to_dict(entry: ManifestEntry) -> dict[str, Any]:
+    return {
+        "file_version": list(entry.file_version),
+        "schema_version": list(entry.schema_version),
+        "format": entry.file_format,
+        "address": entry.address,
+        "length": entry.length,
+        "sha1": None if entry.sha1 is None else entry.sha1.hex(),
+    }
+
+
+def build_bundle(findings: Findings) -> bytes:
+    """Build the zip archive of the findings."""
+    target = io.BytesIO()
+    with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, content in _iter_bundle_files(findings):
+            archive.writestr(name, content)
+    return target.getvalue()
+
+
+def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
+    yield "README.txt", README
+    yield (
+        "versions.txt",
+        _join_lines(f"{name} {version}" for name, version in get_versions().items()),
+    )
+    yield "probe.json", json.dumps(findings_to_dict(findings), indent=2, allow_nan=False)
+    for device in findings.survey.candidates:
+        yield f"usb/{device.port}.bin", device.descriptors + device.object_store
+        yield f"usb/{device.port}.txt", _join_lines(format_device(device))
+    for report in findings.reports:
+        folder = f"cameras/{report.camera.port}"
+        yield f"{folder}/registers.txt", _join_lines(format_registers(report))
+        yield f"{folder}/features.txt", _join_lines(format_features(report.features))
+        yield f"{folder}/problems.txt", _join_lines(report.problems)
+        if report.description:
+            yield f"{folder}/description.xml", report.description
+
+
+def _join_lines(lines: Iterator[str] | list[str]) -> str:
+    return "".join(f"{line}\n" for line in lines)

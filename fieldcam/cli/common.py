@@ -1,0 +1,137 @@
+"""Helpers shared by commands: opening the data folder, blocks, networks and the tag size."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from dataclasses import replace
+from pathlib import Path
+from shutil import copyfile
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
+
+from fieldcam.cli.arguments import Parser, make_plausible_parser
+from fieldcam.cli.console import narrate
+from fieldcam.errors import ModelError
+from fieldcam.io.atomic import to_storage_error
+from fieldcam.store.folder import find_data_path
+from fieldcam.types import TAG_SIZE_MM, Setting
+from fieldcam.types.plausibility import SETTING_RANGES
+from fieldcam.vision.model_registry import ModelFile, Models, find_models, verify_model
+
+if TYPE_CHECKING:
+    from sqlite_utils import Database
+
+    from fieldcam.store.read_only import ReadOnlyStore
+    from fieldcam.types import BlockSummary, StereoPair
+    from fieldcam.vision.segmentation import Segmenter
+    from fieldcam.vision.stereo import StereoMatcher
+
+RECOVER_HINT = "Run `fieldcam recover` to analyze their photos again."
+TAG_BLOCK_HELP = "a stored block whose tag size to use"
+
+
+def choose_block(database: Database, wanted: str | None, visits: int = 0) -> BlockSummary:
+    """Return the named block, or else the newest one with at least `visits` visits.
+
+    If no block has that many, the newest is used. An automatic choice is reported on stderr.
+
+    Raises:
+        InputError: If no block or several blocks match.
+    """
+    from fieldcam.store.queries.blocks import choose_block, list_blocks
+
+    chosen = choose_block(database, wanted, visits)
+    if wanted is None and (count := len(list_blocks(database))) > 1:
+        narrate(f'Using "{chosen.name}", one of {count} blocks. Choose another with --block.')
+    return chosen
+
+
+@contextmanager
+def open_data(data: Path | None) -> Iterator[ReadOnlyStore]:
+    """Open the `--data` folder read-only, warning on stderr about corrupted results."""
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.read_only import open_read_only
+    from fieldcam.store.results import format_corrupt_results
+
+    with closing(open_read_only(resolve_data_path(data))) as store:
+        if store.corrupt:
+            narrate(f"{format_corrupt_results(store.corrupt)} {RECOVER_HINT}")
+        yield store
+
+
+def load_verified_models(data: Path | None, named: Path | None = None) -> Models:
+    """Return the networks in use or in the `named` folder, after verifying their hashes."""
+    models = find_models(find_data_path(data), named=named)
+    for model in models.files:
+        verify_model(model)
+    return models
+
+
+def check_network(model: ModelFile, source: Path) -> None:
+    """Raise ModelError unless a file is a usable network without any neighboring files."""
+    from fieldcam.vision.self_test import make_synthetic_pair, try_network
+
+    with TemporaryDirectory() as folder:
+        copy = Path(folder) / source.name
+        try:
+            copyfile(source, copy)
+        except OSError as error:
+            raise to_storage_error(copy, error) from error
+        pair = make_synthetic_pair()
+        try:
+            try_network(replace(model, path=copy), pair)
+        except ModelError as error:
+            if _is_usable(replace(model, path=source), pair):
+                raise ModelError(
+                    f"{source.name} stores its weights in separate files.",
+                    "Export it as a single file.",
+                ) from error
+            raise
+
+
+def _is_usable(model: ModelFile, pair: StereoPair) -> bool:
+    from fieldcam.vision.self_test import try_network
+
+    try:
+        try_network(model, pair)
+    except ModelError:
+        return False
+    return True
+
+
+def open_segmenter(models: Models) -> Segmenter:
+    """Load the segmentation network."""
+    from fieldcam.vision.segmentation import Segmenter
+
+    return Segmenter.from_model(models.segmentation)
+
+
+def open_raft(models: Models) -> StereoMatcher:
+    """Load the RAFT-Stereo network."""
+    from fieldcam.vision.stereo import RaftMatcher
+
+    return RaftMatcher.from_model(models.stereo)
+
+
+def add_tag_size(parser: Parser) -> None:
+    """Add `--tag-size-mm`."""
+    parser.add_argument(
+        "--tag-size-mm",
+        type=make_plausible_parser(SETTING_RANGES[Setting.TAG_SIZE_MM]),
+        metavar="MM",
+        help=f"side of the tag's black square (default: the block's, or {TAG_SIZE_MM})",
+    )
+
+
+def resolve_tag_size(arguments: argparse.Namespace) -> float:
+    """Return the tag size in mm from `--tag-size-mm`, the named block or the default."""
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.queries.blocks import get_tag_size_mm
+    from fieldcam.store.read_only import open_read_only
+
+    if arguments.tag_size_mm is not None or arguments.block is None:
+        return float(arguments.tag_size_mm or TAG_SIZE_MM)
+    with closing(open_read_only(resolve_data_path(arguments.data))) as store:
+        return get_tag_size_mm(store.database, choose_block(store.database, arguments.block).id)

@@ -1,0 +1,108 @@
+"""`fieldcam evaluate`: a comparison of the camera's sizes and forecasts with calipers."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from fieldcam.cli.arguments import Parser, Subparsers, add_blank, add_block, add_command, add_json
+from fieldcam.cli.common import choose_block, load_verified_models, open_data
+from fieldcam.cli.console import emit_either, narrate, show_progress
+from fieldcam.errors import InputError
+
+if TYPE_CHECKING:
+    from sqlite_utils import Database
+
+    from fieldcam.dataset.evaluation import Reanalyzer
+    from fieldcam.growth.evaluation import Evaluation, NamedCluster
+
+HTML_REASON = "the report is an HTML page"
+CSV_REASON = "the table is written as CSV"
+
+
+def register(commands: Subparsers[Parser]) -> None:
+    """Register the `evaluate` command."""
+    parser = add_command(
+        commands, "evaluate", "compare sizes and forecasts with calipers", _run_evaluate
+    )
+    add_block(parser, "the block", required=True)
+    parser.add_argument(
+        "--calipers", type=Path, required=True, metavar="FILE", help="a caliper table or workbook"
+    )
+    add_blank(parser)
+    parser.add_argument(
+        "--sgbm",
+        action="store_true",
+        help="also reanalyze every photo with SGBM stereo, about 1 s each",
+    )
+    parser.add_argument("--csv", type=Path, metavar="FILE", help="write the metrics as a table")
+    parser.add_argument(
+        "--report", type=Path, metavar="HTML", help="write an HTML report with tables and plots"
+    )
+    add_json(parser)
+
+
+def _run_evaluate(arguments: argparse.Namespace) -> None:
+    from fieldcam.cli.evaluation_text import format_evaluation
+    from fieldcam.dataset.evaluation import evaluate_block
+    from fieldcam.io.calipers.tables import read_calipers
+    from fieldcam.report.documents.evaluation import evaluation_report
+    from fieldcam.types import SizeSource
+
+    _check_targets(arguments)
+    table = read_calipers(arguments.calipers, block=arguments.block, blank=arguments.blank)
+    if not table.named:
+        raise InputError(
+            f"{arguments.calipers.name} has no fruit names. Camera and caliper sizes are"
+            " matched by name, never by size.",
+            "Fill in the `fruit` column.",
+        )
+    if table.record.source is SizeSource.CAMERA:
+        raise InputError(
+            f"{arguments.calipers.name} contains camera sizes from `fieldcam export wide`.",
+            "Specify a table of caliper sizes.",
+        )
+    with open_data(arguments.data) as store:
+        block = choose_block(store.database, arguments.block)
+        by_sgbm = _make_sgbm_reanalyzer(arguments.data, store.database) if arguments.sgbm else None
+        found = evaluate_block(store, block, table, by_sgbm)
+    _write_files(arguments, found)
+    emit_either(arguments.json, evaluation_report(found), format_evaluation(found))
+
+
+def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:
+    from fieldcam.dataset.reanalysis import reanalyze_clusters
+    from fieldcam.types import Matcher, Settings
+    from fieldcam.vision.pipeline import Pipeline
+
+    pipeline = Pipeline.from_models(load_verified_models(data))
+
+    def reanalyze(clusters: Iterable[NamedCluster], count: int) -> Iterator[NamedCluster]:
+        found = reanalyze_clusters(database, clusters, pipeline, Settings(stereo=Matcher.SGBM))
+        return show_progress(found, count, "cluster")
+
+    return reanalyze
+
+
+def _check_targets(arguments: argparse.Namespace) -> None:
+    from fieldcam.io.atomic import check_target
+
+    if arguments.csv is not None:
+        check_target(arguments.csv, ".csv", CSV_REASON)
+    if arguments.report is not None:
+        check_target(arguments.report, ".html", HTML_REASON)
+
+
+def _write_files(arguments: argparse.Namespace, found: Evaluation) -> None:
+    from fieldcam.io.atomic import write_target
+    from fieldcam.report.documents.evaluation import evaluation_csv
+    from fieldcam.report.evaluation_page import render_evaluation_page
+
+    if arguments.csv is not None:
+        write_target(arguments.csv, evaluation_csv(found).encode())
+        narrate(f"Wrote {arguments.csv}.")
+    if arguments.report is not None:
+        write_target(arguments.report, render_evaluation_page([found]).encode())
+        narrate(f"Wrote {arguments.report}.")

@@ -1,0 +1,213 @@
+"""`fieldcam growth`: growth rates and predicted fruit set."""
+
+from __future__ import annotations
+
+import argparse
+from datetime import date
+from pathlib import Path
+
+import fieldcam
+from fieldcam.cli.arguments import (
+    Parser,
+    Subparsers,
+    add_blank,
+    add_block,
+    add_command,
+    add_json,
+    parse_day,
+    parse_positive_number,
+    warn_if_implausible,
+)
+from fieldcam.cli.common import choose_block, open_data
+from fieldcam.cli.console import emit_either, narrate, show_progress
+from fieldcam.errors import InputError
+from fieldcam.growth.tracks import Association, SizeRule
+
+_METHOD = Association.GEOMETRY
+HTML_REASON = "the report is an HTML page"
+
+
+def register(commands: Subparsers[Parser]) -> None:
+    """Register the `growth` command."""
+    parser = add_command(commands, "growth", "growth rates and predicted fruit set", _run_growth)
+    add_block(parser, "a stored block (default: the newest with two visits), or a table's group")
+    parser.add_argument(
+        "--calipers", type=Path, metavar="CSV", help="use a caliper table or workbook instead"
+    )
+    parser.add_argument(
+        "--dates",
+        type=_parse_dates,
+        default=(),
+        metavar="D1,D2,...",
+        help="the visit dates, if the table only numbers its visits",
+    )
+    add_blank(parser)
+    parser.add_argument(
+        "--associate",
+        type=Association,
+        choices=list(Association),
+        help=f"how fruitlets are matched between photos (default: {_METHOD})",
+    )
+    parser.add_argument(
+        "--same-day",
+        type=SizeRule,
+        choices=list(SizeRule),
+        help="which size to use if two photos of one day show a fruitlet (default:"
+        f" {_METHOD.size_rule}, or {Association.PAPER.size_rule} with --associate paper)",
+    )
+    parser.add_argument(
+        "--from", dest="start", type=parse_day, metavar="DATE", help="the earlier of the two visits"
+    )
+    parser.add_argument(
+        "--to",
+        dest="end",
+        type=parse_day,
+        metavar="DATE",
+        help="the later visit (default: the newest)",
+    )
+    _add_crop_options(parser)
+    parser.add_argument("--report", type=Path, metavar="HTML", help="write a printable HTML report")
+    add_json(parser)
+
+
+def _add_crop_options(parser: Parser) -> None:
+    crop = parser.add_argument_group("with --calipers (a stored block uses its Set-up values)")
+    crop.add_argument(
+        "--bloom-clusters",
+        type=parse_positive_number,
+        metavar="N",
+        help="mean flower clusters per tree",
+    )
+    crop.add_argument(
+        "--target", type=parse_positive_number, metavar="N", help="target crop load in fruit/tree"
+    )
+    crop.add_argument(
+        "--trunk", metavar="GIRTH", help="mean trunk girth, as '12.6 cm', or diameter, as 'd 4 cm'"
+    )
+    crop.add_argument(
+        "--per-cm2",
+        type=parse_positive_number,
+        metavar="N",
+        help="target fruit per cm2 of trunk cross-section",
+    )
+    crop.add_argument(
+        "--price", type=parse_positive_number, metavar="N", help="price per apple at harvest"
+    )
+    crop.add_argument(
+        "--sprayed",
+        type=parse_day,
+        action="append",
+        default=[],
+        metavar="DATE",
+        help="the date of a thinning spray; repeatable",
+    )
+
+
+def _run_growth(arguments: argparse.Namespace) -> None:
+    from fieldcam.cli.growth_text import format_growth, format_untagged_growth
+    from fieldcam.growth.report import GrowthReport
+    from fieldcam.io.atomic import check_target, write_target
+
+    if arguments.report is not None:
+        check_target(arguments.report, ".html", HTML_REASON)
+    compute = _forecast_stored if arguments.calipers is None else _forecast_table
+    forecast = compute(arguments)
+    if arguments.report is not None:
+        write_target(arguments.report, forecast.to_html().encode())
+        narrate(f"Wrote {arguments.report}.")
+    report, notes = forecast.details.report, forecast.details.notes
+    if isinstance(report, GrowthReport):
+        lines = format_growth(report, notes)
+    else:
+        lines = format_untagged_growth(report, notes)
+    emit_either(arguments.json, forecast.to_dict(), lines)
+
+
+def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
+    from fieldcam.session.setup import parse_girth_mm
+
+    _reject_capture_options(arguments)
+    calipers = fieldcam.read_calipers(
+        arguments.calipers, block=arguments.block, blank=arguments.blank, dates=arguments.dates
+    )
+    forecast = calipers.forecast(
+        bloom_clusters=arguments.bloom_clusters,
+        target=arguments.target,
+        start=arguments.start,
+        end=arguments.end,
+        sprayed=arguments.sprayed,
+        trunk_girth_mm=None if arguments.trunk is None else parse_girth_mm(arguments.trunk),
+        per_cm2=arguments.per_cm2,
+        price=arguments.price,
+    )
+    if arguments.per_cm2 is not None and arguments.target is not None:
+        narrate("--per-cm2 was ignored, because --target takes precedence.")
+    _warn_about_implausible_options(arguments)
+    return forecast
+
+
+def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
+    _reject_table_options(arguments)
+    with open_data(arguments.data) as store:
+        summary = choose_block(store.database, arguments.block, visits=2)
+        block = fieldcam.Block(fieldcam.DataFolder(store.folder.path, store), summary)
+        return block.forecast(
+            start=arguments.start,
+            end=arguments.end,
+            associate=arguments.associate,
+            same_day=arguments.same_day,
+            photos=arguments.report is not None,
+            progress=lambda clusters, total: show_progress(clusters, total, "cluster"),
+        )
+
+
+def _reject_table_options(arguments: argparse.Namespace) -> None:
+    """Reject the options that a stored block takes from its Set-up instead."""
+    given = {
+        "--dates": arguments.dates,
+        "--blank": arguments.blank,
+        "--bloom-clusters": arguments.bloom_clusters,
+        "--target": arguments.target,
+        "--trunk": arguments.trunk,
+        "--per-cm2": arguments.per_cm2,
+        "--price": arguments.price,
+        "--sprayed": arguments.sprayed,
+    }
+    for option, value in given.items():
+        if value:
+            raise InputError(
+                f"{option} requires --calipers.",
+                "For a stored block, enter it in the app's Set-up (E).",
+            )
+
+
+def _reject_capture_options(arguments: argparse.Namespace) -> None:
+    """Reject the matching options, since a table has named fruit with one size per day."""
+    given = {"--associate": arguments.associate, "--same-day": arguments.same_day}
+    for option, value in given.items():
+        if value is not None:
+            raise InputError(
+                f"{option} applies to stored photos and cannot be used with --calipers."
+            )
+
+
+def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:
+    from fieldcam.session.setup import parse_girth_mm
+    from fieldcam.types import Setting
+    from fieldcam.types.plausibility import SETTING_RANGES
+
+    given = {
+        Setting.BLOOM_CLUSTERS_PER_TREE: arguments.bloom_clusters,
+        Setting.TARGET_FRUIT_PER_TREE: arguments.target,
+        Setting.TARGET_FRUIT_PER_CM2: arguments.per_cm2,
+        Setting.TRUNK_GIRTH_MM: None
+        if arguments.trunk is None
+        else parse_girth_mm(arguments.trunk),
+    }
+    for setting, value in given.items():
+        if value is not None:
+            warn_if_implausible(value, SETTING_RANGES[setting])
+
+
+def _parse_dates(text: str) -> tuple[date, ...]:
+    return tuple(parse_day(part.strip()) for part in text.split(","))

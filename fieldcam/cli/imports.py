@@ -1,0 +1,235 @@
+"""`fieldcam import` and `fieldcam route import`: captures and routes into the store."""
+
+from __future__ import annotations
+
+import argparse
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from datetime import date
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from fieldcam._util.text import format_count
+from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, add_group, add_json
+from fieldcam.cli.common import add_tag_size, load_verified_models
+from fieldcam.cli.console import emit, emit_json, narrate, show_progress
+from fieldcam.errors import InputError
+from fieldcam.types import Status
+
+if TYPE_CHECKING:
+    from sqlite_utils import Database
+
+    from fieldcam.dataset.importer import ImportOutcome
+    from fieldcam.io.capture_folders import CaptureFolder, FolderProblem
+
+DECIDE_HINT = (
+    "Decide on them in the app's Two days screen (V, then T). Or run again with"
+    " --accept-confirm to accept them all and let the forecast infer from the photos"
+    " which fruitlets fell."
+)
+
+
+def register_import(commands: Subparsers[Parser]) -> None:
+    """Register the `import` command."""
+    parser = add_command(commands, "import", "store and analyze a folder of captures", _run_import)
+    parser.add_argument("folder", type=Path, metavar="DIR", help="the folder of captures")
+    whose = "the block to import into: one variety of one orchard in one season"
+    add_block(parser, whose, required=True)
+    parser.add_argument(
+        "--accept-confirm",
+        action="store_true",
+        help="also accept CONFIRM photos; the forecast then infers from the photos which"
+        " fruitlets fell",
+    )
+    add_tag_size(parser)
+    add_json(parser)
+
+
+def _run_import(arguments: argparse.Namespace) -> None:
+    from fieldcam.io.capture_folders import read_capture_folder
+
+    found = read_capture_folder(arguments.folder)
+    models = load_verified_models(arguments.data)
+    outcomes = tuple(
+        show_progress(_iter_outcomes(arguments, found), len(found.captures), "capture")
+    )
+    problems = _collect_problems(found, outcomes)
+    again = _filter_by_verdict(Status.RETAKE, outcomes)
+    questions = [] if arguments.accept_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
+    counts = _count_outcomes(found, outcomes, len(questions))
+    if arguments.json:
+        narrate(models.notice)
+        listed = {
+            "to_confirm": _to_entries(questions),
+            "to_retake": _to_entries(again),
+            "problems": _to_entries(problems),
+        }
+        emit_json({"block": arguments.block, **counts, **listed})
+    else:
+        lines = [
+            *_format_counts(arguments, counts),
+            *_format_section("Need a decision", arguments, questions),
+        ]
+        if questions:
+            lines += ["", DECIDE_HINT]
+        lines += _format_section("Need a retake", arguments, again)
+        lines += _format_section("Problems", arguments, problems)
+        emit("\n".join([*lines, "", models.notice]))
+    if counts["skipped"] == counts["pairs"]:
+        raise InputError(f"None of the pairs in {arguments.folder} could be imported.")
+
+
+def _iter_outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Iterator[ImportOutcome]:
+    from fieldcam.dataset.importer import ImportOptions, import_pairs
+    from fieldcam.session.wiring import start_analysis
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.rows.orchard import Block
+    from fieldcam.store.store import open_store
+    from fieldcam.types import DataKind
+    from fieldcam.types.state import WorkerConfig
+
+    path = resolve_data_path(arguments.data)
+    with (
+        open_store(path, DataKind.FIELD) as store,
+        start_analysis(WorkerConfig(None, data=path), path) as analysis,
+    ):
+        _check_dates(store.database, arguments.block, found)
+        accepting = (Status.ACCEPT, Status.CONFIRM)[: 2 if arguments.accept_confirm else 1]
+        options = ImportOptions(found.checksums, accepting, arguments.tag_size_mm)
+        yield from import_pairs(store, Block(arguments.block), analysis, found.captures, options)
+
+
+def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
+    """Check the season, and warn about implausible dates among the folder's and the block's."""
+    from fieldcam.growth.warnings import warn_implausible_dates
+    from fieldcam.session.blocks import check_season, get_visit_days
+
+    taken = {capture.day for capture in found.captures}
+    check_season(database, name, taken)
+    days = taken | get_visit_days(database, name)
+    for warning in warn_implausible_dates(sorted(days), date.today()):
+        narrate(warning.text)
+
+
+def _collect_problems(
+    found: CaptureFolder, outcomes: Sequence[ImportOutcome]
+) -> tuple[FolderProblem, ...]:
+    """Return the problems of the folder and of its pairs."""
+    from fieldcam.io.capture_folders import FolderProblem
+
+    of_pairs = (FolderProblem(each.file.left, each.problem) for each in outcomes if each.problem)
+    return tuple(sorted([*found.problems, *of_pairs]))
+
+
+def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> list[FolderProblem]:
+    """Return the stored pairs that have this verdict, with their reasons."""
+    from fieldcam.io.capture_folders import FolderProblem
+
+    verdicts = ((each.file.left, each.verdict) for each in outcomes if each.verdict is not None)
+    return [
+        FolderProblem(path, " ".join(reason.text for reason in verdict.reasons))
+        for path, verdict in verdicts
+        if verdict.status is status
+    ]
+
+
+def _to_entries(problems: Sequence[FolderProblem]) -> list[dict[str, str]]:
+    return [{"path": str(problem.path), "text": problem.text} for problem in problems]
+
+
+def _count_outcomes(
+    found: CaptureFolder, outcomes: Sequence[ImportOutcome], questions: int
+) -> dict[str, int]:
+    by_storage = Counter(str(each.storage) for each in outcomes)
+    statuses = [each.status for each in outcomes if each.status is not None]
+    retakes = statuses.count(Status.RETAKE)
+    return {
+        "pairs": len(outcomes),
+        **{key: by_storage[key] for key in ("added", "known", "skipped")},
+        "unpaired": sum(problem.unpaired for problem in found.problems),
+        "analysed": len(statuses),
+        "accepted": len(statuses) - retakes - questions,
+        "retakes": retakes,
+        "unread": sum(each.analysis_failed for each in outcomes),
+        "mended": sum(each.repaired for each in outcomes),
+    }
+
+
+def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Iterator[str]:
+    yield (
+        f"Block {arguments.block}: {format_count(counts['pairs'], 'pair')}; {counts['added']}"
+        f" added, {counts['known']} already stored, {counts['skipped']} skipped."
+    )
+    yield (
+        f"Analyzed: {counts['analysed']}; {counts['accepted']} accepted,"
+        f" {counts['analysed'] - counts['accepted'] - counts['retakes']} undecided,"
+        f" {counts['retakes']} to retake."
+    )
+    if counts["unread"]:
+        yield (
+            "Stored but not analyzed after two attempts:"
+            f" {format_count(counts['unread'], 'pair')}. Import the folder again when the"
+            " machine is less busy."
+        )
+    if counts["mended"]:
+        images = format_count(counts["mended"], "image")
+        yield f"Repaired {images} whose copy in the data folder was corrupted."
+    if counts["unpaired"]:
+        yield (
+            f"Skipped {format_count(counts['unpaired'], 'image')} without the other half of"
+            " the pair."
+        )
+
+
+def _format_section(
+    heading: str, arguments: argparse.Namespace, problems: Sequence[FolderProblem]
+) -> Iterator[str]:
+    if problems:
+        yield f"\n{heading}:"
+        yield from (f"  {_format_problem(arguments.folder, problem)}" for problem in problems)
+
+
+def _format_problem(folder: Path, problem: FolderProblem) -> str:
+    """Format a problem with its path, both relative to the folder."""
+    relative, text = problem.path.relative_to(folder), problem.text.replace(f"{folder}/", "")
+    return text if str(relative) in text else f"{relative}: {text}"
+
+
+def register_route(commands: Subparsers[Parser]) -> None:
+    """Register the `route` command."""
+    actions = add_group(commands, "route", "manage the order in which a block is walked", "command")
+    parser = add_command(
+        actions, "import", "import a planned route from a table", _run_route_import
+    )
+    parser.add_argument(
+        "file", type=Path, help="a table with the columns tree and tag, in walking order"
+    )
+    add_block(parser, "the block, which is created if it is new", required=True)
+    parser.add_argument(
+        "--replace-trees",
+        action="store_true",
+        help="remove trees that are not on the route even if they have a bloom count or girth",
+    )
+
+
+def _run_route_import(arguments: argparse.Namespace) -> None:
+    from fieldcam.io.route_table import read_route
+    from fieldcam.session.blocks import check_season, import_route
+    from fieldcam.session.errors import SetupConfirmationError
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.rows.orchard import Block
+    from fieldcam.store.store import open_store
+    from fieldcam.types import DataKind
+
+    route = read_route(arguments.file)
+    with open_store(resolve_data_path(arguments.data), DataKind.FIELD) as store:
+        check_season(store.database, arguments.block, [date.today()])
+        block = store.ensure_block(Block(arguments.block))
+        try:
+            summary = import_route(store, block, route, confirmed=arguments.replace_trees)
+        except SetupConfirmationError as pending:
+            raise InputError(
+                f"Nothing was imported. {pending}",
+                "Use the block's tree names in the route, or add --replace-trees.",
+            ) from None
+        emit(f"Block {arguments.block}: {summary}")

@@ -1,1 +1,0 @@
-"""The data folder itself: checked, mended, copied."""

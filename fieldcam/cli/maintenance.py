@@ -1,0 +1,229 @@
+"""`fieldcam verify`, `recover` and `backup`: checking, repairing and copying a data folder."""
+
+from __future__ import annotations
+
+import argparse
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from fieldcam._util.text import format_count
+from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
+from fieldcam.cli.console import (
+    confirm,
+    emit,
+    emit_either,
+    is_interactive,
+    narrate,
+    show_analysis_progress,
+    show_progress,
+    show_updates,
+)
+from fieldcam.errors import RECOVERY_EXPLANATION, CorruptDatabaseError, InputError, StorageError
+
+if TYPE_CHECKING:
+    from fieldcam.dataset.backlog import BacklogOutcome
+    from fieldcam.store.recovery.repair import RecoveryResult
+    from fieldcam.store.recovery.verify import VerifyReport
+    from fieldcam.sync.backup import MissingFromBackup
+
+VERIFY_SUMMARY = "check all stored files, records and results without changing them"
+REPAIR_HINT = (
+    "Restore the files from a copy of this data folder. Run `fieldcam recover` to repair"
+    " the database."
+)
+MAX_SHOWN = 10
+"""The number of problem lines shown before asking for confirmation."""
+BACKUP_SUMMARY = "copy all photos and records to a folder, and verify every file"
+
+
+def register_verify(commands: Subparsers[Parser]) -> None:
+    """Register the `verify_folder` command."""
+    add_json(add_command(commands, "verify", VERIFY_SUMMARY, _run_verify))
+
+
+def _run_verify(arguments: argparse.Namespace) -> None:
+    """Verify the data folder, exiting with an error status if it is damaged."""
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.sync.pull import record_suspects
+
+    path = resolve_data_path(arguments.data)
+    found = _verify_with_progress(path)
+    record_suspects(path, found.problems)
+    emit_either(arguments.json, _verification_to_dict(found), _format_verification(found))
+    if not found.is_ok:
+        raise CorruptDatabaseError(f"Verification of {path} failed.", REPAIR_HINT)
+
+
+def describe_problems(path: Path) -> Iterator[str]:
+    """Yield the output of `fieldcam verify` for a folder, or the error that prevents it."""
+    try:
+        yield from _format_verification(_verify_with_progress(path))
+    except StorageError as error:
+        yield error.message
+
+
+def _verify_with_progress(path: Path) -> VerifyReport:
+    from fieldcam.store.recovery.verify import verify_folder
+
+    return verify_folder(path, lambda files: show_progress(files, len(files), "file"))
+
+
+def _format_verification(found: VerifyReport) -> Iterator[str]:
+    for problem in found.problems:
+        yield f"{problem.fault}: {problem.name} ({problem.belongs_to})"
+    yield from found.messages
+    if found.offloaded:
+        yield f"Stored only at the office: {format_count(found.offloaded, 'image')}."
+    checked = format_count(found.files, "file")
+    if found.rows:
+        checked += f" and {format_count(found.rows, 'record')}"
+    yield f"Checked {checked}. {'All are intact.' if found.is_ok else ''}".rstrip()
+
+
+def _verification_to_dict(found: VerifyReport) -> dict[str, object]:
+    return {
+        "ok": found.is_ok,
+        "files": found.files,
+        "rows": found.rows,
+        "kept_elsewhere": found.offloaded,
+        "problems": [
+            {"name": each.name, "fault": each.fault, "belongs_to": each.belongs_to}
+            for each in found.problems
+        ],
+        "sentences": list(found.messages),
+    }
+
+
+def register_recover(commands: Subparsers[Parser]) -> None:
+    """Register the `recover` command."""
+    summary = "repair the data folder: database, missing records and corrupted results"
+    parser = add_command(commands, "recover", summary, _run_recover)
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    add_json(parser)
+
+
+def _run_recover(arguments: argparse.Namespace) -> None:
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.recovery.repair import recover
+
+    path = resolve_data_path(arguments.data)
+    if not arguments.yes and not _confirm_recovery(path):
+        return
+    narrate(f"Checking all files and records in {path}.")
+    found = recover(path)
+    outcomes = _analyze_pending(path)
+    emit_either(
+        arguments.json, _recovery_to_dict(found, outcomes), _format_recovery_result(found, outcomes)
+    )
+
+
+def _confirm_recovery(path: Path) -> bool:
+    """Show the problems and ask for confirmation, since a restore may still be running."""
+    if not is_interactive():
+        raise InputError("Nothing was written. Confirm in a terminal, or pass --yes in a script.")
+    lines = list(describe_problems(path))
+    for line in lines[:MAX_SHOWN]:
+        narrate(line)
+    if len(lines) > MAX_SHOWN:
+        narrate(f"{len(lines) - MAX_SHOWN} more lines. Run `fieldcam verify` to see all.")
+    narrate(f"{RECOVERY_EXPLANATION} If files are still being copied here, wait for them first.")
+    return confirm(f"Recover {path}?")
+
+
+def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
+    """Analyze all pending captures with the installed networks."""
+    from fieldcam.dataset.backlog import analyze_backlog, find_simulated_calibration
+    from fieldcam.session.wiring import start_analysis
+    from fieldcam.store.queries.walks import list_pending_captures
+    from fieldcam.store.store import open_unchecked
+    from fieldcam.sync.state import list_remotes
+    from fieldcam.types.state import WorkerConfig
+
+    with open_unchecked(path) as store:
+        waiting = len(list_pending_captures(store.database))
+        if not waiting:
+            return ()
+        for target in list_remotes(path)[:1]:
+            narrate(f"It is faster to restore synced results with `fieldcam sync {target} --pull`.")
+            narrate("Ctrl+C stops the analysis and keeps what was recovered.")
+        setup = WorkerConfig(find_simulated_calibration(store), data=path)
+        with start_analysis(setup, path) as analysis:
+            return tuple(show_analysis_progress(analyze_backlog(store, analysis), waiting))
+
+
+def _format_recovery_result(
+    found: RecoveryResult, outcomes: tuple[BacklogOutcome, ...]
+) -> Iterator[str]:
+    from fieldcam.store.recovery.repair import format_recovery
+
+    yield from format_recovery(found)
+    done = [each for each in outcomes if not each.problem]
+    if done:
+        yield f"Analyzed {format_count(len(done), 'photo')}."
+    for problem in sorted({each.problem for each in outcomes if each.problem}):
+        which = sum(each.problem == problem for each in outcomes)
+        yield f"Not analyzed: {format_count(which, 'photo')}. {problem}"
+
+
+def _recovery_to_dict(
+    found: RecoveryResult, outcomes: tuple[BacklogOutcome, ...]
+) -> dict[str, object]:
+    repair = found.repair
+    return {
+        "kept_as": found.backup_name,
+        "rows_salvaged": None if repair is None else repair.salvaged,
+        "rows_lost": None if repair is None else repair.lost,
+        "pictures_rebuilt": found.capture_count,
+        "damaged_readings": [each.label for each in found.report.corrupt_results],
+        "read": sum(not each.problem for each in outcomes),
+        "unread": sum(bool(each.problem) for each in outcomes),
+        "files": [
+            {"name": each.name, "fault": each.fault, "belongs_to": each.belongs_to}
+            for each in found.files
+        ],
+    }
+
+
+def register_backup(commands: Subparsers[Parser]) -> None:
+    """Register the `backup` command."""
+    parser = add_command(commands, "backup", BACKUP_SUMMARY, _run_backup)
+    parser.add_argument("folder", metavar="FOLDER", help="a folder on another disk or a USB drive")
+
+
+def _run_backup(arguments: argparse.Namespace) -> None:
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.store import open_store
+    from fieldcam.sync.backup import back_up, find_missing_from_backup
+    from fieldcam.sync.remotes import is_on_same_disk, normalize_address, open_remote
+    from fieldcam.sync.transport import FolderTransport
+
+    data, target = resolve_data_path(arguments.data), normalize_address(arguments.folder)
+    if not isinstance(open_remote(target), FolderTransport):
+        raise InputError(
+            f"{target} is not a folder.", f"Use `fieldcam sync {target}` for this kind of remote."
+        )
+    with open_store(data) as store:
+        files = show_updates(back_up(store.folder, store.database, Path(target)), "file")
+        gone = find_missing_from_backup(store.folder, store.database, Path(target))
+    what = "all records and the local photos" if gone else "all photos and records"
+    emit(f"{target} holds {what}: {format_count(files, 'file')}, all verified.")
+    if is_on_same_disk(data, target):
+        emit(f"It is on the same disk as {data}, so a disk failure would lose both.")
+    if gone:
+        emit("\n".join(_format_missing(gone)))
+    hint = f"To add them, run `fieldcam --data OFFICE sync {target}` on the office's machine."
+    if any(each.was_there for each in gone):
+        raise CorruptDatabaseError(
+            f"{target} has lost images that are no longer stored here.", hint
+        )
+    if gone:
+        narrate(hint)
+
+
+def _format_missing(gone: Sequence[MissingFromBackup]) -> Iterator[str]:
+    """Format the missing images with one line per tag and day."""
+    yield f"{format_count(len(gone), 'image')} stored at the office but not in this backup:"
+    for (what, remotes), count in Counter((each.belongs_to, each.held_at) for each in gone).items():
+        yield f"  {what}: {format_count(count, 'image')}, at {' and in '.join(remotes)}"

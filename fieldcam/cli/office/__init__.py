@@ -1,1 +1,0 @@
-"""`fieldcam office`: the machine that gathers what the laptops bring home."""

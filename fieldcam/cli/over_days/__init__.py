@@ -1,1 +1,0 @@
-"""Growth, evaluation and export on the command line."""

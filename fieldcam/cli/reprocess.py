@@ -1,0 +1,269 @@
+"""`fieldcam reprocess`: reanalysis of stored captures with other networks or settings."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from fieldcam._util.text import format_count, format_optional
+from fieldcam.cli.arguments import (
+    Parser,
+    Subparsers,
+    add_command,
+    add_json,
+    add_method,
+    add_networks,
+    add_stereo,
+    parse_name,
+    parse_positive_count,
+)
+from fieldcam.cli.common import choose_block, load_verified_models
+from fieldcam.cli.console import emit, emit_json, format_table, narrate, show_analysis_progress
+from fieldcam.types import Settings
+
+if TYPE_CHECKING:
+    from fieldcam.dataset.reprocess import Activation, ReprocessOutcome
+    from fieldcam.store.queries.results import AnalysisConfig, CaptureResults, ResultTotals
+    from fieldcam.store.store import Store
+    from fieldcam.types import EntryId
+    from fieldcam.types.state import WorkerConfig
+    from fieldcam.worker.batch import Pool
+
+OPERATOR = "reprocess"
+INACTIVE_MESSAGE = (
+    "The new results are stored but inactive, so growth and the screens are unchanged."
+    " Run the same command with --use to activate them."
+)
+ACTIVATED_MESSAGE = (
+    "The new results are now active for growth and all screens. The earlier ones are"
+    " kept, and `fieldcam reprocess --back` reactivates them. Future photos are analyzed"
+    " with the networks that `fieldcam models list` shows."
+)
+ALREADY_ACTIVE_MESSAGE = "These results are already active."
+REVERTED_MESSAGE = "The original results from walks and imports are active again."
+ALREADY_ORIGINAL_MESSAGE = "The original results from walks and imports are already active."
+
+
+def register(commands: Subparsers[Parser]) -> None:
+    """Register the `reprocess` command."""
+    parser = add_command(
+        commands,
+        "reprocess",
+        "reanalyze stored photos with other networks or settings",
+        _run_reprocess,
+    )
+    parser.add_argument(
+        "--block", type=parse_name, metavar="NAME", help="a stored block (default: all)"
+    )
+    add_networks(parser)
+    add_method(parser)
+    add_stereo(parser)
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument(
+        "--use",
+        action="store_true",
+        help="activate the new results for growth and all screens; otherwise they are only stored",
+    )
+    which.add_argument(
+        "--back",
+        action="store_true",
+        help="analyze nothing, and reactivate the original results",
+    )
+    where = parser.add_mutually_exclusive_group()
+    where.add_argument(
+        "--workers",
+        type=parse_positive_count,
+        metavar="N",
+        help="the number of local processes (default: one per core)",
+    )
+    where.add_argument(
+        "--scheduler", metavar="ADDRESS", help="a Dask scheduler, such as tcp://office:8786"
+    )
+    add_json(parser)
+
+
+@dataclass(frozen=True, slots=True)
+class _RunSummary:
+    """The outcome of a run."""
+
+    captures: int
+    analyzed: int
+    """The number analyzed in this run. The others have a result from an earlier one."""
+    problems: tuple[ReprocessOutcome, ...]
+    differing: int
+    """The number of captures whose active result was a different one."""
+    before: ResultTotals
+    """The totals over the captures that have both results, as for `after`."""
+    after: ResultTotals
+    activation: Activation | None
+    """None if the new results were not activated."""
+
+
+def _run_reprocess(arguments: argparse.Namespace) -> None:
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.store import open_store
+
+    with open_store(resolve_data_path(arguments.data)) as store:
+        store.sign_in(OPERATOR)
+        block = arguments.block and choose_block(store.database, arguments.block).id
+        if arguments.back:
+            _revert(arguments, store, block)
+        else:
+            _reanalyze(arguments, store, block)
+
+
+def _revert(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+    from fieldcam.dataset.reprocess import activate_results
+    from fieldcam.store.queries.results import list_captures_as_first_analyzed
+
+    activation = activate_results(store, list_captures_as_first_analyzed(store.database, block))
+    if arguments.json:
+        emit_json(_activation_to_dict(activation))
+    else:
+        changed = f"Photos whose active result changed: {activation.captures}."
+        emit(
+            "\n".join(
+                [REVERTED_MESSAGE, changed, *_format_transfers(activation)]
+                if activation.captures
+                else [ALREADY_ORIGINAL_MESSAGE]
+            )
+        )
+
+
+def _reanalyze(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+    from fieldcam.store.queries.results import AnalysisConfig
+
+    models = load_verified_models(arguments.data, arguments.models)
+    config = AnalysisConfig(models.hashes, Settings(arguments.method, arguments.stereo))
+    done = _process(arguments, store, config, block)
+    if arguments.json:
+        narrate(models.notice)
+        emit_json(_summary_to_dict(done))
+    else:
+        emit("\n".join([*_format_summary(done), "", models.notice]))
+
+
+def _process(
+    arguments: argparse.Namespace, store: Store, config: AnalysisConfig, block: EntryId | None
+) -> _RunSummary:
+    from fieldcam.dataset.reprocess import activate_results
+    from fieldcam.store.queries.results import compute_totals, list_captures_by_config
+
+    pending = [
+        each for each in list_captures_by_config(store.database, config, block) if each.made is None
+    ]
+    outcomes = tuple(_iter_outcomes(arguments, store, config.settings, pending)) if pending else ()
+    captures = list_captures_by_config(store.database, config, block)
+    both = [(each.result, each.made) for each in captures if each.result and each.made]
+    problems = tuple(each for each in outcomes if each.problem)
+    return _RunSummary(
+        captures=len(captures),
+        analyzed=len(outcomes) - len(problems),
+        problems=problems,
+        differing=sum(before != after for before, after in both),
+        before=compute_totals(store.database, (before for before, _ in both)),
+        after=compute_totals(store.database, (after for _, after in both)),
+        activation=activate_results(store, captures) if arguments.use else None,
+    )
+
+
+def _iter_outcomes(
+    arguments: argparse.Namespace,
+    store: Store,
+    settings: Settings,
+    pending: Sequence[CaptureResults],
+) -> Iterator[ReprocessOutcome]:
+    from fieldcam.dataset.backlog import find_simulated_calibration
+    from fieldcam.dataset.reprocess import reprocess_captures
+    from fieldcam.types.state import WorkerConfig
+
+    setup = WorkerConfig(
+        find_simulated_calibration(store), settings, store.folder.path, arguments.models
+    )
+    with _open_pool(arguments, setup, store.folder.path / "logs" / "reprocess.log") as pool:
+        yield from show_analysis_progress(reprocess_captures(store, pool, pending), len(pending))
+
+
+def _open_pool(
+    arguments: argparse.Namespace, setup: WorkerConfig, log: Path
+) -> AbstractContextManager[Pool]:
+    if arguments.scheduler is not None:
+        from fieldcam.worker.batch import dask_pool
+
+        return dask_pool(setup, arguments.scheduler)
+    from fieldcam.worker.batch import count_cores, local_pool
+
+    return local_pool(setup, arguments.workers or count_cores(), log)
+
+
+def _format_summary(done: _RunSummary) -> Iterator[str]:
+    known = done.captures - done.analyzed - len(done.problems)
+    yield (
+        f"{format_count(done.captures, 'photo')}: {done.analyzed} analyzed now, {known} earlier,"
+        f" {len(done.problems)} failed."
+    )
+    if done.problems:
+        yield "\nFailed (run the same command to retry):"
+        yield from (f"  {each.capture.name}: {each.problem}" for each in done.problems)
+    if done.captures == len(done.problems):
+        return
+    yield from ("", *format_table(_compare_totals(done.before, done.after), "<>>"), "")
+    if not done.differing:
+        yield ALREADY_ACTIVE_MESSAGE
+    elif done.activation is None:
+        yield INACTIVE_MESSAGE
+    else:
+        yield ACTIVATED_MESSAGE
+        yield from _format_transfers(done.activation)
+
+
+def _format_transfers(activation: Activation) -> Iterator[str]:
+    if activation.transferred:
+        yield f"Marks, names and matches transferred: {activation.transferred}."
+    if activation.unmatched:
+        yield (
+            "In these photos, a marked, named or matched fruitlet is missing from the active"
+            " result:"
+        )
+        yield from (f"  {each.name}" for each in activation.unmatched)
+
+
+def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str, str, str]]:
+    return [
+        ("photos with both results", "before", "new"),
+        ("ACCEPT", str(before.accept), str(after.accept)),
+        ("CONFIRM", str(before.confirm), str(after.confirm)),
+        ("RETAKE", str(before.retake), str(after.retake)),
+        ("fruitlets sized", str(before.sized), str(after.sized)),
+        (
+            "mean diameter mm",
+            format_optional(before.mean_mm, ".2f"),
+            format_optional(after.mean_mm, ".2f"),
+        ),
+    ]
+
+
+def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
+    return {
+        "pictures": done.captures,
+        "read": done.analyzed,
+        "problems": [
+            {"picture": each.capture.name, "text": each.problem} for each in done.problems
+        ],
+        "before": asdict(done.before),
+        "after": asdict(done.after),
+        "in_use": done.activation is not None,
+        **_activation_to_dict(done.activation),
+    }
+
+
+def _activation_to_dict(activation: Activation | None) -> dict[str, Any]:
+    return {
+        "changed": 0 if activation is None else activation.captures,
+        "words_carried": 0 if activation is None else activation.transferred,
+        "words_left": [] if activation is None else [each.name for each in activation.unmatched],
+    }

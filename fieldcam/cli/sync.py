@@ -1,0 +1,220 @@
+"""`fieldcam sync`: pushing captures and annotations to a remote, and pulling from one."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from fieldcam._util.text import format_count
+from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
+from fieldcam.cli.console import emit, emit_json, narrate, show_updates
+from fieldcam.errors import FieldcamError, InputError, RemoteUnreachableError
+
+if TYPE_CHECKING:
+    from fieldcam.sync.layout import LogName
+    from fieldcam.sync.pull import PullResult
+    from fieldcam.sync.status import RemoteStatus, SyncStatus
+
+
+def register(commands: Subparsers[Parser]) -> None:
+    """Register the `sync` command."""
+    about = "push captures to a remote, or pull from one"
+    parser = add_command(commands, "sync", about, _run_sync)
+    add_json(parser)
+    parser.add_argument(
+        "target",
+        nargs="?",
+        metavar="TARGET",
+        help="a folder, HOST:DIR over SSH, or s3://BUCKET/DIR (default: all known remotes)",
+    )
+    parser.add_argument(
+        "--status", action="store_true", help="show the sync status without syncing"
+    )
+    parser.add_argument(
+        "--pull", action="store_true", help="pull what other laptops and the office pushed there"
+    )
+    parser.add_argument(
+        "--forget", action="store_true", help="stop syncing to TARGET; its files are kept"
+    )
+
+
+def _run_sync(arguments: argparse.Namespace) -> None:
+    from fieldcam.store.folder import read_data_kind, resolve_data_path
+    from fieldcam.sync.remotes import normalize_address, normalize_existing_address
+
+    data = resolve_data_path(arguments.data)
+    exchange, named = (
+        (_pull, normalize_existing_address) if arguments.pull else (_push, normalize_address)
+    )
+    if arguments.forget:
+        _forget(data, arguments.target)
+    elif arguments.target is not None and not arguments.status:
+        exchange(data, named(arguments.target))
+    elif not arguments.status:
+        _sync_all(exchange, data)
+    if arguments.target is None and not arguments.status and read_data_kind(data) is None:
+        return  # A timer may run before the first walk.
+    status = _load_status(data)
+    if arguments.json:
+        emit_json(_status_to_dict(status))
+    else:
+        emit("\n".join(format_status(status)))
+
+
+def _forget(data: Path, target: str | None) -> None:
+    from fieldcam.sync.remotes import normalize_address
+    from fieldcam.sync.state import forget_remote, list_remotes
+
+    known = "Run `fieldcam sync --status` to list the known remotes."
+    if target is None:
+        raise InputError("--forget needs a TARGET.", known)
+    name = target if target in list_remotes(data) else normalize_address(target)
+    if name not in list_remotes(data):
+        raise InputError(f"{name} is not a known remote.", known)
+    forget_remote(data, name)
+    narrate(f"Forgot {name}. Nothing was deleted there.")
+
+
+def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
+    """Sync with all known remotes, continuing after errors. Unreachable ones are not errors."""
+    from fieldcam.sync.state import list_remotes
+
+    targets = list_remotes(data)
+    if not targets:
+        narrate("No remote is set up yet. Run `fieldcam sync TARGET` first.")
+    failures = []
+    for target in targets:
+        try:
+            exchange(data, target)
+        except RemoteUnreachableError as error:
+            narrate(f"{target.removesuffix(':')}: {error}")
+        except FieldcamError as error:
+            narrate(f"Syncing with {target} failed.")
+            failures.append(error)
+    for other in failures[1:]:
+        narrate(str(other))
+    if failures:
+        raise failures[0]
+
+
+def _push(data: Path, target: str) -> None:
+    from fieldcam.store.store import open_store
+    from fieldcam.sync.push import push_folder
+    from fieldcam.sync.remotes import load_remote_state, open_remote
+
+    transport = open_remote(target)
+    with open_store(data) as store:
+        sent = show_updates(push_folder(store.folder, store.database, transport, target), "picture")
+    lacks = load_remote_state(data, target, transport).lacking
+    which = "all photos that are intact here" if lacks else "all photos"
+    label = target.removesuffix(":")
+    narrate(f"{label} has {which} (checked by name and size); {sent:,} new.")
+    if Path(target).is_dir():
+        narrate("The new files were verified. It is safe to unplug the drive.")
+        narrate(f"Run `fieldcam backup {target}` to verify all files there.")
+
+
+def _pull(data: Path, target: str) -> None:
+    from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
+    from fieldcam.store.store import open_store
+    from fieldcam.sync.pull import detect_data_kind, pull_remote
+    from fieldcam.sync.push import refresh_remote_state
+    from fieldcam.sync.remotes import load_remote_state, open_remote
+    from fieldcam.types import DataKind
+
+    transport = open_remote(target)
+    load_remote_state(data, target, transport)
+    kind = read_data_kind(data) or detect_data_kind(transport) or DataKind.FIELD
+    if kind is DataKind.SIMULATED and data == find_data_path(None):
+        raise InputError(
+            f"The photos on the remote are simulated, but {data} is for real ones.",
+            f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
+        )
+    with open_store(data, kind) as store:
+        found = pull_remote(store, transport, lambda device: True)
+        refresh_remote_state(store.folder.path, store.database, transport, target)
+    for line in format_pull_result(found):
+        narrate(line)
+
+
+def _load_status(data: Path) -> SyncStatus:
+    from fieldcam.store.folder import find_database, open_existing_folder
+    from fieldcam.store.read_only import open_database_read_only
+    from fieldcam.sync.status import compute_sync_status
+
+    folder = open_existing_folder(data)
+    with open_database_read_only(find_database(folder.path)) as database:
+        return compute_sync_status(database, folder.path)
+
+
+def format_status(status: SyncStatus) -> Iterator[str]:
+    """Format the overall sync status, followed by each remote's."""
+    yield (
+        f"{format_count(status.pictures, 'photo')}: {status.confirmed:,} confirmed by an"
+        f" office, {status.waiting:,} only on this disk."
+    )
+    if status.absent:
+        photos = format_count(status.absent, "picture")
+        yield f"{photos} arrived without images, and no known remote has them."
+    yield f"This machine is device {status.device[:8]}."
+    seen = set[str]()
+    for each in status.targets:
+        other = " (another drive)" if each.target in seen else ""
+        seen.add(each.target)
+        yield f"{each.target.removesuffix(':')}{other}: {_format_reached(each)}"
+        yield f"  {each.confirmed:,} confirmed, {each.sent:,} sent, {each.waiting:,} waiting"
+        if each.shares_disk:
+            yield "  on the same disk as the data folder, so it is not a backup"
+        yield from (f"  rejected: {reason}" for reason in each.refused)
+        if each.lacking:
+            files = format_count(each.lacking, "image file")
+            yield f"  {files} missing or corrupted there: the next sync sends those that are"
+            yield "  intact here, and `fieldcam verify` lists the others"
+        if each.let_go:
+            files = format_count(each.let_go, "image file")
+            yield f"  {files} missing there: stored at the office and no longer here"
+
+
+def _format_reached(target: RemoteStatus) -> str:
+    at = target.reached_at
+    return "never reached" if at is None else f"last reached {at.astimezone():%d %b %Y %H:%M}"
+
+
+def format_pull_result(found: PullResult) -> Iterator[str]:
+    """Format the outcome of a pull."""
+    yield f"Received {format_count(found.new, 'record')} and {format_count(found.files, 'image')}."
+    if not found.devices:
+        yield "No laptop has synced there. Is this the folder that they sync to?"
+    if found.conflicts:
+        rows = format_count(found.conflicts, "row")
+        yield f"Skipped {rows} because of conflicts with existing ones."
+    if found.corrupt:
+        images = format_count(len(found.corrupt), "image")
+        yield f"{images} arrived corrupted. On a machine that has an intact copy, run"
+        yield "`fieldcam backup` to that folder, or `fieldcam sync` to another remote."
+    for (device, reason), logs in _group_rejected(found.refused).items():
+        rows = f"records {logs[0].first} to {logs[-1].last}"
+        yield f"Skipped from device {device[:8]}: {rows}; {reason}."
+    for log, which in found.partial.items():
+        yield f"Skipped from device {log.device[:8]}: {which}."
+    if found.misnamed:
+        yield f"Ignored {format_count(len(found.misnamed), 'file')} from another program."
+
+
+def _group_rejected(refused: Mapping[LogName, str]) -> dict[tuple[str, str], list[LogName]]:
+    """Group rejected logs by device and reason, so that each group takes one line."""
+    found: dict[tuple[str, str], list[LogName]] = {}
+    for log, reason in sorted(refused.items()):
+        found.setdefault((log.device, reason), []).append(log)
+    return found
+
+
+def _status_to_dict(status: SyncStatus) -> dict[str, object]:
+    document = asdict(status)
+    for target in document["targets"]:
+        at = target["reached_at"]
+        target["reached_at"] = None if at is None else at.isoformat()
+    return document

@@ -1,1 +1,0 @@
-"""The text form of a reading, in which it crosses processes and is stored."""

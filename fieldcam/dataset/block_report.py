@@ -1,0 +1,98 @@
+"""Choosing a stored block and assembling its forecast, for the API and the command line."""
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from datetime import date
+
+from fieldcam.dataset.clusters import load_block_rows
+from fieldcam.dataset.forecast import (
+    COMPARED,
+    CachedCluster,
+    build_block_report,
+    build_untagged_report,
+    track_clusters,
+)
+from fieldcam.dataset.trees import forecast_trees
+from fieldcam.errors import InputError
+from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.tracks import Association, SizeRule
+from fieldcam.growth.trees import TreeForecast
+from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.store.queries.blocks import is_untagged_block
+from fieldcam.store.read_only import ReadOnlyStore
+from fieldcam.store.results import format_corrupt_results
+from fieldcam.types import DataKind, EntryId
+
+Progress = Callable[[Iterable[CachedCluster], int], Iterable[CachedCluster]]
+"""Passes the clusters through while showing progress; the second argument is their number."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class BlockForecast:
+    """A growth report, with everything else that its text, JSON and HTML forms show."""
+
+    report: GrowthReport | UntaggedReport
+    notes: tuple[str, ...]
+    """The assumptions that were made, one sentence each."""
+    simulated: bool = False
+    trees: tuple[TreeForecast, ...] = ()
+    thumbnails: Mapping[int, bytes] | None = None
+    """A JPEG of each cluster by its tag, if they were requested."""
+
+
+def forecast_stored_block(
+    store: ReadOnlyStore,
+    block: EntryId,
+    between: tuple[date | None, date | None],
+    method: Association | None,
+    size_rule: SizeRule | None,
+    *,
+    with_thumbnails: bool = False,
+    progress: Progress | None = None,
+) -> BlockForecast:
+    """Track the fruitlets of a stored block and compute its forecast.
+
+    Args:
+        store: The open data folder.
+        block: The block's ID.
+        between: A day of each of the two visits, or None for the default.
+        method: How to match fruitlets between captures; by default, by geometry.
+        size_rule: Which of two sizes on one day counts; by default, the method's own rule.
+        with_thumbnails: Whether to render a small photo of each cluster.
+        progress: Shows the progress of tracking, which takes nearly all the time.
+
+    Raises:
+        InputError: If there is no forecast for these visits, or if `method` or `size_rule` is given
+            for an untagged block.
+    """
+    database, simulated = store.database, store.folder.kind is DataKind.SIMULATED
+    today = None if simulated else date.today()
+    notes = ("The captures are simulated.",) if simulated else ()
+    if is_untagged_block(database, block):
+        if method is not None or size_rule is not None:
+            raise InputError(
+                "This block has no tags, so its fruitlets are not tracked.",
+                "Leave out --associate and --same-day.",
+            )
+        return BlockForecast(
+            build_untagged_report(database, block, between, today), notes, simulated
+        )
+    method = method or Association.GEOMETRY
+    rows, methods = load_block_rows(database, block), tuple(dict.fromkeys((method, *COMPARED)))
+    tracking = track_clusters(database, rows, {}, methods, size_rule)
+    clusters = tuple(tracking if progress is None else progress(tracking, len(rows)))
+    report = build_block_report(database, block, clusters, method, between, today)
+    if store.corrupt:
+        remedy = "Run `fieldcam recover` to analyze their captures again."
+        warning = ForecastWarning(
+            "damaged_readings", f"{format_corrupt_results(store.corrupt)} {remedy}"
+        )
+        report = replace(report, warnings=(warning, *report.warnings))
+    thumbnails = None
+    if with_thumbnails:
+        from fieldcam.dataset.images import render_thumbnails
+
+        tracked = ((each, each.tracked[method]) for each in clusters)
+        thumbnails = render_thumbnails(database, tracked, report.forecast.end.days[-1])
+    trees = forecast_trees(database, block, report.forecast, today)
+    return BlockForecast(report, notes, simulated, trees, thumbnails)

@@ -1,0 +1,188 @@
+"""Loading stored clusters as input for association, and tracking their fruitlets."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import date
+from itertools import groupby
+
+from sqlite_utils import Database
+
+from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track, View
+from fieldcam.store.queries.blocks import get_tag_size_mm
+from fieldcam.store.queries.history import find_corrected_target, list_cluster_captures
+from fieldcam.store.queries.measurements import (
+    AcceptedCapture,
+    StoredVisit,
+    list_cluster_visits,
+    list_match_annotations,
+    match_by_name,
+)
+from fieldcam.store.results import fetch_result
+from fieldcam.types import (
+    TAG_SIZE_MM,
+    AnalysisResult,
+    Answer,
+    CaptureRecord,
+    EntryId,
+    MarkKind,
+    MatchAnnotation,
+    Status,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterRows:
+    """The stored rows of one cluster. Equality shows that nothing has changed."""
+
+    tag_id: int
+    visits: tuple[StoredVisit, ...]
+    """The visits with an accepted capture or a mark, in date order."""
+    matches: tuple[MatchAnnotation, ...]
+    """The operator's manual matches, oldest first."""
+    by_name: tuple[MatchAnnotation, ...] = ()
+    """The matches implied by the fruit names given for calipers."""
+    tag_size_mm: float = TAG_SIZE_MM
+    """The block's current tag size."""
+
+
+def load_cluster_rows(database: Database, block: EntryId, tag_id: int) -> ClusterRows:
+    """Load the rows of one cluster."""
+    size_mm = get_tag_size_mm(database, block)
+    return _build_rows(database, tag_id, list_cluster_visits(database, block, tag_id), size_mm)
+
+
+def load_rows_with_undecided(
+    database: Database, block: EntryId, tag_id: int, since: date = date.min
+) -> ClusterRows:
+    """Load a cluster's rows as if its undecided captures from `since` on were accepted."""
+    rows = load_cluster_rows(database, block, tag_id)
+    by_day = {visit.day: visit for visit in rows.visits}
+    for record in list_undecided_views(database, block, tag_id):
+        assert record.day is not None  # It belongs to a visit.
+        if record.day < since:
+            continue
+        visit = by_day.get(record.day, StoredVisit(tag_id, record.day, (), 0, 0))
+        captures = (*visit.captures, _as_accepted(database, record))
+        by_day[record.day] = replace(visit, captures=captures)
+    visits = [by_day[day] for day in sorted(by_day)]
+    return _build_rows(database, tag_id, visits, rows.tag_size_mm)
+
+
+def list_undecided(database: Database, block: EntryId, tag_id: int) -> tuple[CaptureRecord, ...]:
+    """Return each visit's last capture of a cluster if it is analyzed and undecided."""
+    return _filter_undecided(list_cluster_captures(database, block, tag_id))
+
+
+def _filter_undecided(records: Sequence[CaptureRecord]) -> tuple[CaptureRecord, ...]:
+    last = {record.visit: record for record in records}
+    return tuple(filter(_is_undecided, last.values()))
+
+
+def _is_undecided(record: CaptureRecord) -> bool:
+    read = record.result is not None and record.result.status is not Status.RETAKE
+    return read and record.action is None
+
+
+def list_undecided_views(
+    database: Database, block: EntryId, tag_id: int
+) -> tuple[CaptureRecord, ...]:
+    """Return the captures of `list_undecided`, each after its visit's other undecided views."""
+    records = list_cluster_captures(database, block, tag_id)
+    waiting = {record.visit for record in _filter_undecided(records)}
+    last = {(record.visit, record.view): record for record in records}
+    return tuple(
+        record for record in last.values() if record.visit in waiting and _is_undecided(record)
+    )
+
+
+def load_block_rows(database: Database, block: EntryId) -> tuple[ClusterRows, ...]:
+    """Load the rows of each cluster that has an accepted capture or a mark, ordered by tag."""
+    visits, size_mm = list_cluster_visits(database, block), get_tag_size_mm(database, block)
+    return tuple(
+        _build_rows(database, tag_id, tuple(counted), size_mm)
+        for tag_id, counted in groupby(visits, key=lambda visit: visit.tag_id)
+    )
+
+
+def load_visits(database: Database, rows: ClusterRows) -> tuple[ClusterVisit, ...]:
+    """Load a cluster's full results. They are large, so do not hold a whole block's at once."""
+    return tuple(_load_visit(database, visit, rows.tag_size_mm) for visit in rows.visits)
+
+
+def compute_tracks(
+    rows: ClusterRows,
+    visits: Sequence[ClusterVisit],
+    method: Association = Association.GEOMETRY,
+    size_rule: SizeRule | None = None,
+) -> tuple[Track, ...]:
+    """Track a cluster's fruitlets over its visits, by default with the method's size rule.
+
+    This takes 10 to 100 ms and imports SciPy, so screens must call it from a worker thread.
+    """
+    from fieldcam.growth.tracking import track_fruitlets
+
+    # Manual matches override those implied by names. The baseline methods do not get the names,
+    # which would make them perfect.
+    by_name = rows.by_name if method is Association.GEOMETRY else ()
+    return track_fruitlets(visits, method, (*by_name, *rows.matches), size_rule)
+
+
+def _build_rows(
+    database: Database, tag_id: int, visits: Sequence[StoredVisit], size_mm: float
+) -> ClusterRows:
+    results = [capture.result for visit in visits for capture in visit.captures]
+    matches, by_name = list_match_annotations(database, results), match_by_name(database, results)
+    return ClusterRows(tag_id, tuple(visits), matches, by_name, size_mm)
+
+
+def _load_visit(database: Database, visit: StoredVisit, size_mm: float) -> ClusterVisit:
+    views = tuple(_load_view(database, capture, size_mm) for capture in visit.captures)
+    by_answer = {
+        answer: frozenset(ref for ref, given in visit.answers if given is answer)
+        for answer in Answer
+    }
+    return ClusterVisit(
+        visit.day,
+        views,
+        visit.fallen,
+        visit.hidden,
+        by_answer[Answer.FALLEN],
+        by_answer[Answer.HIDDEN],
+    )
+
+
+def _load_view(database: Database, capture: AcceptedCapture, size_mm: float) -> View:
+    return View(
+        capture.result,
+        _rescale_tag(fetch_result(database, capture.result), size_mm),
+        capture.struck_out,
+        capture.fallen,
+        capture.cluster,
+    )
+
+
+def _as_accepted(database: Database, record: CaptureRecord) -> AcceptedCapture:
+    assert record.result is not None  # It was analyzed.
+    marked = {
+        kind: frozenset(seen.id for seen in record.result.fruitlets if kind in seen.marks)
+        for kind in (MarkKind.NOT_A_FRUITLET, MarkKind.FALLEN)
+    }
+    return AcceptedCapture(
+        capture=record.id,
+        result=record.result.id,
+        cluster=find_corrected_target(database, record.result.id),
+        living=record.result.living,
+        area_px=0,
+        struck_out=marked[MarkKind.NOT_A_FRUITLET],
+        fallen=marked[MarkKind.FALLEN],
+    )
+
+
+def _rescale_tag(result: AnalysisResult, size_mm: float) -> AnalysisResult:
+    """Rescale the tag's position if the result assumed a different tag size."""
+    tag, factor = result.tag, size_mm / result.settings.tag_size_mm
+    if factor == 1 or tag is None or tag.translation_mm is None:
+        return result
+    x, y, z = tag.translation_mm
+    moved = replace(tag, translation_mm=(x * factor, y * factor, z * factor))
+    return replace(result, tag=moved)

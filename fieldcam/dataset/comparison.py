@@ -1,0 +1,249 @@
+"""Comparison of a cluster's captures across visits, for the Two days and Walk screens."""
+
+from collections.abc import Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, field, replace
+from datetime import date
+from itertools import combinations, pairwise, product
+
+from sqlite_utils import Database
+
+from fieldcam.dataset.clusters import (
+    ClusterRows,
+    compute_tracks,
+    list_undecided,
+    load_rows_with_undecided,
+    load_visits,
+)
+from fieldcam.dataset.history import choose_tag, list_block_tags
+from fieldcam.growth.rates import NOISE, Growth, compute_growth, flag_growth, is_uncertain_match
+from fieldcam.growth.tracks import ClusterVisit, Track
+from fieldcam.session.view import build_displayed_capture, count_unexplained
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.store.queries.measurements import StoredVisit
+from fieldcam.store.results import fetch_result
+from fieldcam.types import Answer, Ellipse, EntryId, FruitletRef, Presence, SizeSource
+from fieldcam.types.state import DisplayedCapture, WalkState
+
+Pair = tuple[DisplayedCapture, DisplayedCapture]
+"""The earlier and the later capture."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ClusterComparison:
+    """A cluster's captures and the tracks of its fruitlets."""
+
+    tags: tuple[int, ...]
+    """All tags of the block."""
+    rows: ClusterRows
+    """The input rows."""
+    groups: tuple[tuple[Pair, ...], ...]
+    """The pairs of captures for each two consecutive visits."""
+    tracks: tuple[Track, ...]
+    unexplained: Mapping[EntryId, int]
+    """The number of unexplained missing fruitlets in each undecided capture."""
+
+    def get_answers(self, pair: Pair) -> Mapping[FruitletRef, Answer]:
+        """Return the answers about missing fruitlets on the pair's later day."""
+        day = pair[1].record.day
+        return dict(next((visit.answers for visit in self.rows.visits if visit.day == day), ()))
+
+
+def load_comparison(
+    database: Database, state: WalkState, requested: int | None, before: ClusterComparison | None
+) -> ClusterComparison | None:
+    """Load and track a cluster, reusing `before` if current. Return None without a cluster."""
+    tags = list_block_tags(database, state)
+    tag_id = choose_tag(requested, state, tags)
+    if tag_id is None:
+        return None
+    rows = load_rows_with_undecided(database, state.route.block, tag_id)
+    block = state.route.block
+    unexplained = {
+        each.id: count_unexplained(database, block, each)
+        for each in list_undecided(database, block, tag_id)
+    }
+    if before is not None and before.rows == rows:
+        return replace(before, tags=tags, unexplained=unexplained)
+    visits = load_visits(database, rows)
+    results = {view.id: view.result for visit in visits for view in visit.views}
+    days = []
+    for visit in rows.visits:
+        records = [find_capture_record(database, capture.capture) for capture in visit.captures]
+        days.append(
+            [
+                build_displayed_capture(database, record, results[record.result.id])
+                for record in records
+                if record is not None and record.result is not None and record.result.id in results
+            ]
+        )
+    return ClusterComparison(
+        tags,
+        rows,
+        pair_captures([day for day in days if day]),
+        compute_tracks(rows, visits),
+        unexplained,
+    )
+
+
+def pair_captures(days: Sequence[Sequence[DisplayedCapture]]) -> tuple[tuple[Pair, ...], ...]:
+    """Pair the captures of each two consecutive visits, first across days and then within.
+
+    `days` holds the captures of each visit that has any, in date order.
+    """
+    if len(days) == 1:
+        within = tuple(combinations(days[0], 2))
+        return (within,) if within else ()
+    return tuple(
+        (*product(one, other), *combinations(one, 2), *combinations(other, 2))
+        for one, other in pairwise(days)
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class FruitletGrowth:
+    """The growth of one fruitlet in the current capture."""
+
+    growth: Growth | None
+    """None unless it has a size on both visits."""
+    sd_mm: float | None
+    """The standard deviation of its current size, or None if unknown."""
+    uncertain: bool
+    """Whether the match is uncertain or one of the two sizes is implausible."""
+
+
+@dataclass(frozen=True, slots=True)
+class MissingTrack:
+    """A fruitlet that had not fallen by the last visit and is in no current capture."""
+
+    number: int
+    """The track number, as on the Two days screen."""
+    diameter_mm: float | None
+    """The last known diameter."""
+    presence: Presence
+    """FALLEN if its position is visible and empty, otherwise NOT_SEEN."""
+    answer: Answer | None
+    """The operator's answer."""
+    outline: Ellipse | None
+    """Its predicted outline in the current capture, or None if unknown."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class LastVisit:
+    """A cluster's last visit and the changes since."""
+
+    tag_id: int
+    rows: ClusterRows
+    """The input rows."""
+    shown: DisplayedCapture
+    """The last visit's accepted capture with the most fruitlets."""
+    result_id: EntryId | None = None
+    """The result of the current capture, or None if there is none yet."""
+    growth: Mapping[int, FruitletGrowth] = field(default_factory=dict)
+    """The growth of that result's fruitlets, by ID."""
+    missing: tuple[MissingTrack, ...] = ()
+
+
+def load_last_visit(
+    database: Database, state: WalkState, before: LastVisit | None = None
+) -> LastVisit | None:
+    """Compare the current cluster with its last visit, reusing `before` if it is current.
+
+    Returns None if no earlier visit has an accepted capture of the cluster.
+    """
+    if state.tag_id is None:
+        return None
+    rows = load_rows_with_undecided(database, state.route.block, state.tag_id, since=state.day)
+    rows = replace(rows, visits=tuple(v for v in rows.visits if v.day <= state.day))
+    now = None if state.shown is None or state.shown.result is None else state.shown.record.result
+    result_id = None if now is None else now.id
+    if before is not None and before.rows == rows and before.result_id == result_id:
+        return before
+    earlier = [visit for visit in rows.visits if visit.day < state.day and visit.captures]
+    if not earlier:
+        return None
+    found = LastVisit(state.tag_id, rows, _load_fullest_capture(database, earlier[-1]), result_id)
+    today = rows.visits[-1]
+    if result_id is None or result_id not in [capture.result for capture in today.captures]:
+        return found
+    visits = load_visits(database, rows)
+    tracks = compute_tracks(rows, visits)
+    return replace(
+        found,
+        growth=dict(_iter_growth(tracks, (earlier[-1].day, today.day), result_id)),
+        missing=tuple(_iter_missing(visits, tracks, today.day, result_id, dict(today.answers))),
+    )
+
+
+def _load_fullest_capture(database: Database, visit: StoredVisit) -> DisplayedCapture:
+    capture = max(visit.captures, key=lambda capture: capture.living)
+    record = find_capture_record(database, capture.capture)
+    assert record is not None  # Accepted captures exist.
+    return build_displayed_capture(database, record, fetch_result(database, capture.result))
+
+
+def _iter_growth(
+    tracks: Sequence[Track], days: tuple[date, date], result_id: EntryId
+) -> Iterator[tuple[int, FruitletGrowth]]:
+    """Yield each fruitlet's growth, using the day's more precise size as the forecast does."""
+    for track in tracks:
+        before, now = (track.visits.get(day) for day in days)
+        if before is None or now is None or not before.refs:
+            continue
+        growth = compute_growth((days[0], before.sighting), (days[1], now.sighting))
+        wrong = growth is not None and flag_growth(growth, NOISE[SizeSource.CAMERA]) is not None
+        uncertain = wrong or is_uncertain_match(now.sighting)
+        for ref in now.refs:
+            if ref.reading == result_id:
+                yield ref.fruitlet, FruitletGrowth(growth, now.sighting.sd_mm, uncertain)
+
+
+def _iter_missing(
+    visits: Sequence[ClusterVisit],
+    tracks: Sequence[Track],
+    today: date,
+    result_id: EntryId,
+    answers: Mapping[FruitletRef, Answer],
+) -> Iterator[MissingTrack]:
+    """Yield the missing fruitlets that had not fallen by the last visit."""
+    gone = [track for track in tracks if _is_newly_missing(track, today)]
+    expected = _predict_outlines(visits, tracks, {track.number for track in gone}, today, result_id)
+    for track in gone:
+        before = [visit for day, visit in sorted(track.visits.items()) if day < today]
+        sizes = [v.sighting.diameter_mm for v in before if v.sighting.diameter_mm is not None]
+        refs = [ref for visit in before for ref in visit.refs]
+        yield MissingTrack(
+            track.number,
+            sizes[-1] if sizes else None,
+            track.visits[today].sighting.presence,
+            next((answers[ref] for ref in refs if ref in answers), None),
+            expected.get(track.number),
+        )
+
+
+def _is_newly_missing(track: Track, today: date) -> bool:
+    before = [day for day in track.visits if day < today]
+    if not before or track.visits[today].refs:
+        return False
+    return track.visits[max(before)].sighting.presence is not Presence.FALLEN
+
+
+def _predict_outlines(
+    visits: Sequence[ClusterVisit],
+    tracks: Sequence[Track],
+    missing: Set[int],
+    today: date,
+    result_id: EntryId,
+) -> dict[int, Ellipse]:
+    """Predict the outline of each missing fruitlet from the newest capture that shows it.
+
+    This imports SciPy, so screens must call it from a worker thread.
+    """
+    from fieldcam.growth.missing import predict_missing_outlines
+
+    views = [(visit.day, view) for visit in visits for view in visit.views]
+    now = next(view for _, view in views if view.id == result_id)
+    found: dict[int, Ellipse] = {}
+    for day, view in reversed(views):
+        if day < today and missing - found.keys():
+            found = predict_missing_outlines(tracks, (day, view), (today, now)) | found
+    return found

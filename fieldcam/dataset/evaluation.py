@@ -1,0 +1,187 @@
+"""Evaluation of a stored block against caliper measurements."""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from dataclasses import replace
+from datetime import date
+
+from sqlite_utils import Database
+
+from fieldcam.dataset.clusters import load_block_rows, load_visits
+from fieldcam.errors import InputError
+from fieldcam.growth.agreement import (
+    MIN_CLUSTERS,
+    explain_unmatched_days,
+    explain_withheld_forecasts,
+    explain_withheld_sizes,
+)
+from fieldcam.growth.diagnostics import typo_warnings
+from fieldcam.growth.evaluation import (
+    Evaluation,
+    NamedCluster,
+    Timing,
+    score_results,
+    summarize_times,
+)
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.tracks import Association
+from fieldcam.growth.typos import find_typos, without_typos
+from fieldcam.growth.visits import select_interval
+from fieldcam.growth.warnings import format_year_hint, warn_implausible_dates
+from fieldcam.io.calipers.tables import CaliperTable
+from fieldcam.store.queries.blocks import list_visits
+from fieldcam.store.queries.measurements import list_caliper_sizes, list_named_fruitlets
+from fieldcam.store.queries.walks import compute_visit_times
+from fieldcam.store.read_only import ReadOnlyStore
+from fieldcam.types import BlockRecord, BlockSummary, DataKind, EntryId, FruitletRef, is_pause
+
+SAME_MM = 0.005
+"""Differences up to this are due to rounding."""
+Reanalyzer = Callable[[Iterable[NamedCluster], int], Iterable[NamedCluster]]
+"""A function that reanalyzes clusters. Its second argument is their number."""
+
+
+def evaluate_block(
+    store: ReadOnlyStore,
+    block: BlockSummary,
+    table: CaliperTable,
+    by_sgbm: Reanalyzer | None = None,
+) -> Evaluation:
+    """Compare a block's sizes and forecasts with a caliper table, and report its timing.
+
+    `by_sgbm` reanalyzes the captures with SGBM stereo, as in the paper.
+
+    Raises:
+        InputError: If the camera and the calipers have no fruit in common.
+    """
+    typos = find_typos(table.record)
+    database = store.database
+    calipers = replace(without_typos(table.record, typos), name=block.name)
+    days = [v.day for v in list_visits(database, block.id) if v.accepted]
+    photographed = frozenset(rows.tag_id for rows in load_block_rows(database, block.id))
+    measured = frozenset(each.tag_id for each in calipers.fruitlets)
+    forecasts = _Forecasts(calipers, days, photographed & measured)
+    clusters = iter_named_clusters(database, block.id)
+    scores = [score_results("stored results", clusters, calipers, forecasts.predict_set_pct)]
+    if not any(pair.shown and pair.calipers_mm is not None for pair in scores[0].pairs):
+        raise InputError(
+            f"No fruit in block {block.name} has the same tag, name and date in the photos"
+            " and in the caliper table.",
+            format_year_hint(set(calipers.visits), set(days))
+            or "On the Cluster screen, give the fruitlets the names that the table uses.",
+        )
+    if by_sgbm is not None:
+        again = by_sgbm(iter_named_clusters(database, block.id), len(photographed))
+        name, methods = "reanalyzed with SGBM", (Association.GEOMETRY,)
+        scores.append(score_results(name, again, calipers, forecasts.predict_set_pct, methods))
+    notes = (
+        *(
+            date_warning.text
+            for date_warning in warn_implausible_dates(calipers.visits, date.today())
+        ),
+        *table.notes,
+        *(warning.text for warning in typo_warnings(typos, table.cells)),
+        _describe_unshared_tags(photographed, measured),
+        _describe_entered_sizes(database, block.id, calipers),
+        *forecasts.reasons,
+    )
+    refused = (
+        *explain_withheld_sizes(scores[0].all_days),
+        *explain_withheld_forecasts(len(photographed & measured)),
+        *explain_unmatched_days(calipers.visits, days),
+    )
+    return Evaluation(
+        block.name,
+        forecasts.predict_set_pct(calipers),
+        tuple(scores),
+        _summarize_times(database, block.id),
+        store.folder.kind is DataKind.SIMULATED,
+        tuple(note for note in notes if note),
+        refused,
+    )
+
+
+class _Forecasts:
+    """Forecasts from the newest two visits and the clusters that camera and calipers share."""
+
+    def __init__(
+        self, calipers: BlockRecord, photographed: Sequence[date], shared_tags: Set[int]
+    ) -> None:
+        self.reasons: list[str] = []
+        """The reasons why there is no forecast."""
+        self._shared_tags = shared_tags
+        self._interval: tuple[date, date] | None = None
+        shared = tuple(day for day in calipers.visits if day in photographed)
+        try:
+            self._interval = select_interval(replace(calipers, visits=shared))
+        except InputError:
+            days = " and ".join(map(str, shared)) or "no date"
+            self.reasons.append(
+                f"The camera and calipers have {days} in common, which is not enough for a"
+                " forecast."
+            )
+
+    def predict_set_pct(self, block: BlockRecord) -> float | None:
+        """Return the predicted fruit set, or None with too few clusters or an added reason."""
+        if self._interval is None or len(self._shared_tags) < MIN_CLUSTERS:
+            return None
+        try:
+            return compute_forecast(block.restrict_to(self._shared_tags), *self._interval).set_pct
+        except InputError as error:
+            if error.message not in self.reasons:
+                self.reasons.append(error.message)
+            return None
+
+
+def iter_named_clusters(database: Database, block: EntryId) -> Iterator[NamedCluster]:
+    """Yield a block's clusters with the fruit names given on the Cluster screen."""
+    names: dict[int, dict[FruitletRef, str]] = {}
+    for each in list_named_fruitlets(database, block):
+        names.setdefault(each.tag_id, {})[FruitletRef(each.result, each.fruitlet)] = each.fruit
+    for rows in load_block_rows(database, block):
+        found = names.get(rows.tag_id, {})
+        yield NamedCluster(rows.tag_id, load_visits(database, rows), found, rows.matches)
+
+
+def _describe_entered_sizes(database: Database, block: EntryId, table: BlockRecord) -> str:
+    """Describe the caliper sizes entered in the field that differ from a table, if any."""
+    known = {(each.tag_id, each.fruitlet): each.sightings for each in table.fruitlets}
+    other = missing = 0
+    for size in list_caliper_sizes(database, block):
+        seen = known.get((size.tag_id, size.fruit), {}).get(size.day)
+        if seen is None or seen.diameter_mm is None:
+            missing += 1
+        elif abs(seen.diameter_mm - size.diameter_mm) > SAME_MM:
+            other += 1
+    if not other and not missing:
+        return ""
+    return (
+        f"Of the caliper sizes entered in the field, {other} differ from the table and"
+        f" {missing} are not in it. Only the table is used here."
+    )
+
+
+def _describe_unshared_tags(photographed: Set[int], measured: Set[int]) -> str:
+    """Describe the clusters that are only in the captures or only in the table, if any."""
+    only = (
+        ("tags only in the table", measured - photographed),
+        ("tags only in the block", photographed - measured),
+    )
+    parts = [f"{what}: {', '.join(map(str, sorted(tags)))}" for what, tags in only if tags]
+    return f"Excluded from both forecasts: {'; '.join(parts)}." if parts else ""
+
+
+def _summarize_times(database: Database, block: EntryId) -> dict[str, Timing]:
+    """Summarize the times per cluster over all visits, excluding pauses."""
+    clusters = [
+        cluster for visit in list_visits(database, block)
+        for cluster in compute_visit_times(database, visit.id).clusters
+    ]  # fmt: skip
+    timed = {
+        "from the first photo to acceptance": [c.at_cluster_s for c in clusters],
+        "from one cluster to the next, including walking": [c.since_last_s for c in clusters],
+    }
+    found = {
+        what: summarize_times([s for s in times if s is not None and not is_pause(s)])
+        for what, times in timed.items()
+    }
+    return {what: seconds for what, seconds in found.items() if seconds is not None}

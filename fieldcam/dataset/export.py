@@ -1,0 +1,103 @@
+"""The data of stored blocks for export, with all annotations applied."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from sqlite_utils import Database
+
+from fieldcam._util.pixels import ColorRatio
+from fieldcam.io.block_tables import BlockRows, TableRow
+from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
+from fieldcam.store.queries.history import (
+    list_annotations,
+    list_capture_rows,
+    list_cluster_marks,
+    list_other_notes,
+    list_visit_captures,
+)
+from fieldcam.store.queries.measurements import get_fruit_names, list_caliper_sizes
+from fieldcam.store.results import fetch_result, fetch_verified_document
+from fieldcam.types import Action, BlockSummary, CaptureRecord, EntryId, MarkKind, ReviewedCapture
+from fieldcam.types.serialization import ResultSchema, parse_result
+
+
+def list_block_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
+    """Return all captures of a block in date order."""
+    found = (list_visit_captures(database, visit.id) for visit in list_visits(database, block))
+    return tuple(record for records in found for record in records)
+
+
+def list_accepted_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
+    """Return a block's accepted captures that have a result."""
+    return tuple(
+        record
+        for record in list_block_captures(database, block)
+        if record.action is Action.ACCEPT and record.result is not None
+    )
+
+
+def load_reviewed_capture(database: Database, record: CaptureRecord) -> ReviewedCapture:
+    """Load an accepted capture with masks, clouds and disparity, or raise CorruptResultError."""
+    assert record.result is not None  # Only captures with a result are passed.
+    result = fetch_result(database, record.result.id)
+    seen = {each.id: each for each in record.result.fruitlets}
+    fruitlets = tuple(
+        replace(each, in_target=seen[each.id].in_target)
+        for each in result.fruitlets
+        if MarkKind.NOT_A_FRUITLET not in seen[each.id].marks
+    )
+    names = get_fruit_names(database, record.result.id)
+    return ReviewedCapture(record, replace(result, fruitlets=fruitlets), names)
+
+
+ColorLookup = Callable[[EntryId, ResultSchema], Mapping[int, ColorRatio]]
+"""A function that returns the colors of a capture's fruitlets."""
+
+
+def iter_fruitlet_rows(
+    database: Database,
+    block: BlockSummary,
+    records: Sequence[CaptureRecord],
+    colors: ColorLookup,
+) -> Iterator[TableRow]:
+    """Yield a table row for each fruitlet in these captures and each unseen one."""
+    builder = _make_row_builder(database, block)
+    for record in records:
+        if record.result is None:
+            yield from builder.fruitlet_rows(record)
+        else:
+            parsed = parse_result(fetch_verified_document(database, record.result.id)).parsed
+            names = get_fruit_names(database, record.result.id)
+            yield from builder.fruitlet_rows(record, parsed, names, colors(record.id, parsed))
+    days = {visit.id: visit.day for visit in list_visits(database, block.id)}
+    for tag_id in builder.tags(records):
+        for mark in list_cluster_marks(database, block.id, tag_id):
+            yield from builder.mark_rows(tag_id, days[mark.visit], mark)
+
+
+def iter_annotation_rows(
+    database: Database, block: BlockSummary, records: Sequence[CaptureRecord]
+) -> Iterator[TableRow]:
+    """Yield a table row for each active annotation on a block's clusters, captures and visits."""
+    builder = _make_row_builder(database, block)
+    for tag_id in builder.tags(records):
+        for annotation in list_annotations(database, block.id, tag_id):
+            yield builder.annotation_row(tag_id, annotation)
+    for note in list_other_notes(database, block.id):
+        yield builder.annotation_row(None, note)
+
+
+def iter_capture_rows(database: Database, block: BlockSummary) -> Iterator[TableRow]:
+    """Return a table row for each capture of a block."""
+    return map(
+        _make_row_builder(database, block).capture_row, list_capture_rows(database, block.id)
+    )
+
+
+def _make_row_builder(database: Database, block: BlockSummary) -> BlockRows:
+    sizes = list_caliper_sizes(database, block.id)
+    return BlockRows(
+        block,
+        get_tree_by_tag(database, block.id),
+        {(size.tag_id, size.day, size.fruit): size.diameter_mm for size in sizes},
+    )

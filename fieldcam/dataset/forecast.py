@@ -1,0 +1,282 @@
+"""The forecast of a stored block, shared by the screens and the command line.
+
+Loading results and tracking fruitlets take nearly all the time, at least 0.1 s per cluster. Each
+cluster is therefore tracked separately and cached, also between runs in the user's cache folder. A
+cache entry includes its input rows and is recomputed when they change.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import date
+from functools import cache
+from hashlib import sha256
+from itertools import groupby
+from pathlib import Path
+
+import msgspec
+from sqlite_utils import Database
+
+import fieldcam.growth
+from fieldcam._util.paths import UserFolder, get_user_folder
+from fieldcam.dataset.clusters import (
+    ClusterRows,
+    compute_tracks,
+    load_block_rows,
+    load_cluster_rows,
+    load_visits,
+)
+from fieldcam.errors import InputError, StorageError
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.diagnostics import capture_warnings
+from fieldcam.growth.report import (
+    GrowthReport,
+    UntaggedReport,
+    compute_growth_report,
+    compute_untagged_report,
+)
+from fieldcam.growth.tracks import (
+    Association,
+    SizeRule,
+    TrackedCluster,
+    build_block_record,
+    make_tracked_cluster,
+)
+from fieldcam.growth.untagged import SampledCluster, SizeSample, merge_consecutive_walks
+from fieldcam.io.atomic import write_durably
+from fieldcam.store.queries.blocks import (
+    get_block_name,
+    get_settings,
+    get_tree_by_tag,
+    get_trees,
+    is_untagged_block,
+    list_sprays,
+    list_visits,
+)
+from fieldcam.store.queries.history import list_visit_captures
+from fieldcam.store.queries.measurements import count_unanalyzed_clusters, count_undecided_clusters
+from fieldcam.store.queries.results import count_analyzed_differently
+from fieldcam.types import Action, BlockRecord, CaptureRecord, EntryId
+
+COMPARED = (Association.GEOMETRY, Association.SIZE_ORDER)
+"""The app's association method, and the one that serves as a cross-check."""
+
+
+def load_size_samples(database: Database, block: EntryId) -> tuple[SizeSample, ...]:
+    """Return a size sample for each walk with an accepted capture, in date order."""
+    samples = (
+        SizeSample(visit.day, _sample_clusters(list_visit_captures(database, visit.id)))
+        for visit in list_visits(database, block)
+    )
+    return merge_consecutive_walks([sample for sample in samples if sample.clusters])
+
+
+def _sample_clusters(records: tuple[CaptureRecord, ...]) -> tuple[SampledCluster, ...]:
+    """Return the sampled clusters, each from its view with the most fruitlets."""
+
+    def tag(record: CaptureRecord) -> int:
+        return record.tag_id or 0
+
+    accepted = sorted((r for r in records if r.action is Action.ACCEPT and r.result), key=tag)
+    clusters = (
+        max((r.result for r in views if r.result is not None), key=lambda result: result.living)
+        for _, views in groupby(accepted, key=tag)
+    )
+    return tuple(SampledCluster(result.id, result.sizes_mm, result.living) for result in clusters)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class CachedCluster:
+    """A cluster's input rows and its tracks for each association method."""
+
+    rows: ClusterRows
+    tracked: Mapping[Association, TrackedCluster]
+
+
+def track_clusters(
+    database: Database,
+    rows: Sequence[ClusterRows],
+    before: Mapping[int, CachedCluster],
+    methods: Sequence[Association] = COMPARED,
+    size_rule: SizeRule | None = None,
+) -> Iterator[CachedCluster]:
+    """Yield each cluster's tracks lazily, reusing the entries in `before`, by tag, if current."""
+    for each in rows:
+        known = before.get(each.tag_id)
+        if known is not None and known.rows == each:
+            yield known
+            continue
+        visits = load_visits(database, each)
+        tracks = {method: compute_tracks(each, visits, method, size_rule) for method in methods}
+        yield CachedCluster(
+            each,
+            {
+                method: make_tracked_cluster(each.tag_id, visits, found)
+                for method, found in tracks.items()
+            },
+        )
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ForecastOutcome:
+    """A block's growth report, or the reason why there is none."""
+
+    growth: GrowthReport | UntaggedReport | None
+    """An `UntaggedReport` if the block has no tags."""
+    problem: str = ""
+
+
+def forecast_block(
+    database: Database,
+    block: EntryId,
+    before: Mapping[int, CachedCluster],
+    today: date | None,
+    on_progress: Callable[[CachedCluster, int, int], bool],
+) -> ForecastOutcome:
+    """Track all clusters with the app's methods and compute the block's report.
+
+    `before` holds cached clusters by tag. `on_progress` receives each newly tracked cluster, the
+    number done and the total, and returns False to cancel.
+    """
+    try:
+        if is_untagged_block(database, block):
+            return ForecastOutcome(build_untagged_report(database, block, today=today))
+        rows, known = load_block_rows(database, block), []
+        for cluster in track_clusters(database, rows, before):
+            known.append(cluster)
+            is_new = cluster is not before.get(cluster.rows.tag_id)
+            if is_new and not on_progress(cluster, len(known), len(rows)):
+                return ForecastOutcome(None)
+        return ForecastOutcome(build_block_report(database, block, known, today=today))
+    except InputError as error:
+        return ForecastOutcome(None, str(error))
+
+
+def build_untagged_report(
+    database: Database,
+    block: EntryId,
+    between: tuple[date | None, date | None] = (None, None),
+    today: date | None = None,
+) -> UntaggedReport:
+    """Compute the report of an untagged block, raising InputError if its data is insufficient."""
+    record = load_block_record(database, block, (), Association.GEOMETRY)
+    samples, plan = load_size_samples(database, block), load_crop_plan(database, block)
+    growth = compute_untagged_report(
+        record.name, samples, between, plan, today, list_sprays(database, block)
+    )
+    return replace(growth, warnings=(*capture_warnings(record), *growth.warnings))
+
+
+def build_block_report(
+    database: Database,
+    block: EntryId,
+    known: Sequence[CachedCluster],
+    method: Association = Association.GEOMETRY,
+    between: tuple[date | None, date | None] = (None, None),
+    today: date | None = None,
+) -> GrowthReport:
+    """Compute the growth report of a block from its tracked clusters.
+
+    `today` is the current date, or None for simulated data.
+
+    Raises:
+        InputError: If the requested visits do not exist or nothing grew between them.
+    """
+    return compute_growth_report(
+        load_block_record(database, block, known, method),
+        load_block_record(database, block, known, Association.SIZE_ORDER),
+        between,
+        load_crop_plan(database, block),
+        list_sprays(database, block),
+        today,
+    )
+
+
+def load_block_record(
+    database: Database, block: EntryId, known: Sequence[CachedCluster], method: Association
+) -> BlockRecord:
+    """Build the growth model's input for a block."""
+    return replace(
+        build_block_record(
+            get_block_name(database, block), (each.tracked[method] for each in known)
+        ),
+        tree_of=get_tree_by_tag(database, block),
+        unanalyzed=count_unanalyzed_clusters(database, block),
+        undecided=count_undecided_clusters(database, block),
+        analyzed_differently=count_analyzed_differently(database, block),
+    )
+
+
+def load_crop_plan(database: Database, block: EntryId) -> CropPlan | None:
+    """Return the bloom count and target of the average tree, or None without a bloom count."""
+    every = [get_settings(database, block, tree) for tree in get_trees(database, block)]
+    common = get_settings(database, block)
+    return CropPlan.from_trees(every or [common], common)
+
+
+def forecast_block_cached(
+    database: Database,
+    block: EntryId,
+    before: Mapping[int, CachedCluster],
+    today: date | None,
+    on_progress: Callable[[CachedCluster, int, int], bool],
+) -> ForecastOutcome:
+    """Run `forecast_block` with the on-disk cache, and update the cache."""
+    known = {**before, **load_cache(block)}
+    new: dict[int, CachedCluster] = {}
+
+    def collect(cluster: CachedCluster, done: int, clusters: int) -> bool:
+        new[cluster.rows.tag_id] = cluster
+        return on_progress(cluster, done, clusters)
+
+    outcome = forecast_block(database, block, known, today, collect)
+    if new:
+        save_cache(block, {**known, **new}.values())
+    return outcome
+
+
+def precompute_cluster(database: Database, block: EntryId, tag_id: int) -> None:
+    """Track one cluster in advance and add it to the cache."""
+    known = load_cache(block)
+    rows = load_cluster_rows(database, block, tag_id)
+    for cluster in track_clusters(database, [rows], known):
+        if cluster is not known.get(tag_id):
+            save_cache(block, {**known, tag_id: cluster}.values())
+
+
+def load_cache(block: EntryId) -> Mapping[int, CachedCluster]:
+    """Load a block's cached clusters by tag. A cache from other code is not used."""
+    file = _get_cache_path(block)
+    try:
+        content = b"" if file is None else file.read_bytes()
+        known = msgspec.json.decode(content, type=tuple[CachedCluster, ...])
+    except (OSError, msgspec.DecodeError):
+        return {}
+    return {each.rows.tag_id: each for each in known}
+
+
+def save_cache(block: EntryId, known: Iterable[CachedCluster]) -> None:
+    """Replace a block's cache, ignoring write errors, which only cost time."""
+    if (file := _get_cache_path(block)) is not None:
+        with suppress(StorageError):
+            write_durably(file, msgspec.json.encode(tuple(known)))
+
+
+def _get_cache_path(block: EntryId) -> Path | None:
+    """Return a block's cache file for this version of the code, or None without a cache folder."""
+    base = get_user_folder(UserFolder.CACHE)
+    return (
+        None
+        if base is None
+        else base / "fieldcam" / "growth" / _hash_growth_source() / f"{block}.json"
+    )
+
+
+@cache
+def _hash_growth_source() -> str:
+    """Hash the source of the growth package, which changes even between releases."""
+    (folder,) = fieldcam.growth.__path__
+    found = sha256()
+    for file in sorted(Path(folder).rglob("*.py")):
+        found.update(file.read_bytes())
+    return found.hexdigest()[:16]

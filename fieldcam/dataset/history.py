@@ -1,0 +1,282 @@
+"""The day-by-day history of a cluster or block: captures, annotations and sizes.
+
+Captures and sizes are selected by the same code as for the forecast, so the screens show the data
+behind it.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import date
+from itertools import groupby
+
+from sqlite_utils import Database
+
+from fieldcam.dataset.clusters import (
+    ClusterRows,
+    compute_tracks,
+    load_block_rows,
+    load_cluster_rows,
+    load_visits,
+)
+from fieldcam.growth.agreement import Agreement, compute_agreement
+from fieldcam.session.view import build_displayed_capture
+from fieldcam.store.queries.blocks import list_visits
+from fieldcam.store.queries.history import (
+    list_annotations,
+    list_captured_tags,
+    list_cluster_captures,
+    list_cluster_marks,
+    list_visit_captures,
+)
+from fieldcam.store.queries.measurements import (
+    NamedFruitlet,
+    list_caliper_sizes,
+    list_named_fruitlets,
+    pair_measurements,
+)
+from fieldcam.store.queries.walks import compute_visit_times, find_retaken_captures, load_route
+from fieldcam.store.results import fetch_result
+from fieldcam.store.rows.fruit import CaliperSize
+from fieldcam.types import (
+    Action,
+    ActiveAnnotation,
+    CaptureRecord,
+    ClusterMark,
+    ClusterState,
+    EntryId,
+    Presence,
+    Sighting,
+    VisitTimes,
+)
+from fieldcam.types.state import DisplayedCapture, WalkState
+
+MAX_CACHED = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterDay:
+    """One visit of a cluster."""
+
+    visit: EntryId
+    day: date
+    captures: tuple[CaptureRecord, ...]
+    """All captures in order, including retakes, second views and discarded ones."""
+    marks: tuple[ClusterMark, ...]
+    """The marks on fruitlets that no capture of this day shows."""
+    counted: tuple[CaptureRecord, ...] = ()
+    """The accepted captures whose sizes are used, at most two."""
+    fruitlets: int = 0
+    """The number of living fruitlets in them, including those added by hand."""
+    sizes_mm: tuple[float, ...] = ()
+    """Their diameters in ascending order."""
+
+
+@dataclass(frozen=True, slots=True)
+class BlockDay:
+    """One visit of a block."""
+
+    visit: EntryId
+    day: date
+    sizes_mm: tuple[float, ...]
+    """The diameters of all accepted clusters in ascending order."""
+    accepted: int
+    """The number of accepted clusters."""
+    retaken: int
+    """Captures that were rejected or replaced by a later one."""
+    skipped: int
+    """The number of skipped clusters."""
+    unanalyzed: int
+    """The number of captures without a result."""
+    times: VisitTimes
+
+
+def load_cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterDay, ...]:
+    """Return the visits on which a cluster has captures or marks, in date order."""
+    captures: dict[EntryId | None, list[CaptureRecord]] = {}
+    for record in list_cluster_captures(database, block, tag_id):
+        captures.setdefault(record.visit, []).append(record)
+    marks = list_cluster_marks(database, block, tag_id)
+    rows = load_cluster_rows(database, block, tag_id)
+    found = []
+    for visit in list_visits(database, block):
+        here = tuple(mark for mark in marks if mark.visit == visit.id)
+        if visit.id in captures or here:
+            taken = tuple(captures.get(visit.id, ()))
+            counted = _select_counted(rows, visit.day, taken)
+            shown = _collect_sizes(database, rows, visit.day, counted)
+            found.append(ClusterDay(visit.id, visit.day, taken, here, counted, *shown))
+    return tuple(found)
+
+
+def load_block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
+    """Return a block's visits that have captures, in date order."""
+    rows = {each.tag_id: each for each in load_block_rows(database, block)}
+    taken = (visit for visit in list_visits(database, block) if visit.captures)
+    return tuple(_build_block_day(database, visit.id, visit.day, rows) for visit in taken)
+
+
+def _build_block_day(
+    database: Database, visit: EntryId, day: date, rows: Mapping[int, ClusterRows]
+) -> BlockDay:
+    captures = list_visit_captures(database, visit)
+    by_tag = groupby(sorted(captures, key=_get_sort_tag), key=_get_sort_tag)
+    sizes: list[float] = []
+    for tag_id, taken in by_tag:
+        if tag_id in rows:
+            counted = _select_counted(rows[tag_id], day, tuple(taken))
+            sizes += _collect_sizes(database, rows[tag_id], day, counted)[1]
+    states = [stop.state for stop in load_route(database, visit).stops]
+    return BlockDay(
+        visit=visit,
+        day=day,
+        sizes_mm=tuple(sorted(sizes)),
+        accepted=len({p.tag_id for p in captures if p.action is Action.ACCEPT} - {None}),
+        retaken=len(find_retaken_captures(database, visit)),
+        skipped=states.count(ClusterState.SKIPPED),
+        unanalyzed=sum(p.result is None and p.action is not Action.DISCARD for p in captures),
+        times=compute_visit_times(database, visit),
+    )
+
+
+def _select_counted(
+    rows: ClusterRows, day: date, captures: Sequence[CaptureRecord]
+) -> tuple[CaptureRecord, ...]:
+    """Return those of one visit's captures that are used for growth on that day."""
+    ids = {
+        capture.capture for visit in rows.visits if visit.day == day for capture in visit.captures
+    }
+    return tuple(capture for capture in captures if capture.id in ids)
+
+
+def _collect_sizes(
+    database: Database, rows: ClusterRows, day: date, counted: Sequence[CaptureRecord]
+) -> tuple[int, tuple[float, ...]]:
+    """Return the number and sizes of the living fruitlets as the growth model sees them."""
+    results = [capture.result for capture in counted if capture.result is not None]
+    if len(results) < 2:
+        living = sum(result.living for result in results)
+        return living, tuple(size for result in results for size in result.sizes_mm)
+    by_hand = max((result.by_hand_mm for result in results), key=len)
+    sizes = _track_sizes(database, rows)[day]
+    sized = [size for size in (*sizes, *by_hand) if size is not None]
+    return len(sizes) + len(by_hand), tuple(sorted(sized))
+
+
+_size_cache: dict[ClusterRows, Mapping[date, Sequence[float | None]]] = {}
+"""A cache, since rows are immutable and tracking is slow."""
+
+
+def _track_sizes(database: Database, rows: ClusterRows) -> Mapping[date, Sequence[float | None]]:
+    """Return the diameter, or None, of each living fruitlet by day."""
+    if rows not in _size_cache:
+        if len(_size_cache) >= MAX_CACHED:
+            _size_cache.clear()
+        tracks = compute_tracks(rows, load_visits(database, rows))
+        _size_cache[rows] = {
+            visit.day: _get_living_sizes(
+                track.visits[visit.day].sighting for track in tracks if visit.day in track.visits
+            )
+            for visit in rows.visits
+        }
+    return _size_cache[rows]
+
+
+def _get_living_sizes(sightings: Iterable[Sighting]) -> list[float | None]:
+    here = (Presence.SIZED, Presence.SEEN)
+    return [each.diameter_mm for each in sightings if each.presence in here]
+
+
+def _get_sort_tag(record: CaptureRecord) -> int:
+    return -1 if record.tag_id is None else record.tag_id
+
+
+@dataclass(frozen=True, slots=True)
+class FruitName:
+    """A fruitlet's name and caliper size."""
+
+    fruit: str
+    calipers_mm: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterHistory:
+    """A cluster's full history and the capture that is displayed."""
+
+    tag_id: int | None = None
+    """None if the block has no clusters."""
+    tags: tuple[int, ...] = ()
+    """All tags of the block."""
+    days: tuple[ClusterDay, ...] = ()
+    annotations: tuple[ActiveAnnotation, ...] = ()
+    shown: DisplayedCapture | None = None
+    names: Mapping[int, FruitName] = field(default_factory=dict)
+    """The named fruitlets in the displayed capture, by ID."""
+    agreement: Agreement | None = None
+    """The agreement of camera and calipers over the whole block."""
+
+    @property
+    def captures(self) -> tuple[CaptureRecord, ...]:
+        """All captures of the cluster in date order."""
+        return tuple(capture for day in self.days for capture in day.captures)
+
+
+def load_history(
+    database: Database, state: WalkState, requested: int | None, capture: EntryId | None
+) -> ClusterHistory:
+    """Load the history for the requested tag and capture. See `choose_tag` for the default."""
+    block, tags = state.route.block, list_block_tags(database, state)
+    tag_id = choose_tag(requested, state, tags)
+    if tag_id is None:
+        return ClusterHistory()
+    days = load_cluster_days(database, block, tag_id)
+    shown = _load_displayed(database, days, capture)
+    sizes, named = list_caliper_sizes(database, block), list_named_fruitlets(database, block)
+    result = None if shown is None else shown.record.result
+    pairs = pair_measurements(sizes, named)
+    return ClusterHistory(
+        tag_id,
+        tags,
+        days,
+        list_annotations(database, block, tag_id),
+        shown,
+        {} if result is None else _collect_names(result.id, sizes, named),
+        compute_agreement([p.camera_mm for p in pairs], [p.calipers_mm for p in pairs]),
+    )
+
+
+def list_block_tags(database: Database, state: WalkState) -> tuple[int, ...]:
+    """Return the route's tags in order, followed by the other tags that have captures."""
+    route = [stop.tag_id for stop in state.route.stops]
+    return tuple(dict.fromkeys([*route, *list_captured_tags(database, state.route.block)]))
+
+
+def choose_tag(requested: int | None, state: WalkState, tags: tuple[int, ...]) -> int | None:
+    """Return the requested tag, else the current one, else the last one on the route."""
+    stops = state.route.stops
+    if requested is not None or state.tag_id is not None:
+        return state.tag_id if requested is None else requested
+    return stops[-1].tag_id if stops else next(iter(tags), None)
+
+
+def _load_displayed(
+    database: Database, days: tuple[ClusterDay, ...], chosen: EntryId | None
+) -> DisplayedCapture | None:
+    """Load the chosen capture, or else the last one, with its full result."""
+    captures = [capture for day in days for capture in day.captures]
+    if not captures:
+        return None
+    record = next((capture for capture in captures if capture.id == chosen), captures[-1])
+    result = None if record.result is None else fetch_result(database, record.result.id)
+    return build_displayed_capture(database, record, result)
+
+
+def _collect_names(
+    result: EntryId, sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
+) -> dict[int, FruitName]:
+    """Return the names and caliper sizes of one result's fruitlets, by ID."""
+    measured = {(size.tag_id, size.day, size.fruit): size.diameter_mm for size in sizes}
+    return {
+        seen.fruitlet: FruitName(seen.fruit, measured.get((seen.tag_id, seen.day, seen.fruit)))
+        for seen in named
+        if seen.result == result
+    }

@@ -1,0 +1,138 @@
+"""Rectified images of stored captures, and the thumbnails and colors derived from them.
+
+The UI process must not import this module, because it loads OpenCV.
+"""
+
+from collections.abc import Iterable
+from datetime import date
+
+from sqlite_utils import Database
+
+from fieldcam._util.pixels import ColorRatio, compute_red_green_ratio
+from fieldcam.calibration.rectification import CalibratedCamera, demosaic_pair, load_cached_camera
+from fieldcam.dataset.forecast import CachedCluster
+from fieldcam.errors import CalibrationError, ImageReadError, StorageError
+from fieldcam.growth.tracks import TrackedCluster
+from fieldcam.report.overlay import render_thumbnail
+from fieldcam.store.calibrations import find_current_calibration
+from fieldcam.store.captures import load_raw
+from fieldcam.store.queries.measurements import AcceptedCapture
+from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.store.results import fetch_result
+from fieldcam.types import (
+    AnalysisResult,
+    Calibration,
+    EntryId,
+    Fruitlet,
+    ImageU8,
+    SavedCapture,
+    StereoPair,
+)
+from fieldcam.types.serialization import ResultSchema
+from fieldcam.worker.analyzer import decode_stored
+
+
+def load_rectified_left(database: Database, capture: EntryId, calibration: Calibration) -> ImageU8:
+    """Return the (H, W, 3) left image from `load_rectified_pair`, to which masks refer."""
+    return load_rectified_pair(database, capture, calibration).left
+
+
+def load_rectified_pair(
+    database: Database, capture: EntryId, calibration: Calibration
+) -> StereoPair:
+    """Load a capture and rectify it as it was for the result with this calibration.
+
+    Raises:
+        StorageError: If its files are missing.
+        ImageReadError: If they are corrupted.
+        CalibrationError: If that calibration is no longer available.
+    """
+    saved = find_saved_capture(database, capture)
+    if saved is None:
+        raise StorageError(f"There is no capture {capture} in the database.")
+    raw = load_raw(saved, decode_stored)
+    pair = demosaic_pair(raw)
+    if saved.calibration is None and raw.simulated:  # Simulated images are rendered rectified.
+        return pair
+    return _find_camera(saved, pair.size_px, calibration).rectify(pair)
+
+
+def _find_camera(
+    saved: SavedCapture, size_px: tuple[int, int], calibration: Calibration
+) -> CalibratedCamera:
+    """Return a capture's own camera, or the current one if it was analyzed with that."""
+    if saved.calibration is not None:
+        return load_cached_camera(saved.calibration, size_px)
+    in_use = find_current_calibration(saved.record.parent)
+    camera = None if in_use is None else load_cached_camera(in_use, size_px)
+    if camera is None or camera.calibration != calibration:
+        raise CalibrationError(
+            "It has no stored calibration, and the one used to analyze it is no longer current."
+        )
+    return camera
+
+
+def render_thumbnails(
+    database: Database, clusters: Iterable[tuple[CachedCluster, TrackedCluster]], until: date
+) -> dict[int, bytes]:
+    """Return a JPEG by tag of each cluster's last capture up to a day, with track numbers.
+
+    Clusters without a capture, or whose files are missing or corrupted, are omitted.
+    """
+    found = {}
+    for known, tracked in clusters:
+        capture = _find_last_capture(known, until)
+        if (
+            capture is not None
+            and (data := _render_thumbnail(database, capture, tracked)) is not None
+        ):
+            found[tracked.tag_id] = data
+    return found
+
+
+def _find_last_capture(known: CachedCluster, until: date) -> AcceptedCapture | None:
+    """Return the capture with the most fruitlets on the last visit up to `until`."""
+    visits = [visit for visit in known.rows.visits if visit.day <= until and visit.captures]
+    return max(visits[-1].captures, key=lambda capture: capture.living) if visits else None
+
+
+def _render_thumbnail(
+    database: Database, capture: AcceptedCapture, tracked: TrackedCluster
+) -> bytes | None:
+    result = fetch_result(database, capture.result)
+    try:
+        left = load_rectified_left(database, capture.capture, result.calibration)
+    except (StorageError, ImageReadError, CalibrationError):
+        return None
+    return render_thumbnail(left, _number_fruitlets(result, capture, tracked))
+
+
+def _number_fruitlets(
+    result: AnalysisResult, capture: AcceptedCapture, tracked: TrackedCluster
+) -> dict[str, Fruitlet]:
+    numbers = {
+        ref.fruitlet: str(track.number)
+        for track in tracked.tracks
+        for visit in track.visits.values()
+        for ref in visit.refs
+        if ref.reading == capture.result
+    }
+    return {numbers[f.id]: f for f in result.fruitlets if f.id in numbers}
+
+
+def measure_fruit_colors(
+    database: Database, capture: EntryId, result: ResultSchema
+) -> dict[int, ColorRatio]:
+    """Measure the color under each fruitlet's mask, by ID, omitting those without one.
+
+    Colors are computed on demand, so old captures have them too. Raises the errors of
+    `load_rectified_pair`.
+    """
+    left = load_rectified_left(database, capture, result.calibration)
+    found = {}
+    for fruitlet in result.fruitlets:
+        mask = fruitlet.mask.to_value()
+        ratio = compute_red_green_ratio(left[mask.region.slices][mask.window])
+        if ratio is not None:
+            found[fruitlet.id] = ratio
+    return found

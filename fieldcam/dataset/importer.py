@@ -1,0 +1,263 @@
+"""Import of recorded stereo pairs. Each is stored first and then analyzed.
+
+An import can be interrupted and repeated at any time. Pairs are identified by content, and a stored
+pair that has no result is analyzed on the next run.
+"""
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass, replace
+from datetime import date
+from enum import StrEnum
+from functools import partial
+
+from fieldcam.errors import AnalysisError, InputError, WorkerStoppedError
+from fieldcam.io.capture_folders import NO_CHECKSUMS, CaptureFile
+from fieldcam.io.checksums import Checksums
+from fieldcam.io.pair_files import PairFiles, read_pair_files
+from fieldcam.session.blocks import set_tag_size
+from fieldcam.session.results import CaptureAnalyzer, ResultRecorder, RetryableErrors
+from fieldcam.session.view import WalkView
+from fieldcam.store.captures import check_data_kind
+from fieldcam.store.connection import write_transaction
+from fieldcam.store.queries.blocks import find_block
+from fieldcam.store.queries.captures import KnownPair, find_known_pairs, has_cluster, is_visit_empty
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.orchard import Block, Cluster
+from fieldcam.store.rows.walk import Capture, Event, EventKind
+from fieldcam.store.store import Store
+from fieldcam.types import Action, EntryId, SavedCapture, Status, Verdict
+from fieldcam.types.events import VerdictReady
+
+OPERATOR = "import"
+
+
+class StorageOutcome(StrEnum):
+    """The outcome of storing a pair's files."""
+
+    ADDED = "added"
+    KNOWN = "known"
+    """The files were already in the store."""
+    SKIPPED = "skipped"
+
+
+@dataclass(frozen=True, slots=True)
+class StoredPair:
+    """A pair's state in the store."""
+
+    storage: StorageOutcome
+    pending: SavedCapture | None = None
+    """The capture, if it has no result yet."""
+    problem: str = ""
+    """The reason why it was skipped."""
+    repaired: int = 0
+    """The number of images whose corrupted copy in the data folder was replaced."""
+    analyzed: EntryId | None = None
+    """The capture's ID, if it has a result."""
+
+
+@dataclass(frozen=True, slots=True)
+class PairWriter:
+    """A writer of pairs to one block, which is created when the first pair is added."""
+
+    store: Store
+    block: Block
+
+    def add(self, file: CaptureFile, pair: PairFiles) -> StoredPair:
+        """Durably store a pair unless it is already known."""
+        self.store.space.check()
+        objects = self.store.objects
+        images = [
+            (objects.compute_name(image.content, image.suffix), image)
+            for image in (pair.left, pair.right)
+        ]
+        repaired = sum(objects.is_corrupt(name) for name, _ in images)
+        left, right = (objects.save(image.content, image.suffix).name for _, image in images)
+        return replace(self._add_rows(file, pair, left, right), repaired=repaired)
+
+    def _add_rows(self, file: CaptureFile, pair: PairFiles, left: str, right: str) -> StoredPair:
+        # Hold the write lock, so that concurrent imports add each pair only once.
+        with write_transaction(self.store.database):
+            known = find_known_pairs(self.store.database, left, right)
+            block = find_block(self.store.database, self.block.name)
+            for each in known:
+                if block and each.belongs_to(block.id, file.day, file.tag_id):
+                    return self._describe_known(each)
+            for each in known:
+                if each.is_active:
+                    return StoredPair(StorageOutcome.SKIPPED, problem=_format_duplicate(file, each))
+            self._discard_orphans(known)
+            self._ensure_cluster(file.tag_id)
+            capture = self._build_capture(file, pair, left, right)
+            return StoredPair(StorageOutcome.ADDED, self.store.add_capture(capture))
+
+    def ensure_visit(self, day: date) -> EntryId:
+        """Return the block's visit on this day. A visit created by the import is ended at once."""
+        visit = self.store.ensure_visit(self.store.ensure_block(self.block), day)
+        if is_visit_empty(self.store.database, visit):
+            self.store.append(Event(EventKind.VISIT_ENDED, visit))
+        return visit
+
+    def _describe_known(self, pair: KnownPair) -> StoredPair:
+        if pair.analysed or pair.discarded:
+            return StoredPair(
+                StorageOutcome.KNOWN, analyzed=pair.capture if pair.analysed else None
+            )
+        return StoredPair(
+            StorageOutcome.KNOWN, find_saved_capture(self.store.database, pair.capture)
+        )
+
+    def _discard_orphans(self, known: tuple[KnownPair, ...]) -> None:
+        """Discard the untagged captures that crash recovery created from these files."""
+        left_over = (each.capture for each in known if not each.discarded)
+        for capture in left_over:
+            self.store.append(Decision(capture, Action.DISCARD), why="it was imported")
+
+    def _ensure_cluster(self, tag_id: int) -> None:
+        """Add a tag to the block if it is new."""
+        block = self.store.ensure_block(self.block)
+        if not has_cluster(self.store.database, block, tag_id):
+            self.store.append(Cluster(block, tag_id))
+
+    def _build_capture(self, file: CaptureFile, pair: PairFiles, left: str, right: str) -> Capture:
+        return Capture(
+            visit=self.ensure_visit(file.day),
+            tag_expected=file.tag_id,
+            view=file.view,
+            retake_of=None,
+            left_file=left,
+            right_file=right,
+            left_bytes=len(pair.left.content),
+            right_bytes=len(pair.right.content),
+            pixel_format=pair.pixel_format.value,
+            taken_at=file.local_time.isoformat(),
+            left_timestamp_ns=0,
+            right_timestamp_ns=0,
+            left_serial="",
+            right_serial="",
+            trigger_ordinal=0,
+            simulated=False,
+            source=str(file.left.absolute()),
+            calibration=self.store.save_calibration(pair.calibration),
+        )
+
+
+def _format_duplicate(file: CaptureFile, pair: KnownPair) -> str:
+    where = f"tag {pair.tag_expected} on {pair.day} in block {pair.block_name}"
+    return f"{file.left.name} and {file.right.name} are already stored as {where}."
+
+
+@dataclass(frozen=True, slots=True)
+class ImportOutcome:
+    """The outcome of importing one pair."""
+
+    file: CaptureFile
+    storage: StorageOutcome
+    verdict: Verdict | None = None
+    """None if the pair was not analyzed in this run."""
+    problem: str = ""
+    """The reason why it was skipped or has no result."""
+    analysis_failed: bool = False
+    """Whether it is stored but its analysis failed this time."""
+    repaired: int = 0
+    """The number of its images whose corrupted copy in the data folder was replaced."""
+
+    @property
+    def status(self) -> Status | None:
+        """The verdict's status, if there is a verdict."""
+        return None if self.verdict is None else self.verdict.status
+
+
+@dataclass(frozen=True, slots=True)
+class ImportOptions:
+    """The options for importing a folder of pairs."""
+
+    checksums: Checksums = NO_CHECKSUMS
+    """The expected checksums of the images."""
+    accepting: Collection[Status] = (Status.ACCEPT,)
+    """The verdicts that are accepted automatically. Other captures await a decision."""
+    tag_size_mm: float | None = None
+    """The tag size to store for the block, or None to keep its setting."""
+
+
+def import_pairs(
+    store: Store,
+    block: Block,
+    reader: CaptureAnalyzer,
+    files: Iterable[CaptureFile],
+    options: ImportOptions | None = None,
+) -> Iterator[ImportOutcome]:
+    """Import pairs and yield an outcome for each.
+
+    Pass earlier days first, because later expectations depend on them. Storage errors and a
+    permanently stopped worker end the import.
+    """
+    check_data_kind(store.folder, simulated=False)
+    store.sign_in(OPERATOR)
+    options = options or ImportOptions()
+    if options.tag_size_mm is not None:
+        set_tag_size(store, block, options.tag_size_mm)
+    intake = PairWriter(store, block)
+    analyze = partial(_analyze_pair, intake, reader, options.accepting)
+    retries: list[tuple[CaptureFile, StoredPair]] = []
+    for file in files:
+        try:
+            pair = _read_files(file, options.checksums)
+        except InputError as error:
+            yield ImportOutcome(file, StorageOutcome.SKIPPED, problem=str(error))
+            continue
+        stored = intake.add(file, pair)
+        try:
+            yield analyze(file, stored, retryable=(AnalysisError,))
+        except WorkerStoppedError:
+            raise
+        except AnalysisError:
+            retries.append((file, stored))
+    # Retry the failures, since the machine may have been busy.
+    yield from (analyze(file, stored) for file, stored in retries)
+
+
+def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:
+    pair = read_pair_files(file)
+    for path, content in pair.contents(file):
+        checksums.check(path, content)
+    return pair
+
+
+def _analyze_pair(
+    intake: PairWriter,
+    reader: CaptureAnalyzer,
+    accepting: Collection[Status],
+    file: CaptureFile,
+    stored: StoredPair,
+    retryable: RetryableErrors = (),
+) -> ImportOutcome:
+    """Analyze a stored pair, raising the error types that the caller wants to retry."""
+    if stored.pending is None:
+        _accept_known(intake.store, stored.analyzed, accepting)
+        return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
+    view = WalkView(intake.store, intake.ensure_visit(file.day))
+    recorder = ResultRecorder(
+        intake.store,
+        view,
+        accepts=lambda _, result: result.parsed.verdict.status in accepting,
+        deduplicate=True,
+    )
+    event = recorder.analyze(reader, stored.pending, view.get_expectation(file.tag_id), retryable)
+    if isinstance(event, VerdictReady):
+        return ImportOutcome(file, stored.storage, event.verdict, repaired=stored.repaired)
+    problem = f"It was stored but not analyzed: {event.error.message}"
+    failed = isinstance(event.error, AnalysisError)
+    return ImportOutcome(
+        file, stored.storage, problem=problem, analysis_failed=failed, repaired=stored.repaired
+    )
+
+
+def _accept_known(store: Store, capture: EntryId | None, accepting: Collection[Status]) -> None:
+    """Accept an already analyzed, undecided capture if its verdict qualifies."""
+    record = None if capture is None else find_capture_record(store.database, capture)
+    if record is None or record.result is None or record.action is not None:
+        return
+    if record.result.status in accepting:
+        store.append(Decision(record.id, Action.ACCEPT))

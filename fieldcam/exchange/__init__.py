@@ -1,1 +1,0 @@
-"""Foreign formats in and out: images, capture folders, routes, tables, documents for scripts."""

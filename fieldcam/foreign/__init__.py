@@ -1,1 +1,0 @@
-"""Files from elsewhere: what reading one may cost, and how that is kept."""

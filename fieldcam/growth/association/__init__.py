@@ -1,1 +1,0 @@
-"""Which fruitlet of one picture is which of another (paper, "Growth Rate Tracking")."""

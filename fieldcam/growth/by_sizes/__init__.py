@@ -1,1 +1,0 @@
-"""What two walks say whose fruitlets nobody followed: their sizes alone."""

@@ -1,0 +1,374 @@
+"""Evaluation of sizing, tracking and speed against calipers (paper Tables 2 and 4)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from dataclasses import astuple, dataclass, field, replace
+from datetime import date
+from itertools import pairwise
+from operator import add
+from statistics import mean, median
+
+from fieldcam.growth.agreement import (
+    SizePair,
+    SizingScore,
+    if_reportable,
+    pair_sizes,
+    reportable_pct,
+    score_sizes,
+)
+from fieldcam.growth.tracking import track_fruitlets
+from fieldcam.growth.tracks import (
+    Association,
+    ClusterVisit,
+    SeenFruitlet,
+    SizeRule,
+    Track,
+    TrackedCluster,
+    build_block_record,
+    combine_views,
+    extract_points,
+    make_tracked_cluster,
+)
+from fieldcam.types import (
+    BlockRecord,
+    FruitletRecord,
+    FruitletRef,
+    MatchAnnotation,
+    Presence,
+    Sighting,
+)
+
+CALIPERS_S = 30.0
+"""The time per cluster with calipers, as reported by growers (paper, "Fruitlet Sizing")."""
+PersistPct = Callable[[BlockRecord], float | None]
+"""A function that returns a block's predicted fruit set in percent, or None."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class NamedCluster:
+    """A cluster whose detections are labeled with the caliper table's fruit names."""
+
+    tag_id: int
+    visits: tuple[ClusterVisit, ...]
+    names: Mapping[FruitletRef, str]
+    """Labels from a person or the simulator.
+
+    In a labeled capture, an unlabeled detection is none of the named fruit.
+    """
+    annotations: tuple[MatchAnnotation, ...] = ()
+    """The operator's manual matches across days."""
+    out_of_sight: frozenset[tuple[str, date]] = frozenset()
+    """Fallen fruit whose position is outside every capture of that day. Known only in simulations.
+    """
+
+    @property
+    def unnamed(self) -> int:
+        """The number of detections that have no name."""
+        shown = [
+            s.ref for visit in self.visits for v in visit.views for s in extract_points(v).seen
+        ]
+        return sum(ref not in self.names for ref in shown)
+
+    def seen_on(self, day: date) -> dict[str, list[SeenFruitlet]]:
+        """Return the detections of each named fruit on one day."""
+        found: dict[str, list[SeenFruitlet]] = {}
+        for visit in self.visits:
+            for seen in (
+                s for v in visit.views if visit.day == day for s in extract_points(v).seen
+            ):
+                if seen.ref in self.names:
+                    found.setdefault(self.names[seen.ref], []).append(seen)
+        return found
+
+
+def get_caliper_fruit(calipers: BlockRecord, tag_id: int) -> dict[str, FruitletRecord]:
+    """Return the caliper records of one cluster by fruit name."""
+    return {f.fruitlet: f for f in calipers.fruitlets if f.tag_id == tag_id}
+
+
+def build_ground_truth_records(
+    cluster: NamedCluster, calipers: Mapping[str, FruitletRecord]
+) -> tuple[FruitletRecord, ...]:
+    """Return camera records with ground-truth association and the most precise sizes.
+
+    A fruit that no capture shows is fallen if the calipers say so, and otherwise not seen.
+    """
+    sightings: dict[str, dict[date, Sighting]] = {}
+    for visit in cluster.visits:
+        shown = cluster.seen_on(visit.day)
+        for name in sorted({*sightings, *shown}):
+            sightings.setdefault(name, {})[visit.day] = (
+                combine_views(shown[name], SizeRule.BETTER_KNOWN)
+                if name in shown
+                else Sighting(_true_absence(calipers.get(name), visit.day))
+            )
+    return tuple(FruitletRecord(cluster.tag_id, name, days) for name, days in sightings.items())
+
+
+def _true_absence(fruit: FruitletRecord | None, day: date) -> Presence:
+    known = None if fruit is None else fruit.sightings.get(day)
+    fallen = known is not None and known.presence is Presence.FALLEN
+    return Presence.FALLEN if fallen else Presence.NOT_SEEN
+
+
+@dataclass(frozen=True, slots=True)
+class AssociationScore:
+    """Counts of matches between fruitlets that are sized on both of two visits."""
+
+    right: int
+    made: int
+    possible: int
+
+    @property
+    def precision_pct(self) -> float | None:
+        """The percentage of the matches made that are correct, or None if there are too few."""
+        return reportable_pct(self.right, self.made)
+
+    @property
+    def recall_pct(self) -> float | None:
+        """The percentage of the possible matches that were found, or None if there are too few."""
+        return reportable_pct(self.right, self.possible)
+
+    def __add__(self, other: AssociationScore) -> AssociationScore:
+        return AssociationScore(*map(add, astuple(self), astuple(other)))
+
+
+NO_MATCHES = AssociationScore(0, 0, 0)
+
+
+@dataclass(frozen=True, slots=True)
+class FateScore:
+    """The confusion matrix of fallen versus not seen for missing fruitlets."""
+
+    fallen: int
+    """Correctly classified as fallen."""
+    fallen_but_hangs: int
+    not_seen: int
+    """Classified as not seen, and in fact present."""
+    not_seen_but_fell: int
+
+    @property
+    def cases(self) -> int:
+        """The number of classified absences with a known ground truth."""
+        return self.fallen + self.not_seen + self.fallen_but_hangs + self.not_seen_but_fell
+
+    @property
+    def right(self) -> int:
+        """The number of correct classifications."""
+        return self.fallen + self.not_seen
+
+    @property
+    def right_pct(self) -> float | None:
+        """The percentage of correct classifications, or None if there are too few cases."""
+        return reportable_pct(self.right, self.cases)
+
+    def __add__(self, other: FateScore) -> FateScore:
+        return FateScore(*map(add, astuple(self), astuple(other)))
+
+
+NO_FATES = FateScore(0, 0, 0, 0)
+
+
+def score_association(cluster: NamedCluster, tracks: Sequence[Track]) -> AssociationScore:
+    """Score the matches between each pair of consecutive visits.
+
+    A match is correct if both fruitlets have the same name. It is not scored if neither has a name,
+    or if a visit's captures have no names at all.
+    """
+    days = [visit.day for visit in cluster.visits]
+    scores = [_score_days(cluster, tracks, one, other) for one, other in pairwise(days)]
+    return sum(scores, NO_MATCHES)
+
+
+def score_fates(
+    cluster: NamedCluster, tracks: Iterable[Track], truth: Mapping[str, FruitletRecord]
+) -> FateScore:
+    """Score the absences whose fruit name and true state are known.
+
+    Positions outside every capture are skipped. If a capture does show the fruit, the mistake is
+    counted as an association error instead.
+    """
+    days = {visit.day for visit in cluster.visits}
+    skipped = {(name, day) for day in days for name in cluster.seen_on(day)} | cluster.out_of_sight
+    return sum((_score_fate(track, cluster.names, truth, skipped) for track in tracks), NO_FATES)
+
+
+def _score_days(
+    cluster: NamedCluster, tracks: Iterable[Track], one: date, other: date
+) -> AssociationScore:
+    possible = _sized_names(cluster, one) & _sized_names(cluster, other)
+    named = {ref.reading for ref in cluster.names}
+    right, made = set(), 0
+    for track in tracks:
+        ends = [track.visits.get(day) for day in (one, other)]
+        refs = [v.refs for v in ends if v and v.sighting.presence is Presence.SIZED]
+        names = [_lookup_names(here, cluster.names) for here in refs]
+        judged = all(any(p.reading in named for p in here) for here in refs)
+        if len(refs) < 2 or not judged or not any(names):
+            continue
+        made += 1
+        if len(names[0]) == 1 and names[0] == names[1]:
+            right |= names[0] & possible
+    return AssociationScore(len(right), made, len(possible))
+
+
+def _score_fate(
+    track: Track,
+    names: Mapping[FruitletRef, str],
+    truth: Mapping[str, FruitletRecord],
+    skipped: Container[tuple[str, date]],
+) -> FateScore:
+    score, fruit = NO_FATES, None
+    for day, visit in sorted(track.visits.items(), key=lambda entry: entry[0]):
+        if visit.refs:
+            here = _lookup_names(visit.refs, names)
+            fruit = truth.get(here.pop()) if len(here) == 1 else None
+            continue
+        if fruit is None or (fruit.fruitlet, day) in skipped:
+            continue
+        known = fruit.sightings.get(day)
+        if known is not None and known.presence is not Presence.NOT_SEEN:
+            score += _score_absence(visit.sighting.presence, known.presence)
+    return score
+
+
+def _score_absence(predicted: Presence, true: Presence) -> FateScore:
+    fell = true is Presence.FALLEN
+    if predicted is Presence.FALLEN:
+        return FateScore(int(fell), int(not fell), 0, 0)
+    return FateScore(0, 0, int(not fell), int(fell))
+
+
+def _sized_names(cluster: NamedCluster, day: date) -> set[str]:
+    shown = cluster.seen_on(day)
+    return {name for name, seen in shown.items() if any(s.diameter_mm is not None for s in seen)}
+
+
+def _lookup_names(refs: Iterable[FruitletRef], names: Mapping[FruitletRef, str]) -> set[str]:
+    return {names[ref] for ref in refs if ref in names}
+
+
+@dataclass(frozen=True, slots=True)
+class TrackingScore:
+    """The accuracy of one association method, from matches to the forecast."""
+
+    method: Association
+    association: AssociationScore
+    fates: FateScore
+    persist_pct: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class ResultSetScore:
+    """The scores of one set of results."""
+
+    name: str
+    """A label, such as the stereo matcher."""
+    pairs: tuple[SizePair, ...]
+    by_day: Mapping[date, SizingScore]
+    all_days: SizingScore
+    unnamed: int
+    """The number of target fruitlets that have no name in their capture."""
+    known_persist_pct: float | None
+    """The forecast with ground-truth association."""
+    tracking: tuple[TrackingScore, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Timing:
+    """Statistics of the time per cluster."""
+
+    n: int
+    mean_s: float
+    median_s: float
+
+    @property
+    def times_faster(self) -> float | None:
+        """The speedup over calipers."""
+        return if_reportable(CALIPERS_S / self.median_s, self.n) if self.median_s else None
+
+
+@dataclass(frozen=True, slots=True)
+class Evaluation:
+    """A comparison of the camera with calipers for one block."""
+
+    block: str
+    persist_pct: float | None
+    """The caliper forecast, against which the camera forecasts are compared."""
+    result_sets: tuple[ResultSetScore, ...]
+    seconds: Mapping[str, Timing] = field(default_factory=dict)
+    """The timings by activity."""
+    simulated: bool = False
+    notes: tuple[str, ...] = ()
+    """Assumptions, and the reasons for any missing forecast."""
+    withheld: tuple[str, ...] = ()
+    """A note for each statistic that is withheld for lack of data."""
+
+
+def score_results(
+    name: str,
+    clusters: Iterable[NamedCluster],
+    calipers: BlockRecord,
+    persist_pct: PersistPct,
+    methods: Sequence[Association] = tuple(Association),
+) -> ResultSetScore:
+    """Score a set of results, processing one cluster at a time to save memory."""
+    known: list[FruitletRecord] = []
+    photographed: list[TrackedCluster] = []
+    runs = [_Run(method) for method in methods]
+    unnamed = 0
+    for cluster in clusters:
+        fruit = get_caliper_fruit(calipers, cluster.tag_id)
+        known += build_ground_truth_records(cluster, fruit)
+        photographed.append(make_tracked_cluster(cluster.tag_id, cluster.visits, ()))
+        unnamed += cluster.unnamed
+        for run in runs:
+            run.add(cluster, fruit)
+    pairs = pair_sizes(known, calipers.fruitlets)
+    block = replace(build_block_record(calipers.name, photographed), fruitlets=tuple(known))
+    return ResultSetScore(
+        name,
+        pairs,
+        {day: score_sizes([p for p in pairs if p.day == day]) for day in _days(pairs)},
+        score_sizes(pairs),
+        unnamed,
+        persist_pct(block),
+        tuple(run.score(calipers.name, persist_pct) for run in runs),
+    )
+
+
+def aapd(persist_pct: float | None, truth_pct: float | None) -> float | None:
+    """Return the absolute difference of two abscission rates in percentage points."""
+    if persist_pct is None or truth_pct is None:
+        return None
+    return abs(persist_pct - truth_pct)
+
+
+def summarize_times(times_s: Sequence[float]) -> Timing | None:
+    """Summarize durations, or return None if there are none."""
+    return Timing(len(times_s), mean(times_s), median(times_s)) if times_s else None
+
+
+@dataclass(slots=True)
+class _Run:
+    """The running totals of one association method."""
+
+    method: Association
+    clusters: list[TrackedCluster] = field(default_factory=list)
+    association: AssociationScore = NO_MATCHES
+    fates: FateScore = NO_FATES
+
+    def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
+        tracks = track_fruitlets(cluster.visits, self.method, cluster.annotations)
+        self.clusters.append(make_tracked_cluster(cluster.tag_id, cluster.visits, tracks))
+        self.association += score_association(cluster, tracks)
+        self.fates += score_fates(cluster, tracks, truth)
+
+    def score(self, block: str, persist_pct: PersistPct) -> TrackingScore:
+        record = build_block_record(block, self.clusters)
+        return TrackingScore(self.method, self.association, self.fates, persist_pct(record))
+
+
+def _days(pairs: Iterable[SizePair]) -> list[date]:
+    return sorted({pair.day for pair in pairs})

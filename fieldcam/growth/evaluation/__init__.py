@@ -1,1 +1,0 @@
-"""Camera against calipers: the tables of the paper's "Experiments". Pure."""

@@ -1,0 +1,257 @@
+"""Fruitlet growth rates, their measurement error and the reference rate.
+
+The camera's error model was fitted to two rendered blocks (docs/growth-quality.md). Most sizes are
+within 0.2 mm, with a heavy tail from partly occluded fruitlets. The caliper error model follows
+from the paper's mean ranges of five repeated measurements: 0.50 mm below 8 mm, 0.34 mm up to 12 mm
+and 0.71 mm above. The expected range of five normal errors is 2.326 standard deviations.
+"""
+
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from datetime import date
+from enum import StrEnum
+
+import numpy as np
+
+from fieldcam.growth.visits import BlockVisit
+from fieldcam.types import Floats, FruitletRecord, Presence, Sighting, SizeSource
+
+_DIGITS = 9
+Measured = tuple[date, Sighting]
+"""A sighting and its date."""
+RANGE_OF_FIVE = 2.326
+"""The expected range of five standard normal values (d2 in control charts)."""
+USUAL_SD_MM, SD_SPREAD, WORST_SD_MM = 0.14, 0.5, 0.5
+"""The log-normal distribution of the standard deviations that the camera reports, and their cap."""
+REFERENCE_COUNT = 20
+"""The number of fastest fruitlets in the block that form the reference (Greene et al. 2013)."""
+CUTOFF_FRACTION = 0.5
+"""The cutoff as a fraction of the reference rate."""
+PLAUSIBLE_MM_PER_DAY = (0.3, 1.5)
+"""The range of reference rates, from a cold week to a hot one."""
+CUTOFF_MARGIN_SD = 2.0
+"""A rate within this many standard deviations of the cutoff could be on either side."""
+WIDE_SD_MM = 0.25
+"""A size with a larger standard deviation justifies a second view. The typical value is 0.14 mm."""
+MIN_MATCH_CONFIDENCE = 0.9
+"""Matches with a lower confidence are flagged and excluded from the reference."""
+MAX_MM_PER_DAY = 2.5
+"""A faster rate means that a size is wrong or that two fruitlets were confused."""
+SHRUNK_SD = 3.0
+"""Shrinking by this many standard deviations means that a size or the match is wrong."""
+
+
+@dataclass(frozen=True, slots=True)
+class Growth:
+    """Two sizes of a fruitlet and the days between them."""
+
+    start_mm: float
+    end_mm: float
+    days: int
+    sd_mm: float | None = None
+    """The standard deviation of the growth, or None if that of either size is unknown."""
+
+    @property
+    def grown_mm(self) -> float:
+        """The growth, rounded to remove floating-point noise so that equal values compare equal."""
+        return round(self.end_mm - self.start_mm, _DIGITS)
+
+    @property
+    def rate_mm_per_day(self) -> float:
+        """The growth rate, rounded like `grown_mm`."""
+        return round((self.end_mm - self.start_mm) / self.days, _DIGITS)
+
+
+def compute_growth(before: Measured | None, after: Measured | None) -> Growth | None:
+    """Return the growth between two sightings, or None if either has no size."""
+    if before is None or after is None:
+        return None
+    (start, one), (end, other) = before, after
+    if one.diameter_mm is None or other.diameter_mm is None:
+        return None
+    sd_mm = sd_of_difference(one.sd_mm, other.sd_mm)
+    return Growth(one.diameter_mm, other.diameter_mm, (end - start).days, sd_mm)
+
+
+def find_endpoints(
+    fruitlet: FruitletRecord, visits: Sequence[BlockVisit]
+) -> tuple[Measured | None, Measured | None]:
+    """Return a fruitlet's earliest sized sighting and its sighting on the last visit.
+
+    If no visit before the last has a size, the first visit's sighting is the start.
+    """
+    seen = [visit.sighting(fruitlet) for visit in visits]
+    sized = (each for each in seen[:-1] if each is not None and each[1].diameter_mm is not None)
+    return next(sized, seen[0]), seen[-1]
+
+
+def is_present(seen: Measured | None) -> bool:
+    """Return whether a fruitlet was seen on the tree, with or without a size."""
+    return seen is not None and seen[1].presence in (Presence.SIZED, Presence.SEEN)
+
+
+def sd_of_difference(one_mm: float | None, other_mm: float | None) -> float | None:
+    """Return the standard deviation of a difference, or None if either input is unknown."""
+    return None if one_mm is None or other_mm is None else math.hypot(one_mm, other_mm)
+
+
+def sample_reported_sds_mm(rng: np.random.Generator, count: int) -> Floats:
+    """Draw (count,) standard deviations like those that the camera reports for its errors."""
+    drawn = USUAL_SD_MM * np.exp(SD_SPREAD * rng.normal(size=count))
+    return np.asarray(np.minimum(drawn, WORST_SD_MM))
+
+
+@dataclass(frozen=True, slots=True)
+class SizingNoise:
+    """A zero-mean Gaussian mixture model of sizing error that depends on the diameter."""
+
+    weights: tuple[float, ...]
+    """The mixture weights, which sum to 1."""
+    limits_mm: tuple[float, ...]
+    """The boundaries between size classes."""
+    sds_mm: tuple[tuple[float, ...], ...]
+    """The standard deviations by size class and mixture component."""
+
+    def component_sds_mm(self, diameters_mm: Floats) -> Floats:
+        """Return the (N, components) standard deviations in mm for N diameters."""
+        return np.array(self.sds_mm)[np.digitize(diameters_mm, self.limits_mm)]
+
+    def growth_sd_mm(self, start_mm: float, end_mm: float) -> float:
+        """Return the overall standard deviation of the difference of two sizes."""
+        sds = self.component_sds_mm(np.array([start_mm, end_mm]))
+        return float(np.sqrt((sds**2 @ np.array(self.weights)).sum()))
+
+    def sample(self, rng: np.random.Generator, diameters_mm: Floats) -> Floats:
+        """Draw (N,) measurement errors in mm, one per diameter."""
+        components = rng.choice(len(self.weights), diameters_mm.size, p=self.weights)
+        sds = self.component_sds_mm(diameters_mm)[np.arange(diameters_mm.size), components]
+        return np.asarray(rng.normal(0.0, sds))
+
+
+NOISE = {
+    SizeSource.CAMERA: SizingNoise((0.92, 0.08), (), ((0.165, 0.75),)),
+    SizeSource.CALIPERS: SizingNoise(
+        (1.0,), (8.0, 12.0), tuple((mm / RANGE_OF_FIVE,) for mm in (0.50, 0.34, 0.71))
+    ),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Reference:
+    """The mean growth rate of the fastest fruitlets."""
+
+    n: int
+    """`REFERENCE_COUNT`, or the number of fruitlets with a rate if that is smaller."""
+    rate_mm_per_day: float
+    """The rate in use: the corrected one for a full camera reference, otherwise the measured one.
+    """
+    measured_mm_per_day: float
+    """The rate computed directly from the sizes, which measurement error biases upward."""
+    corrected_mm_per_day: float
+    """The estimate from the imputed true rates, including those of unseen fruitlets."""
+
+    @property
+    def cutoff_mm_per_day(self) -> float:
+        """The rate that a fruitlet must exceed to persist. It is never negative."""
+        return CUTOFF_FRACTION * max(self.rate_mm_per_day, 0.0)
+
+
+def mean_of_fastest(rates: Floats) -> float:
+    """Return the mean of the `REFERENCE_COUNT` largest of (N,) rates, or of all if fewer."""
+    return float(round(np.sort(rates)[-REFERENCE_COUNT:].mean(), 9))
+
+
+def weighted_means_of_fastest(rates: Floats, weights: Floats) -> Floats:
+    """Return (R,) weighted reference rates for (R, N) rates. Zero weights are excluded."""
+    order = np.argsort(-rates, axis=1)
+    counted = np.minimum(
+        np.cumsum(np.take_along_axis(weights, order, axis=1), axis=1), REFERENCE_COUNT
+    )
+    used = np.diff(counted, axis=1, prepend=0.0)
+    fastest = np.take_along_axis(rates, order, axis=1)
+    return np.asarray((used * fastest).sum(axis=1) / used.sum(axis=1))
+
+
+def is_near_cutoff(growth: Growth, cutoff_mm_per_day: float, noise: SizingNoise) -> bool:
+    """Return whether a growth rate is within measurement error of the cutoff.
+
+    `noise` applies to sizes that have no standard deviation of their own.
+    """
+    sd_mm = growth.sd_mm or noise.growth_sd_mm(growth.start_mm, growth.end_mm)
+    off = abs(growth.rate_mm_per_day - cutoff_mm_per_day)
+    return off < CUTOFF_MARGIN_SD * sd_mm / growth.days
+
+
+def estimate_cutoff(rates_mm_per_day: Iterable[float]) -> float | None:
+    """Return the provisional cutoff during a visit, or None if too few rates are known."""
+    rates = np.array(list(rates_mm_per_day))
+    return CUTOFF_FRACTION * mean_of_fastest(rates) if len(rates) >= REFERENCE_COUNT else None
+
+
+def needs_second_view(growth: Growth, last_sd_mm: float | None, cutoff: float | None) -> bool:
+    """Return whether remeasuring an imprecise size could change a fruitlet's prediction."""
+    if cutoff is None or last_sd_mm is None or last_sd_mm < WIDE_SD_MM:
+        return False
+    return is_near_cutoff(growth, cutoff, NOISE[SizeSource.CAMERA])
+
+
+class GrowthFlag(StrEnum):
+    """A reason to distrust a fruitlet's growth between two visits."""
+
+    MATCH = "doubtful_match"
+    """The match with earlier visits is uncertain."""
+    GROWTH = "impossible_growth"
+    """The growth rate is impossibly high."""
+    SHRUNK = "shrunk"
+    """The fruitlet shrank by more than the measurement error."""
+
+
+def is_uncertain_match(seen: Sighting) -> bool:
+    """Return whether a sighting's match with earlier visits is uncertain."""
+    return seen.confidence < MIN_MATCH_CONFIDENCE
+
+
+def flag_growth(growth: Growth, noise: SizingNoise) -> GrowthFlag | None:
+    """Flag impossible growth. `noise` applies to sizes without their own standard deviation."""
+    if growth.rate_mm_per_day > MAX_MM_PER_DAY:
+        return GrowthFlag.GROWTH
+    if growth.grown_mm >= 0:
+        return None
+    sd_mm = growth.sd_mm or noise.growth_sd_mm(growth.start_mm, growth.end_mm)
+    return GrowthFlag.SHRUNK if growth.grown_mm < -SHRUNK_SD * sd_mm else None
+
+
+def is_reference_eligible(flags: Iterable[GrowthFlag]) -> bool:
+    """Return whether a fruitlet with these flags may be part of the reference.
+
+    Shrinking does not exclude it, because it can never be among the fastest.
+    """
+    return all(flag is GrowthFlag.SHRUNK for flag in flags)
+
+
+def describe_flags(
+    fruitlet: FruitletRecord, days: Sequence[date], source: SizeSource = SizeSource.CAMERA
+) -> Iterator[str]:
+    """Yield a note for each suspicious size, such as "53% sure on 2026-05-14"."""
+    seen_on = [(day, seen) for day in days if (seen := fruitlet.sightings.get(day)) is not None]
+    before: Measured | None = None
+    for day, seen in seen_on:
+        if seen.diameter_mm is None:
+            continue
+        if is_uncertain_match(seen):
+            yield f"{seen.confidence * 100:.0f}% sure on {day}"
+        growth = compute_growth(before, (day, seen))
+        if growth is not None and (note := _describe_growth_flag(growth, day, NOISE[source])):
+            yield note
+        before = day, seen
+
+
+def _describe_growth_flag(growth: Growth, day: date, noise: SizingNoise) -> str:
+    match flag_growth(growth, noise):
+        case GrowthFlag.GROWTH:
+            return f"implausible {growth.rate_mm_per_day:.1f} mm/day up to {day}"
+        case GrowthFlag.SHRUNK:
+            return f"implausibly shrank {-growth.grown_mm:.1f} mm by {day}"
+        case _:
+            return ""

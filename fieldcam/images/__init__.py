@@ -1,1 +1,0 @@
-"""Image analysis: pure functions from a rectified stereo pair to a cluster's result."""

@@ -1,0 +1,297 @@
+"""Atomic, durable file writes and copies, and checks of output paths.
+
+After a crash at any moment, a file is either complete under its name or absent.
+"""
+
+import errno
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from hashlib import file_digest
+from io import FileIO
+from pathlib import Path
+from shutil import rmtree
+from uuid import uuid4
+
+from fieldcam.errors import InputError, StorageError, StorageFullError
+
+TEMP_FILE_GLOB = ".*.part"
+"""The glob pattern of temporary files left by a killed writer."""
+_DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT)
+_OBSTACLES = {
+    errno.EEXIST: "a file",
+    errno.ENOTDIR: "a file",
+    errno.EISDIR: "a folder",
+    errno.ENOTEMPTY: "a folder",
+}
+_UNPLUGGED_HINT = "If the disk was unplugged, reconnect it. Otherwise it may be damaged."
+_HINTS = {
+    errno.EROFS: "The disk is read-only. It may have a write-protect switch or be damaged.",
+    errno.ENOENT: _UNPLUGGED_HINT,
+    errno.EIO: _UNPLUGGED_HINT,
+    errno.ENODEV: _UNPLUGGED_HINT,
+    errno.ENXIO: _UNPLUGGED_HINT,
+}
+_NO_FOLDER_SYNC = (errno.EINVAL, errno.ENOTSUP)
+CHUNK_BYTES = 1 << 18
+_BAD_PATH_ERRNOS = {
+    errno.EACCES,
+    errno.EISDIR,
+    errno.ENAMETOOLONG,
+    errno.ENOENT,
+    errno.ENOTDIR,
+    errno.EPERM,
+}
+"""Errors that a different path would avoid. All others are disk errors."""
+
+
+def write_durably(path: Path, content: bytes) -> None:
+    """Write a file atomically and durably, creating its folder if necessary.
+
+    Writes a temporary file, syncs it, renames it and syncs the folder.
+    """
+    with translate_disk_errors(path):
+        make_folder(path.parent)
+        with atomic_replace(path) as temporary:
+            _write_and_sync(temporary, content)
+        fsync_folder(path.parent)
+
+
+@contextmanager
+def atomic_replace(path: Path) -> Iterator[Path]:
+    """Yield a temporary path that replaces `path` on success and is removed on failure."""
+    temporary = make_temp_path(path)
+    try:
+        yield temporary
+        temporary.replace(path)
+    finally:
+        # If both names are hard links to the same file, the rename leaves both in place.
+        with suppress(OSError):
+            temporary.unlink(missing_ok=True)
+
+
+def make_temp_path(path: Path) -> Path:
+    """Return a new temporary path in the same folder, short enough for any file system."""
+    return path.with_name(f".{uuid4().hex}.part")
+
+
+def write_folder_durably(folder: Path, files: Mapping[str, bytes]) -> None:
+    """Write a new folder so that a crash leaves all of its files or none.
+
+    The folder must not exist yet.
+    """
+    with atomic_folder(folder) as write:
+        for name, content in files.items():
+            write(name, content)
+
+
+@contextmanager
+def atomic_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
+    """Create a folder atomically, yielding a function that writes one file into it.
+
+    File names may include subfolders. An error or Ctrl+C leaves nothing behind.
+    """
+    temporary = make_temp_path(folder)
+
+    def write(name: str, content: bytes) -> None:
+        with translate_disk_errors(folder):
+            make_folder((temporary / name).parent)
+            _write_and_sync(temporary / name, content)
+
+    try:
+        with translate_disk_errors(folder):
+            make_folder(temporary)
+        yield write
+        with translate_disk_errors(folder):
+            for each in (temporary, *temporary.rglob("*/")):
+                fsync_folder(each)
+            temporary.rename(folder)
+            fsync_folder(folder.parent)
+    finally:
+        rmtree(temporary, ignore_errors=True)
+
+
+@contextmanager
+def translate_disk_errors(path: Path) -> Iterator[None]:
+    """Convert an OSError raised while writing `path` to a StorageError."""
+    try:
+        yield
+    except OSError as error:
+        raise to_storage_error(path, error) from error
+
+
+def _write_and_sync(path: Path, content: bytes) -> None:
+    with path.open("wb") as stream:
+        stream.write(content)
+        stream.flush()
+        os.fsync(stream.fileno())
+
+
+def make_folder(*folders: Path) -> None:
+    """Create folders and their parents durably.
+
+    Passing several folders at once syncs each parent only once.
+    """
+    wanted = {each for folder in folders for each in (folder, *folder.parents)}
+    missing = sorted(each for each in wanted if not each.exists())
+    for each in missing:
+        each.mkdir(exist_ok=True)
+    for parent in {each.parent for each in missing}:
+        fsync_folder(parent)
+
+
+def to_storage_error(path: Path, error: OSError) -> StorageError:
+    """Return the StorageError that describes an OSError from writing `path`."""
+    if error.errno in _DISK_FULL_ERRNOS:
+        return StorageFullError(
+            f"There is not enough disk space to write {path}.", "Free some space and try again."
+        )
+    if error.errno in _OBSTACLES:
+        return StorageError(
+            f"Cannot write {path}: {_OBSTACLES[error.errno]} is in the way.",
+            "Move it, or choose another path.",
+        )
+    reason = error.strerror or str(error)
+    hint = _HINTS.get(error.errno or 0, "Check the folder's permissions.")
+    return StorageError(f"Cannot write {path}: {reason}.", hint)
+
+
+def fsync_folder(folder: Path) -> None:
+    """Flush a folder's entries to disk."""
+    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(descriptor)
+    except OSError as error:
+        # Some network file systems do not support syncing a folder.
+        if error.errno not in _NO_FOLDER_SYNC:
+            raise
+    finally:
+        os.close(descriptor)
+
+
+class SourceReadError(OSError):
+    """The source of a copy cannot be read. Any other OSError concerns the destination."""
+
+
+def copy_durably(source: Path, target: Path) -> None:
+    """Copy a file atomically and sync it, without following symbolic links.
+
+    The new name is durable once `fsync_folder` has been called on its folder.
+
+    Raises:
+        SourceReadError: If the source cannot be read.
+        OSError: If the destination cannot be written.
+    """
+    chunk = memoryview(bytearray(CHUNK_BYTES))
+    with atomic_replace(target) as temporary:
+        with _translate_source_errors():
+            descriptor = os.open(source, os.O_RDONLY | os.O_NOFOLLOW)
+        with os.fdopen(descriptor, "rb", buffering=0) as read, temporary.open("wb") as written:
+            while size := _read_into(chunk, read):
+                written.write(chunk[:size])
+            written.flush()
+            os.fsync(written.fileno())
+
+
+def _read_into(chunk: memoryview, stream: FileIO) -> int:
+    with _translate_source_errors():
+        return stream.readinto(chunk)
+
+
+@contextmanager
+def _translate_source_errors() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise SourceReadError(*error.args) from error
+
+
+def link_or_copy(source: Path, target: Path) -> None:
+    """Hard-link a file if both paths are on the same file system, or else copy it."""
+    try:
+        with atomic_replace(target) as temporary:
+            os.link(source, temporary, follow_symlinks=False)
+    except OSError:
+        copy_durably(source, target)
+
+
+def hash_from_disk(path: Path) -> str:
+    """Compute a file's SHA-256 from the disk, bypassing the page cache where possible."""
+    with path.open("rb") as stream:
+        os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return file_digest(stream, "sha256").hexdigest()
+
+
+def check_target(path: Path, suffix: str, reason: str) -> None:
+    """Raise InputError unless `path` is a valid output file with the given suffix."""
+    if path.suffix.lower() != suffix:
+        raise InputError(f"{path} must end in {suffix}: {reason}.")
+    if path.is_dir():
+        raise InputError(f"{path} is a folder.")
+    if not path.parent.is_dir():
+        raise InputError(f"Cannot write {path.name}: the folder {path.parent} does not exist.")
+
+
+def check_new_target(path: Path, suffix: str, reason: str) -> None:
+    """Raise InputError unless `path` is a valid, writable output file that does not exist."""
+    check_target(path, suffix, reason)
+    if path.exists():
+        raise InputError(f"{path} already exists.", "Choose a new file name.")
+    _check_access(path)
+
+
+def check_new_targets(paths: Iterable[Path], suffix: str, reason: str) -> None:
+    """Raise InputError unless all paths are valid, new and distinct output files."""
+    seen: set[str] = set()
+    for path in paths:
+        check_new_target(path, suffix, reason)
+        if (real := os.path.realpath(path)) in seen:
+            raise InputError(f"{path} is given for two tables.", "Use a separate file for each.")
+        seen.add(real)
+
+
+def check_new_folder(path: Path) -> None:
+    """Raise InputError unless `path` is an empty folder or one that can be created."""
+    if os.path.lexists(path) and not _is_empty_folder(path):
+        raise InputError(f"{path} already exists.", "Choose a new folder name.")
+    if not path.absolute().parent.is_dir():
+        raise InputError(f"Cannot create {path.name}: the folder {path.parent} does not exist.")
+    _check_access(path)
+
+
+def _check_access(path: Path) -> None:
+    if not os.access(path.absolute().parent, os.W_OK | os.X_OK):
+        raise InputError(f"Cannot write {path}: {os.strerror(errno.EACCES)}.")
+
+
+def _is_empty_folder(path: Path) -> bool:
+    try:
+        return not path.is_symlink() and not any(path.iterdir())
+    except OSError:  # A file or an unreadable folder.
+        return False
+
+
+def write_target(path: Path, content: bytes) -> None:
+    """Write an output file, replacing an existing one atomically.
+
+    Raises:
+        InputError: If the path is invalid.
+        StorageError: If the disk fails.
+    """
+    try:
+        target = Path(os.path.realpath(path))
+        if not target.parent.is_dir():
+            raise InputError(f"Cannot write {path}: the folder {target.parent} does not exist.")
+        if target.exists() and not target.is_file():
+            target.write_bytes(content)  # Do not replace a pipe or device.
+        else:
+            write_durably(target, content)
+    except (OSError, StorageError) as error:
+        raise _make_write_error(path, error) from error
+
+
+def _make_write_error(path: Path, error: OSError | StorageError) -> InputError | StorageError:
+    cause = error if isinstance(error, OSError) else error.__cause__
+    if isinstance(cause, OSError) and cause.errno in _BAD_PATH_ERRNOS:
+        return InputError(f"Cannot write {path}: {cause.strerror}.")
+    return to_storage_error(path, error) if isinstance(error, OSError) else error

@@ -1,0 +1,215 @@
+"""Export of a stored block as tables of fruitlets, annotations and captures."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import date
+from typing import Any
+
+from fieldcam._util.pixels import ColorRatio
+from fieldcam.io.output import round_optional
+from fieldcam.types import (
+    ActiveAnnotation,
+    BlockSummary,
+    CaptureRecord,
+    ClusterMark,
+    FruitletSummary,
+    MarkKind,
+    Position,
+    SizeSource,
+    is_untagged,
+)
+from fieldcam.types.serialization import FruitletSchema, ResultSchema
+
+FRUITLET_COLUMNS = (
+    "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",
+    "latitude_deg", "longitude_deg", "accuracy_m",
+    "decision", "answer", "verdict", "reasons", "tag_expected", "tag_read", "corrected", "notes",
+    "fruitlet", "fruit", "in_target", "marks", "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
+    "flags", "visible_fraction", "score", "range_mm", "red_over_green", "red_over_green_spread",
+    "x_px", "y_px", "method", "stereo", "software_version", "simulated",
+    "capture", "result", "left_file", "right_file", "without_tag",
+)  # fmt: skip
+"""The columns of the table with one row per fruitlet and capture."""
+ANNOTATION_COLUMNS = (
+    "block", "tree", "cluster", "date", "at", "operator", "reason", "kind", "text", "capture",
+    "other_capture",
+)  # fmt: skip
+"""The columns of the table of active decisions, marks, corrections, names, matches and notes."""
+CAPTURE_COLUMNS = (
+    "block", "tree", "cluster", "without_tag", "date", "view", "retake_of", "decision", "taken_at",
+    "operator", "tag_expected", "tag_read", "verdict", "result", "duration_ms", "failure",
+    "pixel_format", "left_serial", "right_serial", "left_timestamp_ns", "right_timestamp_ns",
+    "trigger_ordinal", "calibration", "left_file", "right_file", "source", "simulated", "capture",
+)  # fmt: skip
+"""The columns of the table of all captures, including discarded and unanalyzed ones."""
+LIST_SEPARATOR = "; "
+"""The separator between multiple values in one cell."""
+TableRow = dict[str, object]
+"""Cell values by column. Unknown values are omitted."""
+
+
+@dataclass(frozen=True, slots=True)
+class BlockRows:
+    """A builder of the table rows of one block."""
+
+    block: BlockSummary
+    tree_of: Mapping[int, str]
+    """The tree labels by tag."""
+    calipers_mm: Mapping[tuple[int | None, date | None, str], float]
+    """The caliper diameters by tag, date and fruit name."""
+
+    def tags(self, records: Iterable[CaptureRecord]) -> Sequence[int]:
+        """Return the sorted tags of all planned or captured clusters."""
+        taken = {record.tag_id for record in records if record.tag_id is not None}
+        return sorted(taken | set(self.tree_of))
+
+    def fruitlet_rows(
+        self,
+        record: CaptureRecord,
+        result: ResultSchema | None = None,
+        names: Mapping[int, str] | None = None,
+        colors: Mapping[int, ColorRatio] | None = None,
+    ) -> Iterator[TableRow]:
+        """Yield a row for each fruitlet of a capture, or a single row if it has none.
+
+        `names` and `colors` hold the fruit names and color ratios by fruitlet ID.
+        """
+        cells = self._cluster_cells(record.tag_id, record.day) | _capture_cells(record)
+        if record.result is None or result is None:
+            yield cells
+            return
+        detected = {each.id: each for each in result.fruitlets}
+        moved = any(
+            seen.in_target != detected[seen.id].in_target for seen in record.result.fruitlets
+        )
+        corrections = [
+            annotation
+            for annotation, true in (("tag", record.corrected), ("target", moved))
+            if true
+        ]
+        cells |= _result_cells(result) | {"corrected": LIST_SEPARATOR.join(corrections)}
+        for seen in record.result.fruitlets:
+            fruit = (names or {}).get(seen.id, "")
+            yield cells | {
+                "fruitlet": record.result.letter(seen.id),
+                "fruit": fruit,
+                "calipers_mm": self.calipers_mm.get((record.tag_id, record.day, fruit)),
+                **_fruitlet_cells(seen, detected[seen.id]),
+                **_color_cells((colors or {}).get(seen.id)),
+            }
+        for size_mm in record.result.by_hand_mm:
+            yield cells | _manual_cells(size_mm)
+        if not record.result.fruitlets and not record.result.by_hand_mm:
+            yield cells
+
+    def mark_rows(self, tag_id: int, day: date, mark: ClusterMark) -> Iterator[TableRow]:
+        """Yield a row for each marked fruitlet that none of the visit's captures shows."""
+        for _ in range(mark.count):
+            yield self._cluster_cells(tag_id, day) | {"in_target": True, "marks": mark.mark}
+
+    def annotation_row(self, tag_id: int | None, annotation: ActiveAnnotation) -> TableRow:
+        """Return the row of an annotation. `tag_id` is None if it is about a visit."""
+        return self._cluster_cells(tag_id, annotation.day) | {
+            "at": annotation.at.isoformat(),
+            "operator": annotation.who,
+            "reason": annotation.why,
+            "kind": annotation.kind,
+            "text": annotation.text,
+            "capture": annotation.capture,
+            "other_capture": annotation.other_capture,
+        }
+
+    def capture_row(self, row: Mapping[str, Any]) -> TableRow:
+        """Convert a row of the store's capture history query to a table row."""
+        tag_id: int | None = row["cluster"]
+        return {
+            **row,
+            **self._cluster_cells(tag_id, row["date"]),
+            "decision": row["action"],
+            "simulated": bool(row["simulated"]),
+        }
+
+    def _cluster_cells(self, tag_id: int | None, day: date | None) -> TableRow:
+        return {
+            "block": self.block.name,
+            "orchard": self.block.orchard,
+            "variety": self.block.variety,
+            "season": self.block.season or None,
+            "tree": None if tag_id is None else self.tree_of.get(tag_id),
+            "cluster": tag_id,
+            "without_tag": None if tag_id is None else is_untagged(tag_id),
+            "date": day,
+        }
+
+
+def _capture_cells(record: CaptureRecord) -> TableRow:
+    return {
+        "view": record.view,
+        "taken_at": record.taken_at.isoformat(),
+        "decision": record.action,
+        "answer": record.answer,
+        "tag_expected": record.tag_expected,
+        "notes": LIST_SEPARATOR.join(record.notes),
+        "simulated": record.simulated,
+        "capture": record.id,
+        "left_file": record.left_file,
+        "right_file": record.right_file,
+        "result": None if record.result is None else record.result.id,
+        **_position_cells(record.position),
+    }
+
+
+def _position_cells(position: Position | None) -> TableRow:
+    if position is None:
+        return {}
+    return {
+        "latitude_deg": round_optional(position.latitude_deg, 7),
+        "longitude_deg": round_optional(position.longitude_deg, 7),
+        "accuracy_m": round_optional(position.accuracy_m, 1),
+    }
+
+
+def _result_cells(result: ResultSchema) -> TableRow:
+    return {
+        "verdict": result.verdict.status,
+        "reasons": LIST_SEPARATOR.join(reason.code for reason in result.verdict.reasons),
+        "tag_read": None if result.tag is None else result.tag.id,
+        "method": result.settings.method,
+        "stereo": result.settings.stereo,
+        "software_version": result.software_version,
+    }
+
+
+def _fruitlet_cells(seen: FruitletSummary, detected: FruitletSchema) -> TableRow:
+    x_px, y_px = detected.center_px
+    return {
+        "in_target": seen.in_target,
+        "marks": LIST_SEPARATOR.join(seen.marks),
+        "diameter_mm": round_optional(seen.diameter_mm, 3),
+        "sd_mm": round_optional(seen.sd_mm, 3),
+        "measured_by": None if seen.diameter_mm is None else SizeSource.CAMERA,
+        "flags": LIST_SEPARATOR.join(detected.flags),
+        "visible_fraction": round_optional(detected.visible_fraction, 3),
+        "score": round_optional(detected.score, 3),
+        "range_mm": round_optional(detected.range_mm, 1),
+        "x_px": round_optional(x_px, 1),
+        "y_px": round_optional(y_px, 1),
+    }
+
+
+def _color_cells(ratio: ColorRatio | None) -> TableRow:
+    if ratio is None:
+        return {}
+    return {
+        "red_over_green": round_optional(ratio.median, 3),
+        "red_over_green_spread": round_optional(ratio.spread, 3),
+    }
+
+
+def _manual_cells(size_mm: float | None) -> TableRow:
+    return {
+        "in_target": True,
+        "marks": MarkKind.ADDED_BY_HAND,
+        "diameter_mm": size_mm,
+        "measured_by": None if size_mm is None else SizeSource.CALIPERS,
+    }

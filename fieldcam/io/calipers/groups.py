@@ -1,0 +1,194 @@
+"""Selecting one block from a file that holds several varieties, blocks or treatments.
+
+The growth model compares each fruitlet with the fastest ones of its own block. Pooling a slow
+variety with a fast one predicts that most of the slow one will drop, so groups are never pooled.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from fieldcam._util.text import normalize_name
+from fieldcam.errors import InputError
+from fieldcam.io.calipers.layouts import CLUSTER, DATE, is_known_column, visit_columns
+from fieldcam.io.tables.dates import is_date_like, strip_time
+from fieldcam.io.tables.headers import ROW, TREE, FillRule, Table, TableRow, fill_down
+from fieldcam.io.tables.sheets import normalize_label
+
+MAX_LISTED_GROUPS = 30
+_GROUP_COLUMN = re.compile(
+    r"(?:(?:apple|orchard|spray|thinning)_)?"
+    r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatment|trt|tmt|treat|thinner|group"
+    r"|orchard|farm|site|field|plot)\.?(?:_?(?:name|id|code))?"
+)
+_NOT_A_GROUP = re.compile(
+    r"(?:observer|operator|measured_by|recorder|person|crew|initials|side|height|position|zone|rep"
+    r"|replicate|notes?|comments?|remarks?)"
+)
+"""Columns that divide the clusters of one block."""
+MIN_GROUP_CLUSTERS = 20
+"""A column with any other heading defines groups if each of its values has this many clusters."""
+_PART_OF_BLOCK = re.compile(r"(?:tree|row|rep|visit|week|day|date|measurement)\W*\d+", re.I)
+"""Sheet titles that divide one block, such as "Tree 3"."""
+_SEPARATOR = " / "
+_UNNAMED = "(blank)"
+
+Group = tuple[tuple[str, str], ...]
+"""Pairs of column heading (or "sheet") and value."""
+
+
+def select_group(
+    file_name: str, tables: Sequence[Table], wanted: str | None
+) -> tuple[list[Table], str | None]:
+    """Keep only the rows of one block.
+
+    Args:
+        file_name: The file's name, for messages.
+        tables: The caliper tables of the file, one for each sheet.
+        wanted: The value of `--block`: a value in a column such as "block", "variety" or
+            "treatment", a sheet title, or several of these joined by "/".
+
+    Returns:
+        The tables with only that block's rows, and the block's name if the file gives one.
+
+    Raises:
+        InputError: If `wanted` does not select exactly one group. The message lists the groups.
+    """
+    tables = [_with_section_column(table) for table in tables]
+    row_groups = [
+        list(_row_groups(table, sheet_group, wanted))
+        for table, sheet_group in zip(tables, _sheet_groups(tables), strict=True)
+    ]
+    groups = {_key(group): group for each in row_groups for group in each}
+    if not groups:
+        return list(tables), None
+    chosen = _choose(file_name, list(groups.values()), wanted)
+    selected = []
+    for table, of_rows in zip(tables, row_groups, strict=True):
+        pairs = zip(table.rows, of_rows, strict=True)
+        if rows := tuple(row for row, group in pairs if _key(group) == _key(chosen)):
+            selected.append(replace(table, rows=rows))
+    return selected, _label(chosen) or None
+
+
+def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Group:
+    matches = groups if wanted is None else _matches(groups, wanted)
+    if len(matches) == 1:
+        return matches[0]
+    if len(groups) == 1 and not any("block" in heading for heading, _ in groups[0]):
+        return groups[0]  # The file does not name its block, so `--block` does.
+    listed = [f'"{_label(group) or _UNNAMED}"' for group in matches or groups]
+    names = ", ".join(listed[:MAX_LISTED_GROUPS]) + (", ..." if listed[MAX_LISTED_GROUPS:] else "")
+    headings = " and ".join(dict.fromkeys(heading for group in groups for heading, _ in group))
+    message = (
+        f"{file_name} holds {len(matches)} groups (by {headings}) that need separate forecasts:"
+        if matches
+        else f'{file_name} has no group "{wanted}". Its groups are:'
+    )
+    hint = f"Choose one, for example with --block {listed[0]}."
+    if len(matches) > 1 and "sheet" not in headings:
+        hint += " If they are one block, delete that column."
+    raise InputError(f"{message} {names}.", hint)
+
+
+def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
+    whole = _fold(wanted)
+    parts = {_fold(part) for part in wanted.split("/")}
+    exact = [group for group in groups if _fold(_label(group) or _UNNAMED) == whole]
+    return exact or [group for group in groups if whole in _key(group) or parts <= set(_key(group))]
+
+
+def _with_section_column(table: Table) -> Table:
+    """Turn rows that hold only a name, such as "Gala" above Gala's rows, into a block column."""
+
+    def title(row: TableRow) -> str:
+        first, *others = row.cells.values()
+        is_name = any(map(str.isalpha, first)) and not is_date_like(first)
+        return first if is_name and not any(others) and not _PART_OF_BLOCK.fullmatch(first) else ""
+
+    if not table.rows or not title(table.rows[0]) or "block" in table.columns:
+        return table
+    rows, section = [], ""
+    for row in table.rows:
+        if name := title(row):
+            section = name
+        else:
+            rows.append(replace(row, cells=row.cells | {"block": section}))
+    return replace(table, columns=table.columns | {"block": 0}, rows=tuple(rows))
+
+
+def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
+    """Return True if a column's heading, or else its content, shows that it separates blocks."""
+    if _GROUP_COLUMN.fullmatch(name):
+        return True
+    if is_known_column(name) or name in (*ROW, *TREE):
+        return False
+    values = [_fold(row.cells[name]) for row in table.rows]
+    if wanted is not None and _fold(wanted) in values:
+        return True
+    if _NOT_A_GROUP.fullmatch(name) or not all(values):
+        return False
+    keys = [column for column in map(table.column, (ROW, TREE, CLUSTER)) if column]
+    rows, _ = fill_down(table, FillRule(keys))
+    pairs = {
+        (tuple(map(row.cells.get, keys)), value) for row, value in zip(rows, values, strict=True)
+    }
+    clusters = Counter(value for _, value in pairs)
+    is_constant_per_cluster = len(pairs) == len({cluster for cluster, _ in pairs})
+    return (
+        is_constant_per_cluster
+        and len(clusters) > 1
+        and min(clusters.values()) >= MIN_GROUP_CLUSTERS
+    )
+
+
+def _row_groups(table: Table, sheet_group: Group, wanted: str | None) -> Iterator[Group]:
+    """Yield the group of each row; an empty cell repeats the one above, as in merged cells."""
+    values = {name: _UNNAMED for name in table.columns if _is_group_column(table, name, wanted)}
+    for row in table.rows:
+        values |= {name: text for name in values if (text := normalize_name(row.cells[name]))}
+        yield (*sheet_group, *(item for item in values.items() if item[1] != _UNNAMED))
+
+
+def _sheet_groups(tables: Sequence[Table]) -> list[Group]:
+    """Return each sheet's group: its title, unless the sheets are visits or trees of one block."""
+    titles = [_without_date(table.sheet.title or "") for table in tables]
+    titles = ["" if _PART_OF_BLOCK.fullmatch(title) else title for title in titles]
+    visits: dict[str, set[str]] = {}
+    for title, table in zip(titles, tables, strict=True):
+        if table.rows:
+            visits.setdefault(title, set()).update(_visit_texts(table))
+    one_visit_each = all(len(each) == 1 for each in visits.values())
+    if len(visits) < 2 or (one_visit_each and len(set().union(*visits.values())) == len(visits)):
+        return [()] * len(tables)
+    return [(("sheet", title),) if title else () for title in titles]
+
+
+def _visit_texts(table: Table) -> set[str]:
+    if (column := table.column(DATE)) is not None:
+        return {strip_time(row.cells[column]) for row in table.rows if row.cells[column]}
+    return set(visit_columns(table)) or {table.sheet.title or ""}
+
+
+def _without_date(title: str) -> str:
+    """Remove a date from either end of a sheet title: "Gala May 18" becomes "Gala"."""
+    words = normalize_name(title.replace("_", " ")).split()
+    for length in range(len(words), 0, -1):
+        if is_date_like(" ".join(words[-length:])):
+            return " ".join(words[:-length])
+        if is_date_like(" ".join(words[:length])):
+            return " ".join(words[length:])
+    return normalize_name(title)
+
+
+def _label(group: Group) -> str:
+    return _SEPARATOR.join(dict.fromkeys(value for _, value in group))
+
+
+def _key(group: Group) -> tuple[str, ...]:
+    return tuple(_fold(value) for _, value in group)
+
+
+def _fold(name: str) -> str:
+    return normalize_label(normalize_name(name).casefold())

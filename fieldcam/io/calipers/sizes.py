@@ -1,0 +1,220 @@
+"""Validation and normalization of a caliper table's sizes, independent of its layout."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import date
+from statistics import median
+
+from fieldcam._util.limits import MAX_FRUITS
+from fieldcam._util.text import format_count
+from fieldcam.errors import InputError
+from fieldcam.io.calipers.layouts import CaliperCell, Placeholder
+from fieldcam.io.tables.dates import Calendar
+from fieldcam.io.tables.headers import make_tree_names
+from fieldcam.io.tables.sheets import Problems, make_table_size_error
+from fieldcam.types import Presence, SizeSource
+
+STRAY_FRACTION = 0.01
+"""A date with at most this fraction of the fullest date's sizes is probably mistyped."""
+SIZES_MM = (1.0, 100.0)
+MIN_MEDIAN_MM = 3.5
+"""If a day's median is below this, its sizes are probably in centimeters."""
+
+
+@dataclass(frozen=True, slots=True)
+class FruitOnDay:
+    """One size cell: a fruit on one day."""
+
+    location: str
+    """The cell's location, for error messages."""
+    tree: str
+    """Empty if the table has no trees."""
+    cluster: int
+    fruit: str
+    """Empty if the fruit have no names."""
+    day: date
+    text: str
+    diameter_mm: float | None
+    presence: Presence | None
+    """The state given by a keyword or a state column."""
+    source: SizeSource
+    placeholder: Placeholder | None
+    certainty: float
+    """The match confidence, for camera sizes."""
+
+
+def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[FruitOnDay], str]:
+    """Resolve the dates and tree names of the cells, and return a note on the tree names."""
+    cells = [cell for cell in cells if cell.day.text in calendar.days]
+    trees, note = make_tree_names([each.tree for each in cells])
+    sizes = [
+        FruitOnDay(
+            cell.location,
+            tree,
+            cell.cluster,
+            cell.fruit,
+            calendar.days[cell.day.text],
+            cell.text,
+            cell.size.diameter_mm,
+            cell.size.presence,
+            cell.source,
+            cell.size.placeholder,
+            cell.certainty,
+        )
+        for cell, tree in zip(cells, trees, strict=True)
+    ]
+    return sizes, note
+
+
+def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
+    """Record a problem for each size that is impossible, repeated, or follows "fallen".
+
+    Returns:
+        The cells without those that have an impossible size, for further checks.
+    """
+    if len({(each.tree, each.cluster, each.fruit) for each in sizes}) > MAX_FRUITS:
+        raise make_table_size_error(name, f"more than {MAX_FRUITS:,} fruits")
+    by_day: dict[date, list[FruitOnDay]] = {}
+    for each in sizes:
+        if each.diameter_mm is not None:
+            by_day.setdefault(each.day, []).append(each)
+    if not by_day and not problems:
+        raise InputError(f"{name} contains no sizes.")
+    for day, sized in sorted(by_day.items()):
+        problems.add(*_range_errors(name, day, sized))
+    problems.add(*_stray_dates(by_day))
+    if len({each.source for each in sizes}) > 1:
+        message = f"{name} mixes camera and caliper sizes, which have different errors."
+        problems.add(InputError(message, "Put them into separate tables."))
+    problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
+    return [each for each in sizes if _is_possible(each)]
+
+
+def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputError]:
+    """Yield an error for each size whose date hardly any other size has: it would be a visit."""
+    most = max(map(len, by_day.values()), default=0)
+    for day, sized in by_day.items():
+        has_neighbor = any(abs((day - other).days) == 1 for other in by_day)
+        if len(sized) <= STRAY_FRACTION * most and not has_neighbor:
+            for each in sized:
+                message = (
+                    f"{day} has only {format_count(len(sized), 'size')}; other dates have {most}."
+                )
+                yield InputError(
+                    f"{each.location}: {message}", "Correct the date, or delete the size."
+                )
+
+
+def _is_possible(size: FruitOnDay) -> bool:
+    return size.diameter_mm is None or SIZES_MM[0] <= size.diameter_mm <= SIZES_MM[1]
+
+
+def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator[InputError]:
+    median_mm = median(each.diameter_mm or 0.0 for each in sized)
+    if median_mm < MIN_MEDIAN_MM:
+        yield InputError(
+            f"{name}: the median size on {day} is {median_mm:.2g}. Are the sizes in cm or inches?",
+            "fieldcam needs millimeters.",
+        )
+        return
+    low, high = SIZES_MM
+    for each in sized:
+        if not _is_possible(each):
+            yield InputError(
+                f"{each.location}: {each.diameter_mm:g} mm is not a possible fruitlet size.",
+                f"Sizes must be between {low:g} and {high:g} mm; check the decimal point.",
+            )
+
+
+def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
+    fell: dict[tuple[str, int, str], FruitOnDay] = {}
+    for each in sorted(sizes, key=lambda each: each.day):
+        key = each.tree, each.cluster, each.fruit
+        if each.fruit and each.placeholder is Placeholder.FALLEN_TEXT:
+            fell.setdefault(key, each)
+        elif each.diameter_mm is not None and (before := fell.get(key)):
+            yield InputError(
+                f"{each.location}: fruit {each.fruit} of cluster {each.cluster} has a size on"
+                f" {each.day}, but is {before.text!r} on {before.day}"
+                f" ({_shorten_location(before.location, each.location)})."
+            )
+
+
+def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
+    """Yield one error for each fruitlet that has two cells for one visit."""
+    locations: dict[tuple[str, int, str, date], str] = {}
+    reported = set()
+    for each in sizes:
+        fruit = each.tree, each.cluster, each.fruit
+        key = *fruit, each.day
+        if each.fruit and key in locations and fruit not in reported:
+            reported.add(fruit)
+            yield InputError(
+                f"{each.location}: fruit {each.fruit} of cluster {each.cluster} on {each.day}"
+                f" is already in {_shorten_location(locations[key], each.location)}."
+            )
+        locations[key] = each.location
+
+
+def name_by_size_rank(sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
+    """Name unnamed fruitlets by their size rank in the cluster on that day, "1" for the largest.
+
+    An unnamed fruitlet in a cluster whose other fruitlets have names is recorded as a problem.
+    """
+    groups: dict[tuple[int, date], list[FruitOnDay]] = {}
+    named = {each.cluster for each in sizes if each.fruit}
+    for each in sizes:
+        if not each.fruit and each.cluster in named:
+            message = f"this fruit of cluster {each.cluster} has no name, but the others do."
+            problems.add(InputError(f"{each.location}: {message}"))
+        elif not each.fruit:
+            groups.setdefault((each.cluster, each.day), []).append(each)
+    found = [each for each in sizes if each.fruit]
+    for group in groups.values():
+        group.sort(key=lambda each: -(each.diameter_mm or 0.0))
+        found += [replace(each, fruit=str(rank)) for rank, each in enumerate(group, start=1)]
+    return found
+
+
+def make_clusters_unique(
+    name: str, sizes: Sequence[FruitOnDay], problems: Problems
+) -> tuple[list[FruitOnDay], str]:
+    """Give clusters unique numbers if each tree numbers its own, and return a note that says so.
+
+    If only a few cluster numbers occur on two trees, each is recorded as a problem instead.
+    """
+    trees: dict[int, dict[str, str]] = {}
+    for each in sizes:
+        trees.setdefault(each.cluster, {}).setdefault(each.tree, each.location)
+    twice = {cluster: locations for cluster, locations in trees.items() if len(locations) > 1}
+    if not twice:
+        return list(sizes), ""
+    if 2 * len(twice) > len(trees) > 1:
+        return _renumber_clusters(name, sizes)
+    for cluster, locations in twice.items():
+        (one, there), (other, here), *_ = locations.items()
+        problems.add(
+            InputError(
+                f"{here}: cluster {cluster} is on tree {other or '(unnamed)'}, but on tree"
+                f" {one or '(unnamed)'} in {_shorten_location(there, here)}. Were tags swapped?"
+            )
+        )
+    return list(sizes), ""
+
+
+def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
+    order = list(dict.fromkeys(each.tree for each in sizes))
+    width = 10 ** len(str(max(each.cluster for each in sizes)))
+    numbers = {tree: location * width for location, tree in enumerate(order, start=1)}
+    first = sizes[0]
+    note = (
+        f"{name} restarts the cluster numbers on each tree, so cluster {first.cluster} of"
+        f" tree {first.tree} was renamed {numbers[first.tree] + first.cluster}, and so on."
+    )
+    return [replace(each, cluster=numbers[each.tree] + each.cluster) for each in sizes], note
+
+
+def _shorten_location(location: str, here: str) -> str:
+    """Omit the file name from a location if the message already contains it."""
+    file, _, rest = location.partition(", ")
+    return rest if here.startswith(f"{file}, ") and rest else location

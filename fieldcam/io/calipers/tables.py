@@ -1,0 +1,248 @@
+"""Reading of caliper tables in all common layouts, and writing of the wide layout.
+
+Every assumption made while reading is reported in a note. Ambiguous input is rejected.
+"""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import date
+from functools import partial
+from math import floor
+from pathlib import Path
+
+from fieldcam._util.text import escape_surrogates, format_count
+from fieldcam.errors import InputError
+from fieldcam.growth.diagnostics import describe_typo
+from fieldcam.growth.rates import describe_flags, is_uncertain_match
+from fieldcam.growth.typos import SizeKey, find_typos
+from fieldcam.io.calipers.groups import select_group
+from fieldcam.io.calipers.layouts import (
+    CERTAINTY,
+    DIAM,
+    FLAGS_COLUMN,
+    LAYOUTS_HINT,
+    MEASURED_BY,
+    STATE,
+    find_caliper_table,
+    has_dates,
+    parse_cells,
+)
+from fieldcam.io.calipers.record import interpret, record_of_sizes
+from fieldcam.io.calipers.sizes import (
+    FruitOnDay,
+    check_sizes,
+    make_clusters_unique,
+    name_by_size_rank,
+    resolve_cells,
+)
+from fieldcam.io.output import format_csv
+from fieldcam.io.tables.dates import parse_dates
+from fieldcam.io.tables.headers import Table
+from fieldcam.io.tables.readers import read_sheets
+from fieldcam.io.tables.sheets import Problems, Sheet
+from fieldcam.types import BlankMeaning, BlockRecord, FruitletRecord, Presence, SizeSource
+
+Cell = Callable[[FruitletRecord], str]
+
+
+@dataclass(frozen=True, slots=True)
+class CaliperTable:
+    """A block's caliper measurements, read from a table."""
+
+    record: BlockRecord
+    notes: tuple[str, ...]
+    """The assumptions made while reading it."""
+    named: bool
+    """True if the table names its fruitlets; otherwise they are named by size rank."""
+    alternatives: Mapping[BlankMeaning, BlockRecord]
+    """Other plausible interpretations of the blank cells; empty if the table is unambiguous."""
+    cells: Mapping[SizeKey, str]
+    """The location of each size in the file, such as "gala.csv, line 3, column 5/18"."""
+
+
+def read_calipers(
+    path: Path,
+    dates: Sequence[date] = (),
+    *,
+    block: str | None = None,
+    blank: BlankMeaning | None = None,
+) -> CaliperTable:
+    """Read caliper sizes from a CSV, Excel or OpenDocument file.
+
+    Args:
+        path: The file.
+        dates: The dates of the visits, if the table only numbers them.
+        block: The block, variety or treatment to read from a file with several. For a file with
+            one, this is the name to give it; the default is the name in the file, or the file's.
+        blank: What blank cells mean, or None to infer it from the table.
+
+    Raises:
+        InputError: If the file cannot be used. The message lists every problem with its cell.
+    """
+    name = escape_surrogates(path.name)
+    problems = Problems(name)
+    tables, sheet_notes = _find_caliper_tables(name, read_sheets(path))
+    tables, group = select_group(name, tables, block)
+    cells = []
+    for table in tables:
+        with problems.collect():
+            parsed, table_notes = parse_cells(table, dates, problems)
+            cells += parsed
+            sheet_notes += table_notes
+    titles = [name, *(text for each in tables for text in (each.sheet.title or "", *each.titles))]
+    calendar = parse_dates((cell.day for cell in cells), problems, date.today(), titles)
+    sizes, tree_note = resolve_cells(cells, calendar)
+    sizes = check_sizes(name, sizes, problems)
+    numbered, renumbering = make_clusters_unique(name, sizes, problems)
+    named = name_by_size_rank(numbered, problems)
+    if not named:
+        problems.raise_if_any()
+    interpreted = interpret(block or group or escape_surrogates(path.stem), named, blank)
+    locations = {(each.cluster, each.fruit, each.day): each.location for each in named}
+    if problems:
+        # Typos alone only cause a warning, but list them since the file needs editing anyway.
+        problems.add(
+            *(InputError(describe_typo(each, locations)) for each in find_typos(interpreted.record))
+        )
+    problems.raise_if_any()
+    notes = (
+        f"Read the rows of {group}." if block and group and group != block else "",
+        *sheet_notes,
+        *calendar.notes,
+        tree_note,
+        renumbering,
+        *_collect_notes(name, numbered),
+        *interpreted.notes,
+    )
+    return CaliperTable(
+        interpreted.record,
+        tuple(dict.fromkeys(filter(None, notes))),
+        named=all(each.fruit for each in numbered),
+        alternatives=interpreted.alternatives,
+        cells=locations,
+    )
+
+
+def _find_caliper_tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table], list[str]]:
+    """Return the caliper tables among the sheets, and notes on the sheets that were skipped."""
+    filled = [sheet for sheet in sheets if sheet.rows]
+    if not filled:
+        raise InputError(f"{name} is empty.")
+    tables = [(sheet, find_caliper_table(sheet)) for sheet in filled]
+    found = [table for _, table in tables if table is not None]
+    if not found:
+        top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
+        raise InputError(
+            f"{name} has no caliper table header. It begins with {top!r}.", LAYOUTS_HINT
+        )
+    others = [sheet.title or "" for sheet, table in tables if table is None]
+    dated = [table for table in found if has_dates(table)] or found
+    undated = [table.sheet.title or "" for table in found if table not in dated]
+    return dated, [
+        *_note_skipped_sheets("without a caliper table", others),
+        *_note_skipped_sheets("without a date in their name or a date column", undated),
+        *_note_skipped_sheets("without rows", [t.sheet.title or "" for t in found if not t.rows]),
+    ]
+
+
+def _note_skipped_sheets(which: str, sheets: Sequence[str]) -> Iterator[str]:
+    if sheets:
+        yield f"Skipped sheets {which}: {', '.join(sheets)}."
+
+
+def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
+    if comma := next((each for each in sizes if "," in each.text), None):
+        yield (f"{name} uses decimal commas: {comma.text} was read as {comma.diameter_mm} mm.")
+    if any(each.source is SizeSource.CAMERA for each in sizes):
+        yield f"{name} contains camera sizes, so the camera's error model is used."
+    if any(not each.fruit for each in sizes):
+        yield (
+            "The fruit have no names, so they were matched by size order within each"
+            " cluster. This cannot detect one fruit outgrowing another."
+        )
+    sized = {each.day for each in sizes if each.diameter_mm is not None}
+    if unused := sorted({each.day for each in sizes} - sized):
+        yield (
+            f"These dates have no sizes and were skipped: {', '.join(map(str, unused))}."
+            " The forecast uses the other dates."
+        )
+    named = {(each.cluster, each.fruit) for each in sizes}
+    measured = {(each.cluster, each.fruit) for each in sizes if each.diameter_mm is not None}
+    if never := len(named - measured):
+        yield f"Skipped {format_count(never, 'fruitlet')} without any size."
+    days = list(dict.fromkeys(each.day for each in sizes if each.cluster == sizes[0].cluster))
+    if days != sorted(days):
+        yield f"The dates in {name} were out of order and have been sorted."
+
+
+def format_wide_table(record: BlockRecord) -> str:
+    """Format a block as CSV `tree,cluster,fruit,diam.<date>...`, one row per fruitlet.
+
+    `state.<date>` columns are added if empty cells would be ambiguous, such as for a fruitlet that
+    the camera could not see. `measured_by` marks camera sizes. `sure.<date>` holds the confidence
+    of uncertain matches, and `doubt` describes those and any implausible growth. Sizes are rounded
+    to 0.01 mm.
+    """
+    columns = dict(_wide_columns(record))
+    rows = ([cell(each) for cell in columns.values()] for each in record.fruitlets)
+    return format_csv([list(columns), *rows])
+
+
+def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
+    yield "tree", lambda each: record.tree_of.get(each.tag_id, "")
+    yield "cluster", lambda each: str(each.tag_id)
+    yield "fruit", lambda each: each.fruitlet
+    for day in record.visits:
+        yield f"{DIAM}{day}", partial(_format_size, day)
+    if _needs_states(record):
+        for day in record.visits:
+            yield f"{STATE}{day}", partial(_format_state, day)
+    for day in record.visits:
+        if any(_format_confidence(day, each) for each in record.fruitlets):
+            yield f"{CERTAINTY}{day}", partial(_format_confidence, day)
+    if record.source is SizeSource.CAMERA:
+        yield MEASURED_BY, lambda each: record.source
+    if any(_format_flags(record, each) for each in record.fruitlets):
+        yield FLAGS_COLUMN, partial(_format_flags, record)
+
+
+def _format_size(day: date, fruitlet: FruitletRecord) -> str:
+    seen = fruitlet.sightings.get(day)
+    return "" if seen is None or seen.diameter_mm is None else f"{seen.diameter_mm:.2f}"
+
+
+def _format_state(day: date, fruitlet: FruitletRecord) -> str:
+    seen = fruitlet.sightings.get(day)
+    return "" if seen is None else str(seen.presence)
+
+
+def _format_confidence(day: date, fruitlet: FruitletRecord) -> str:
+    """Format an uncertain match's confidence, rounding down so that it stays uncertain."""
+    seen = fruitlet.sightings.get(day)
+    if seen is None or not is_uncertain_match(seen):
+        return ""
+    return f"{floor(100 * seen.confidence) / 100:.2f}"
+
+
+def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
+    return ", ".join(describe_flags(fruitlet, record.visits, record.source))
+
+
+def _needs_states(record: BlockRecord) -> bool:
+    sizes = {
+        (each.tag_id, each.fruitlet): {
+            day: seen.diameter_mm
+            for day, seen in each.sightings.items()
+            if seen.diameter_mm is not None
+        }
+        for each in record.fruitlets
+    }
+    assumed = record_of_sizes(record.name, sizes, record.tree_of)
+    return _presences(assumed) != _presences(record)
+
+
+def _presences(record: BlockRecord) -> dict[tuple[int, str], dict[date, Presence]]:
+    return {
+        (each.tag_id, each.fruitlet): {day: seen.presence for day, seen in each.sightings.items()}
+        for each in record.fruitlets
+    }

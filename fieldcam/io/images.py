@@ -1,0 +1,248 @@
+"""Reading and writing of image files, and detection of partly corrupted images.
+
+A memory card or cable loses bytes in file order. The gap is filled with a constant or a pattern, or
+repeats a row, so it continues across rows and ends abruptly. A uniform area in a real scene, such
+as the night sky or a saturated card, fades out or ends independently of the rows.
+"""
+
+from collections.abc import Mapping
+from pathlib import Path
+
+import cv2
+import numpy as np
+import numpy.typing as npt
+
+from fieldcam._util.pixels import as_rgb, check_size
+from fieldcam.errors import ImageReadError
+from fieldcam.io.atomic import check_target, write_target
+from fieldcam.io.images_raw import (
+    RAW_SUFFIXES,
+    ImageFile,
+    check_same_size,
+    decode_raw,
+    read_image_file,
+    validate_image,
+)
+from fieldcam.types import BoolMask, Calibration, ImageU8
+
+Values = npt.NDArray[np.uint8]
+Run = tuple[int, int]
+"""A half-open range of byte offsets."""
+MIN_GAP_BYTES = 2048
+"""Four disk sectors. A smaller gap cannot hide a fruitlet."""
+PERIOD = 48
+"""A fill pattern of 1, 2, 3, 4, 8 or 16 bytes repeats with this period."""
+ABRUPT = 0.05
+"""The fraction of values next to a gap that must differ from it.
+
+Intact images reach at most 0.031, even when half black or largely saturated.
+"""
+FADING = 0.75
+"""At a natural fade to dark, each row has fewer differing values than the next one out."""
+MIN_DIFFERENCE = 2
+"""In gray levels. A smooth gradient changes less than this from row to row."""
+MAX_MARGIN_ROWS = 64
+"""The largest sensor margin at the top or bottom of an image."""
+MIN_ROWS = 8
+"""The minimum number of consecutive identical rows."""
+MIN_NOISY_FRACTION = 0.5
+"""The fraction of adjacent values that differ in a photo. Few differ in a drawing."""
+MIN_INFORMATIVE = 32
+"""A row with fewer values that are neither black nor white is inconclusive."""
+
+
+def read_image(path: Path) -> ImageU8:
+    """Read an 8-bit PNG, JPEG, PGM or PPM file as (H, W, 3) RGB.
+
+    Grayscale becomes three equal channels, and transparency is dropped. EXIF orientation is ignored
+    because the calibration refers to the sensor.
+    """
+    return _decode_pixels(read_image_file(path))
+
+
+def decode_image(content: bytes, name: str) -> ImageU8:
+    """Decode file content to (H, W, 3) like `read_image`, using `name` in errors."""
+    return _decode_pixels(validate_image(content, name))
+
+
+def read_pair(left_path: Path, right_path: Path) -> tuple[ImageU8, ImageU8]:
+    """Read the (H, W, 3) left and right images and check that their sizes match."""
+    left, right = read_image_file(left_path), read_image_file(right_path)
+    check_same_size(left, right)
+    return _decode_pixels(left), _decode_pixels(right)
+
+
+def check_matches_calibration(calibration: Calibration, image: ImageU8) -> None:
+    """Raise PairMismatchError if an (H, W, 3) image's size differs from the calibration's."""
+    check_size((image.shape[1], image.shape[0]), calibration.size_px)
+
+
+def check_png_target(path: Path) -> None:
+    """Raise InputError if `write_png` could not write to this path."""
+    check_target(path, ".png", "the image is written as PNG")
+
+
+def write_png(path: Path, image: ImageU8) -> None:
+    """Write an (H, W, 3) RGB or (H, W) grayscale image as PNG."""
+    write_target(path, encode_png(image))
+
+
+def encode_png(image: ImageU8) -> bytes:
+    """Encode an (H, W, 3) RGB or (H, W) grayscale image as PNG."""
+    stored = image if image.ndim == 2 else np.ascontiguousarray(image[..., ::-1])
+    _done, encoded = cv2.imencode(".png", stored)
+    return encoded.tobytes()
+
+
+def _decode_pixels(file: ImageFile) -> ImageU8:
+    """Decode a validated file to (H, W, 3) RGB."""
+    if file.header.pixel_offset:
+        return as_rgb(decode_raw(file.content, file.name)).copy()
+    flags = cv2.IMREAD_COLOR_RGB | cv2.IMREAD_IGNORE_ORIENTATION
+    try:
+        decoded = cv2.imdecode(np.frombuffer(file.content, np.uint8), flags)
+    except cv2.error:
+        decoded = None
+    if decoded is None or decoded.shape != (file.header.height_px, file.header.width_px, 3):
+        raise ImageReadError(f"{file.name} is corrupted.", "Copy it again.")
+    return np.asarray(decoded, np.uint8)
+
+
+def find_incomplete_sides(images: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
+    """Return the sides whose image is incomplete, given each file and (H, W[, 3]) image."""
+    # An image that is not raw may have been rectified or cropped before it was stored.
+    return tuple(
+        name
+        for name, (path, image) in images.items()
+        if has_hole(image) or (path.suffix.lower() in RAW_SUFFIXES and is_truncated(image))
+    )
+
+
+def has_hole(image: ImageU8) -> bool:
+    """Return whether an (H, W) or (H, W, 3) image has a gap, ignoring black margins."""
+    rows = _stored_rows(image)
+    return _has_repeated_rows(rows) or any(
+        _is_abrupt(rows, run) for run in _repeating_runs(rows) if run[0] > 0 and run[1] < rows.size
+    )
+
+
+def is_truncated(image: ImageU8) -> bool:
+    """Return whether the start or end of a raw (H, W) or (H, W, 3) image is missing.
+
+    This does not work for rectified images, which have black margins. A sensor's own margin is
+    narrow and ends at a row boundary.
+    """
+    rows = _stored_rows(image)
+    return any(
+        _is_abrupt(rows, run) and not _is_margin(rows, run)
+        for run in _repeating_runs(rows)
+        if run[0] == 0 or run[1] == rows.size
+    )
+
+
+def _stored_rows(image: ImageU8) -> Values:
+    """Return (H, bytes per row), with one byte per pixel for grayscale decoded as RGB."""
+    if image.ndim == 3 and (image == image[..., :1]).all():
+        image = image[..., 0]
+    return np.ascontiguousarray(image).reshape(image.shape[0], -1)
+
+
+def _repeating_runs(rows: Values) -> list[Run]:
+    """Return the runs of a repeating fill pattern that are long enough to matter."""
+    flat = rows.reshape(-1)
+    blocks = flat[: len(flat) // PERIOD * PERIOD].reshape(-1, PERIOD)
+    # Quick rejection: a run implies many identical blocks, which few images have.
+    if not _has_run((blocks[1:] == blocks[:-1]).all(axis=1), MIN_GAP_BYTES // PERIOD - 2):
+        return []
+    starts, ends = _find_runs(flat[PERIOD:] == flat[:-PERIOD])
+    ends += PERIOD
+    long = ends - starts >= MIN_GAP_BYTES
+    return list(zip(starts[long].tolist(), ends[long].tolist(), strict=True))
+
+
+def _is_abrupt(rows: Values, run: Run) -> bool:
+    """Return whether the data just above and below a run differs abruptly from it.
+
+    For a run of whole rows one abrupt end is enough, because the other may be in a dark area.
+    """
+    start, end = run
+    width = rows.shape[1]
+    length = min(width, end - start)
+    above = (start - width, start - 2 * width)
+    below = (end - length + width, end - length + 2 * width)
+    abrupt = [
+        _is_sharp_edge(length, *(_count_differing(rows, run, first, length) for first in adjacent))
+        for adjacent in (above, below)
+        if 0 <= adjacent[0] <= rows.size - length
+    ]
+    return any(abrupt) if end - start >= 2 * width else bool(abrupt) and all(abrupt)
+
+
+def _is_sharp_edge(length: int, adjacent: int, beyond: int) -> bool:
+    return adjacent >= ABRUPT * length and adjacent >= FADING * beyond
+
+
+def _count_differing(rows: Values, run: Run, first: int, length: int) -> int:
+    """Count the values from `first` onward that differ from the run's fill pattern.
+
+    Values that repeat, as in a drawing, are not counted, because shapes end at row boundaries.
+    """
+    flat = rows.reshape(-1)
+    offsets = np.arange(max(first, 0), min(first + length, len(flat)))
+    filled = flat[run[0] + (offsets - run[0]) % PERIOD].astype(np.int16)
+    differ = np.abs(flat[offsets] - filled) > MIN_DIFFERENCE
+    return int((differ & (flat[offsets] != flat[offsets - PERIOD])).sum())
+
+
+def _is_margin(rows: Values, run: Run) -> bool:
+    """Return whether a run could be a sensor margin, possibly adjoining a dark area."""
+    start, end = run
+    width = rows.shape[1]
+    if end - start > MAX_MARGIN_ROWS * width:
+        return False
+    if start == 0:
+        inside = _count_differing(rows, run, end - end % width + width, end % width)
+    else:
+        inside = _count_differing(rows, run, start - width, -start % width)
+    return inside < MIN_INFORMATIVE
+
+
+def _has_repeated_rows(rows: Values) -> bool:
+    """Return whether a transfer repeated rows, singly or in Bayer pairs."""
+    return any(_has_repeats(rows, apart) for apart in (1, 2))
+
+
+def _has_repeats(rows: Values, apart: int) -> bool:
+    # A few columns are enough to rule out identical rows.
+    few = rows[:, :: max(rows.shape[1] // 64, 1)]
+    again = (few[apart:] == few[:-apart]).all(axis=1)
+    if not _has_run(again, MIN_ROWS):
+        return False
+    changed = rows[apart:] != rows[:-apart]
+    # Clipped black and white values repeat despite noise.
+    informative = (rows > 0) & (rows < 255)
+    noisy = _row_fractions((rows[:, 1:] != rows[:, :-1]).sum(axis=1), informative.sum(axis=1))
+    again = ~changed.any(axis=1) & (noisy[apart:] >= MIN_NOISY_FRACTION)
+    return (
+        _has_run(again, MIN_ROWS)
+        and changed.sum() >= MIN_NOISY_FRACTION * informative[apart:].sum()
+    )
+
+
+def _row_fractions(
+    counts: npt.NDArray[np.int64], informative: npt.NDArray[np.int64]
+) -> npt.NDArray[np.float64]:
+    """Return each row's fraction, or 0 for inconclusive rows."""
+    return np.where(informative >= MIN_INFORMATIVE, counts / np.maximum(informative, 1), 0.0)
+
+
+def _has_run(marked: BoolMask, min_length: int) -> bool:
+    """Return whether at least `min_length` consecutive entries are marked."""
+    starts, ends = _find_runs(marked)
+    return bool((ends - starts >= min_length).any())
+
+
+def _find_runs(marked: BoolMask) -> tuple[npt.NDArray[np.intp], npt.NDArray[np.intp]]:
+    """Return the starts and exclusive ends of all runs of marked entries."""
+    edges = np.flatnonzero(np.diff(marked, prepend=False, append=False))
+    return edges[::2], edges[1::2]

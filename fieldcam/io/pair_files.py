@@ -1,0 +1,54 @@
+"""Loading and validation of a recorded pair's files before they are imported."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+
+from fieldcam._util.limits import CALIBRATION, read_untrusted
+from fieldcam._util.pixels import check_size
+from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.errors import InputError, PairMismatchError
+from fieldcam.io.capture_folders import CaptureFile
+from fieldcam.io.images_raw import ImageFile, check_same_size, read_image_file
+from fieldcam.types import PixelFormat
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class PairFiles:
+    """The unmodified contents of both images and their calibration."""
+
+    left: ImageFile
+    right: ImageFile
+    calibration: bytes
+
+    def contents(self, file: CaptureFile) -> Iterator[tuple[Path, bytes]]:
+        """Yield the path and content of each of the capture's files."""
+        yield file.left, self.left.content
+        yield file.right, self.right.content
+        if file.calibration is not None:
+            yield file.calibration, self.calibration
+
+    @property
+    def pixel_format(self) -> PixelFormat:
+        """The pixel format. A PGM counts as grayscale because it does not record a Bayer pattern."""
+        return PixelFormat.MONO8 if self.left.suffix == ".pgm" else PixelFormat.RGB8
+
+
+def read_pair_files(file: CaptureFile) -> PairFiles:
+    """Load a pair's files, raising InputError if the pair could not be analyzed."""
+    if file.calibration is None or file.obstacle:
+        raise InputError(file.obstacle)
+    left, right = read_image_file(file.left), read_image_file(file.right)
+    check_same_size(left, right)
+    if (left.suffix == ".pgm") != (right.suffix == ".pgm"):
+        raise PairMismatchError(f"Only one of {left.name} and {right.name} is in color.")
+    return PairFiles(left, right, _read_valid_calibration(file.calibration, left.size_px))
+
+
+@lru_cache(maxsize=4)
+def _read_valid_calibration(path: Path, size_px: tuple[int, int]) -> bytes:
+    """Return a calibration file's content after checking it against the image size."""
+    found = load_camera(path, size_px)
+    check_size(size_px, found.size_px)
+    return read_untrusted(path, CALIBRATION)

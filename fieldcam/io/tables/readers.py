@@ -1,0 +1,364 @@
+"""Readers for CSV, Excel and OpenDocument (ODF 1.2) files, detected by their content.
+
+Workbook libraries take about 20 microseconds per XML element. A pre-scan that takes one microsecond
+per element therefore checks the size first.
+"""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import re
+import warnings
+import zlib
+from collections.abc import Iterator, Sequence
+from contextlib import closing, suppress
+from datetime import datetime
+from io import BytesIO
+from pathlib import Path
+from statistics import median
+from typing import IO, TYPE_CHECKING
+from xml.etree.ElementTree import ParseError
+from xml.parsers import expat
+from zipfile import BadZipFile, ZipFile
+
+from fieldcam._util.limits import (
+    LAST_ROW,
+    MAX_CELLS,
+    MAX_EMPTY_ELEMENTS,
+    MAX_ROWS,
+    MAX_SHEETS,
+    MAX_TEXT_BYTES,
+    MAX_TITLE_ROWS,
+    MAX_UNPACKED_BYTES,
+    MAX_WORKBOOK_ELEMENTS,
+    MAX_XML_DEPTH,
+    TABLE,
+    read_untrusted,
+)
+from fieldcam._util.text import escape_surrogates
+from fieldcam.errors import InputError
+from fieldcam.io.output import unescape_formula
+from fieldcam.io.tables.sheets import Sheet, collect_rows, make_table_size_error
+from fieldcam.types import index_to_letters
+
+if TYPE_CHECKING:
+    from xml.etree.ElementTree import Element
+
+    from openpyxl.worksheet._read_only import ReadOnlyWorksheet
+
+_SEPARATORS = ";\t,|"
+_SEPARATOR_LINE = re.compile(r"\"?sep=(.)\"?[;,\t]*", re.IGNORECASE)
+"""Excel's optional first line that declares the separator."""
+_UTF_16 = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+_COPY_CELLS_HINT = "Copy the filled cells into a new workbook and save it."
+WORKBOOK_ERRORS = (
+    BadZipFile,
+    zlib.error,
+    ParseError,
+    EOFError,
+    OSError,
+    NotImplementedError,
+    AttributeError,
+    LookupError,
+    TypeError,
+    ValueError,
+)
+"""The exceptions that openpyxl and its dependencies raise for a corrupted workbook."""
+_TABLE = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
+_OFFICE = "{urn:oasis:names:tc:opendocument:xmlns:office:1.0}"
+_TEXT = "{urn:oasis:names:tc:opendocument:xmlns:text:1.0}"
+_CELLS = (f"{_TABLE}table-cell", f"{_TABLE}covered-table-cell")
+_ZIP = b"PK\x03\x04"
+_OLD_OFFICE = b"\xd0\xcf\x11\xe0"
+"""The signature of Excel 97-2003 files and of encrypted modern ones."""
+_SAVE_AS_HINT = "Save it as .xlsx, .ods or CSV (UTF-8)."
+
+
+def read_csv_sheet(name: str, data: bytes) -> Sheet:
+    """Parse CSV data, raising InputError if it is not text or has a malformed line."""
+    if len(data) > MAX_TEXT_BYTES:
+        raise make_table_size_error(name, f"more than {MAX_TEXT_BYTES >> 20} MB of text")
+    lines = _decode_text(name, data).splitlines()
+    if lines and (declared := _SEPARATOR_LINE.fullmatch(lines[0].strip())):
+        separator, lines[0] = declared[1], ""
+    else:
+        separator = _detect_separator(lines)
+    return Sheet(
+        name, None, collect_rows(name, _csv_rows(name, lines, separator)), separator=separator
+    )
+
+
+def _csv_rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple[int, list[str]]]:
+    reader = csv.reader(lines, delimiter=separator)
+    try:
+        for row in reader:
+            yield reader.line_num, [unescape_formula(cell) for cell in row]
+    except csv.Error as error:
+        line = reader.line_num
+        raise InputError(f"{name}, line {line}: invalid CSV ({error}).") from error
+
+
+def _detect_separator(lines: Sequence[str]) -> str:
+    """Return the separator with the highest median count per line, which ignores titles."""
+    first = [line for line in lines if line.strip()][:MAX_TITLE_ROWS]
+    if not first:
+        return ","
+    return max(_SEPARATORS, key=lambda each: median(line.count(each) for line in first))
+
+
+def _decode_text(name: str, data: bytes) -> str:
+    encoding = "UTF-16" if data.startswith(_UTF_16) else "UTF-8"
+    try:
+        return data.decode(encoding).removeprefix("\ufeff")
+    except UnicodeDecodeError as error:
+        raise InputError(f"{name} is not {encoding} text.", "Save it as CSV (UTF-8).") from error
+
+
+def check_markup(name: str, archive: ZipFile) -> None:
+    """Raise InputError if a workbook's XML has too many elements or is nested too deeply.
+
+    Parts that are not XML, such as images, are ignored.
+    """
+    count = _ElementCounter(name)
+    for part in archive.infolist():
+        with archive.open(part) as content, suppress(expat.ExpatError, LookupError):
+            count.add(content)
+
+
+class _ElementCounter:
+    """A streaming counter of a workbook's XML elements."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._elements = self._empty = self._depth = 0
+        self._is_empty_so_far = False
+
+    def add(self, content: IO[bytes]) -> None:
+        parser = expat.ParserCreate()
+        parser.buffer_text = True
+        parser.StartElementHandler = self._start
+        parser.EndElementHandler = self._end
+        parser.CharacterDataHandler = self._text
+        parser.EntityDeclHandler = _stop_at_entity
+        self._depth = 0
+        parser.ParseFile(content)
+
+    def _start(self, _tag: str, _attributes: dict[str, str]) -> None:
+        self._elements += 1
+        self._depth += 1
+        self._is_empty_so_far = True
+        if self._elements > MAX_WORKBOOK_ELEMENTS:
+            raise make_table_size_error(
+                self._name, f"more than {MAX_WORKBOOK_ELEMENTS:,} rows, cells and values"
+            )
+        if self._depth > MAX_XML_DEPTH:
+            raise InputError(
+                f"{self._name} is corrupted: its XML is nested too deeply.", _COPY_CELLS_HINT
+            )
+
+    def _end(self, _tag: str) -> None:
+        self._depth -= 1
+        self._empty += self._is_empty_so_far
+        self._is_empty_so_far = False
+        if self._empty > MAX_EMPTY_ELEMENTS:
+            raise InputError(
+                f"{self._name} has more than {MAX_EMPTY_ELEMENTS:,} empty rows and cells.",
+                _COPY_CELLS_HINT,
+            )
+
+    def _text(self, text: str) -> None:
+        self._is_empty_so_far = self._is_empty_so_far and text.isspace()
+
+
+def _stop_at_entity(*_declared: object) -> None:
+    """Stop at an entity declaration, which could expand without limit. The reader rejects it."""
+    raise expat.ExpatError
+
+
+def read_xlsx_sheets(name: str, data: bytes) -> list[Sheet]:
+    """Read all worksheets of an Excel workbook, or raise InputError."""
+    from openpyxl.utils.exceptions import InvalidFileException
+
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            return _parse_xlsx(name, data)
+    except (InvalidFileException, *WORKBOOK_ERRORS) as error:
+        raise InputError(f"{name} is not a readable workbook.") from error
+
+
+def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
+    from openpyxl import load_workbook
+
+    # Load twice, to get both the formulas and their cached values.
+    with (
+        closing(load_workbook(BytesIO(data), read_only=True, data_only=True)) as values,
+        closing(load_workbook(BytesIO(data), read_only=True)) as written,
+    ):
+        if len(values.worksheets) > MAX_SHEETS:
+            raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
+        both = zip(values.worksheets, written.worksheets, strict=True)
+        return [_parse_xlsx_sheet(name, sheet, formulas) for sheet, formulas in both]
+
+
+def _parse_xlsx_sheet(file: str, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet) -> Sheet:
+    title = values.title.strip()
+    name = f"{file}, sheet {title}"
+    dates: set[str] = set()
+    both = zip(_xlsx_rows(name, values), _xlsx_rows(name, written), strict=True)
+    rows = collect_rows(
+        name,
+        (
+            (n, _xlsx_cell_texts(name, n, row, formula_row, dates))
+            for (n, row), (_, formula_row) in both
+        ),
+    )
+    return Sheet(file, title, rows, frozenset(dates))
+
+
+def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, tuple[object, ...]]]:
+    """Yield the rows that have cells, with their numbers."""
+    # A sheet's declared size is often wrong, and every row would be padded to it.
+    sheet.reset_dimensions()
+    cells = 0
+    for number, row in enumerate(sheet.values, start=1):
+        cells += len(row)
+        if cells > MAX_CELLS or number > LAST_ROW:
+            raise make_table_size_error(name, f"more than {MAX_CELLS:,} cells")
+        if row:
+            yield number, row
+
+
+def _xlsx_cell_texts(
+    name: str, number: int, values: tuple[object, ...], written: tuple[object, ...], dates: set[str]
+) -> Iterator[str]:
+    for index, (value, formula) in enumerate(zip(values, written, strict=True)):
+        if value is None and formula is not None:
+            raise InputError(
+                f"{name}, cell {index_to_letters(index)}{number}: the formula has no"
+                " computed value.",
+                "Open the workbook in a spreadsheet program and save it.",
+            )
+        if isinstance(value, datetime):
+            dates.add(value.date().isoformat())
+            yield value.date().isoformat()
+        else:
+            yield "" if value is None else str(value)
+
+
+def read_ods_sheets(name: str, data: bytes) -> list[Sheet]:
+    """Read all sheets of an OpenDocument file, or raise InputError."""
+    try:
+        with ZipFile(BytesIO(data)) as archive, archive.open("content.xml") as content:
+            return list(_parse_ods(name, content))
+    except WORKBOOK_ERRORS as error:
+        raise InputError(f"{name} is not a readable spreadsheet.") from error
+
+
+def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
+    from defusedxml.ElementTree import iterparse
+
+    read: list[_OdsRows] = []
+    for event, element in iterparse(content, ("start", "end"), forbid_dtd=True):
+        if event == "start" and element.tag == f"{_TABLE}table":
+            if len(read) == MAX_SHEETS:
+                raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
+            read.append(_OdsRows(name, element.get(f"{_TABLE}name", "").strip()))
+        elif event == "end" and element.tag == f"{_TABLE}table-row" and read:
+            read[-1].add(element)
+            # Free the row so that the whole document is never in memory.
+            element.clear()
+    return (rows.sheet() for rows in read)
+
+
+class _OdsRows:
+    """A collector of the rows of one OpenDocument sheet."""
+
+    def __init__(self, file: str, title: str) -> None:
+        self.file, self.title = file, title
+        self.name = f"{file}, sheet {title}"
+        self.dates: set[str] = set()
+        self._rows: list[tuple[int, list[str]]] = []
+        self._number = 0
+        self._cells = 0
+
+    def add(self, row: Element) -> None:
+        """Add a nonempty row once for each repetition."""
+        texts, times = self._texts(row), _repeat_count(row, "rows")
+        self._count(len(texts) * times)
+        if texts and len(self._rows) + times > MAX_ROWS:
+            raise make_table_size_error(self.name, f"more than {MAX_ROWS:,} rows")
+        if texts:
+            self._rows += [(self._number + k, texts) for k in range(1, times + 1)]
+        self._number += times
+
+    def sheet(self) -> Sheet:
+        rows = collect_rows(self.name, self._rows)
+        return Sheet(self.file, self.title, rows, frozenset(self.dates))
+
+    def _texts(self, row: Element) -> list[str]:
+        """Return a row's cell texts up to the last filled cell."""
+        texts: list[str] = []
+        empty = 0
+        for cell in (each for each in row if each.tag in _CELLS):
+            text, times = _ods_cell_text(cell, self.dates), _repeat_count(cell, "columns")
+            if text:
+                self._count(len(texts) + empty + times)
+                texts += [""] * empty + [text] * times
+            empty = 0 if text else empty + times
+        return texts
+
+    def _count(self, more: int) -> None:
+        self._cells += more
+        if self._cells > MAX_CELLS:
+            raise make_table_size_error(self.name, f"more than {MAX_CELLS:,} cells")
+
+
+def _ods_cell_text(cell: Element, dates: set[str]) -> str:
+    """Return a cell's underlying value rather than its display text, with ISO 8601 dates."""
+    kind = cell.get(f"{_OFFICE}value-type", "")
+    if kind == "date" and (day := cell.get(f"{_OFFICE}date-value", "").partition("T")[0]):
+        dates.add(day)
+        return day
+    if kind == "float" and (value := cell.get(f"{_OFFICE}value")):
+        return value
+    return " ".join("".join(each.itertext()) for each in cell.findall(f"{_TEXT}p")).strip()
+
+
+def _repeat_count(element: Element, what: str) -> int:
+    """Return a cell's or row's repeat count, raising ValueError if it is not a number."""
+    return max(1, int(element.get(f"{_TABLE}number-{what}-repeated", "1")))
+
+
+def read_sheets(path: Path) -> list[Sheet]:
+    """Read the sheets of a CSV table, Excel workbook or OpenDocument spreadsheet.
+
+    Raises:
+        InputError: If the file is unreadable, too large or in another format.
+    """
+    data, name = read_untrusted(path, TABLE), escape_surrogates(path.name)
+    if data.startswith(_ZIP):
+        return _read_zipped(name, data)
+    if data.startswith(_OLD_OFFICE):
+        raise InputError(
+            f"{name} is an Excel 97-2003 workbook or is password-protected.", _SAVE_AS_HINT
+        )
+    return [read_csv_sheet(name, data)]
+
+
+def _read_zipped(name: str, data: bytes) -> list[Sheet]:
+    try:
+        with ZipFile(BytesIO(data)) as archive:
+            parts = archive.infolist()
+            if sum(part.file_size for part in parts) > MAX_UNPACKED_BYTES:
+                raise make_table_size_error(name, f"more than {MAX_UNPACKED_BYTES >> 20} MB")
+            check_markup(name, archive)
+    except WORKBOOK_ERRORS as error:
+        raise InputError(f"{name} is not a readable workbook.", _SAVE_AS_HINT) from error
+    names = {part.filename for part in parts}
+    if "content.xml" in names:
+        return read_ods_sheets(name, data)
+    if "[Content_Types].xml" in names:
+        return read_xlsx_sheets(name, data)
+    raise InputError(f"{name} is an archive, not a workbook.", _SAVE_AS_HINT)

@@ -1,0 +1,136 @@
+"""A format-independent sheet of text cells, and a collector of a table's problems."""
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from fieldcam._util.limits import MAX_ROWS
+from fieldcam.errors import InputError
+from fieldcam.types import index_to_letters
+
+MAX_LISTED = 100
+"""A table with more problems than this has one systematic fault, which the first few show."""
+MAX_QUOTED_CHARS = 40
+
+
+@dataclass(frozen=True, slots=True)
+class SheetRow:
+    """A nonempty row."""
+
+    number: int
+    """The row number as displayed, starting at 1."""
+    cells: tuple[str, ...]
+    """The stripped cell texts, without trailing empty cells."""
+
+
+@dataclass(frozen=True, slots=True)
+class Sheet:
+    """A CSV file, or a sheet of a workbook."""
+
+    file: str
+    title: str | None
+    """The sheet title, or None for a CSV file."""
+    rows: tuple[SheetRow, ...]
+    real_dates: frozenset[str] = frozenset()
+    """The texts of the cells that the spreadsheet program stored as dates."""
+    separator: str = ""
+    """The separator of a CSV file."""
+
+    @property
+    def name(self) -> str:
+        """The file name, with the sheet title if there is one."""
+        return self.file if self.title is None else f"{self.file}, sheet {self.title}"
+
+    def row_location(self, number: int) -> str:
+        """Return a location such as "gala.csv, line 3" or "gala.xlsx, sheet May, row 3"."""
+        return f"{self.name}, {'line' if self.title is None else 'row'} {number}"
+
+    def cell_location(self, number: int, index: int, heading: str) -> str:
+        """Return a location such as "gala.csv, line 3, column fruit" or "..., cell C3"."""
+        if self.title is None:
+            return f"{self.row_location(number)}, column {heading}"
+        return f"{self.name}, cell {index_to_letters(index)}{number}"
+
+
+def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[SheetRow, ...]:
+    """Return the nonempty rows, raising InputError if there are too many."""
+    found: list[SheetRow] = []
+    for number, cells in rows:
+        stripped = [cell.strip() for cell in cells]
+        while stripped and not stripped[-1]:
+            stripped.pop()
+        if not stripped:
+            continue
+        if len(found) == MAX_ROWS:
+            raise make_table_size_error(name, f"more than {MAX_ROWS:,} rows")
+        found.append(SheetRow(number, tuple(stripped)))
+    return tuple(found)
+
+
+def make_table_size_error(name: str, excess: str) -> InputError:
+    """Return the error for a table that has `excess`, such as "more than 5 rows"."""
+    return InputError(f"{name} has {excess}, which is too large for a table of one block.")
+
+
+def parse_whole_number(text: str) -> int | None:
+    """Parse a whole number of up to nine digits, or return None."""
+    digits = _digits(text)
+    return int(digits) if 0 < len(digits) < 10 else None
+
+
+def normalize_label(text: str) -> str:
+    """Normalize a tree label, so that "01" becomes "1"."""
+    digits = _digits(text)
+    return (digits.lstrip("0") or "0") if digits else text
+
+
+def _digits(text: str) -> str:
+    """Return a whole number's digits, allowing 17.0 for 17, or "" for other text."""
+    digits = text.removesuffix(".0")
+    return digits if digits.isascii() and digits.isdigit() else ""
+
+
+class Problems:
+    """The errors found so far in one file, in the order found and without repeats."""
+
+    def __init__(self, file_name: str) -> None:
+        self._file_name = file_name
+        self._errors: dict[str, InputError] = {}
+
+    def __bool__(self) -> bool:
+        return bool(self._errors)
+
+    def add(self, *errors: InputError) -> None:
+        """Record errors."""
+        for error in errors:
+            self._errors.setdefault(error.message, error)
+
+    @contextmanager
+    def collect(self) -> Iterator[None]:
+        """Record a `InputError` raised in the block, and continue after the block."""
+        try:
+            yield
+        except InputError as error:
+            self.add(error)
+
+    def raise_if_any(self) -> None:
+        """Raise the only error as it is, or one `InputError` with a line for each error."""
+        errors = list(self._errors.values())
+        if len(errors) == 1:
+            raise errors[0]
+        if not errors:
+            return
+        lines = [f"{self._file_name} has {len(errors):,} problems:"]
+        hints_given: set[str] = set()
+        for error in errors[:MAX_LISTED]:
+            text = error.message if error.hint in hints_given else str(error)
+            hints_given.add(error.hint)
+            lines.append(f"  {text.removeprefix(f'{self._file_name}, ')}")
+        if len(errors) > MAX_LISTED:
+            lines.append(f"  ... and {len(errors) - MAX_LISTED:,} more.")
+        raise InputError("\n".join([*lines, "Correct them and run the command again."]))
+
+
+def quote(text: str) -> str:
+    """Return a cell's text in quotes for an error message, shortened if it is very long."""
+    return repr(text if len(text) <= MAX_QUOTED_CHARS else f"{text[:MAX_QUOTED_CHARS]}...")

@@ -1,1 +1,0 @@
-"""Stereo cameras with flash (USB3 Vision, simulated and replayed), and GPS."""

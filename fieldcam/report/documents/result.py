@@ -1,0 +1,44 @@
+"""The JSON document of `fieldcam size --json`, which other people's scripts rely on."""
+
+from msgspec import to_builtins
+
+from fieldcam.io.output import Json, round_all, round_optional
+from fieldcam.types import AnalysisResult, Fruitlet, TagPose
+
+
+def result_document(result: AnalysisResult) -> Json:
+    """Return an analysis result as JSON, rounded to meaningful precision.
+
+    Pixel coordinates refer to the rectified left image.
+    """
+    return {
+        "tag": None if result.tag is None else _tag_report(result.tag),
+        "verdict": to_builtins(result.verdict),
+        "fruitlets": [_fruitlet_report(fruitlet) for fruitlet in result.fruitlets],
+        "timing_ms": {stage: round(float(ms), 1) for stage, ms in result.timing_ms.items()},
+        "models": dict(result.models),
+    }
+
+
+def _tag_report(tag: TagPose) -> Json:
+    return {
+        "id": tag.id,
+        "center_px": round_all(tag.center_px, 2),
+        "range_mm": round_optional(tag.range_mm, 1),
+    }
+
+
+def _fruitlet_report(fruitlet: Fruitlet) -> Json:
+    return {
+        "id": fruitlet.id,
+        "in_target": fruitlet.in_target,
+        "diameter_mm": round_optional(fruitlet.diameter_mm, 3),
+        "sd_mm": round_optional(fruitlet.sd_mm, 3),
+        "center_px": round_all(fruitlet.center_px, 2),
+        "box_px": round_all(fruitlet.box_px, 1),
+        "score": round(float(fruitlet.score), 4),
+        "disparity_px": round_optional(fruitlet.disparity_px, 2),
+        "range_mm": round_optional(fruitlet.range_mm, 1),
+        "visible_fraction": round(float(fruitlet.visible_fraction), 3),
+        "flags": [flag.value for flag in fruitlet.flags],
+    }

@@ -1,0 +1,254 @@
+"""SVG plots for embedding in HTML reports, including the growth plots.
+
+Plots inherit the page's text color and scale to its width. They are drawn without pyplot or
+timestamps, so equal data gives identical bytes.
+"""
+
+from __future__ import annotations
+
+import io
+import re
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from datetime import date
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from fieldcam.errors import MissingExtraError
+from fieldcam.growth.bootstrap import Interval
+from fieldcam.growth.crop import CropPlan, compute_crop_forecast
+from fieldcam.growth.forecast import Forecast, FruitletState
+from fieldcam.growth.visits import group_visits
+from fieldcam.report.page import Html, escape
+from fieldcam.types import Floats
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+    from matplotlib.typing import RcKeyType
+
+CAMERA, CALIPERS = "#2f7ed8", "#e07b00"
+"""Colorblind-safe on white and on black. Markers also differ, for grayscale printing."""
+GOOD, BAD, QUIET = "#2e9e5b", "#c8503c", "#888888"
+INK = "#123456"
+"""A placeholder for the page's text color, which follows the light, dark and print styles."""
+INCH_PX = 72
+MIN_SCALE, MAX_SCALE = 0.6, 1.4
+"""The smallest scale of a plot on a phone and the largest on a wide screen."""
+_NO_METADATA = dict.fromkeys(("Creator", "Date", "Format", "Type"))
+SIZE_IN = (5.4, 2.8)
+MIN_TICK_FRACTION = 0.1
+"""The minimum distance between date labels, as a fraction of the axis."""
+_MIN_BINS, _MAX_BINS = 8, 40
+
+
+_STYLE: dict[RcKeyType, Any] = {
+    "svg.fonttype": "none",
+    "svg.hashsalt": "fieldcam",
+    "font.size": 9.5,
+    "axes.titlesize": 10,
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "axes.edgecolor": INK,
+    "axes.labelcolor": INK,
+    "axes.titlecolor": INK,
+    "axes.axisbelow": True,
+    "axes.grid": True,
+    "grid.color": QUIET,
+    "grid.alpha": 0.25,
+    "grid.linewidth": 0.6,
+    "text.color": INK,
+    "xtick.color": INK,
+    "ytick.color": INK,
+    "legend.frameon": False,
+    "legend.fontsize": 9,
+}
+
+
+def render_svg(size_in: tuple[float, float], draw: Callable[[Figure], None], alt_text: str) -> Html:
+    """Return the SVG of the figure that `draw` fills, with `alt_text` for screen readers.
+
+    Raises:
+        MissingExtraError: If matplotlib is not installed.
+    """
+    with _plot_style():
+        from matplotlib.figure import Figure
+
+        figure = Figure(figsize=size_in, layout="constrained")
+        figure.patch.set_alpha(0.0)
+        draw(figure)
+        for axes in figure.axes:
+            axes.patch.set_alpha(0.0)
+        written = io.StringIO()
+        figure.savefig(written, format="svg", metadata=_NO_METADATA)
+    return _to_inline_svg(written.getvalue(), size_in, alt_text)
+
+
+def draw_placeholder(axes: Axes, text: str) -> None:
+    """Replace empty axes with an explanation."""
+    axes.set_axis_off()
+    axes.text(0.5, 0.5, text, ha="center", va="center", transform=axes.transAxes, color=QUIET)
+
+
+@contextmanager
+def _plot_style() -> Iterator[None]:
+    try:
+        from matplotlib import rc_context
+    except ModuleNotFoundError as error:
+        raise MissingExtraError(
+            f"Reports with plots need the module {error.name}.",
+            "Install it with: pip install 'fieldcam[report]'",
+        ) from error
+    with rc_context(_STYLE):
+        yield
+
+
+def _to_inline_svg(svg: str, size_in: tuple[float, float], alt_text: str) -> Html:
+    """Strip the XML prolog and the group IDs, which would collide between plots."""
+    body = svg[svg.index("<defs>") :] if "<defs>" in svg else svg[svg.index("<g") :]
+    body = re.sub(r'<g id="[^"]*"', "<g", body).replace(INK, "currentColor")
+    width, height = (round(INCH_PX * side, 2) for side in size_in)
+    return Html(
+        f'<svg role="img" aria-label="{escape(alt_text)}" viewBox="0 0 {width} {height}"'
+        f' style="width: {MAX_SCALE * width:.0f}pt; min-width: {MIN_SCALE * width:.0f}pt" xmlns:xlink="http://www.w3.org/1999/xlink">\n{body}'
+    )
+
+
+_BARS = {
+    "stays": ((FruitletState.PERSIST,), GOOD, ""),
+    "will drop": ((FruitletState.ABSCISE,), BAD, "///"),
+    "not counted": ((FruitletState.NEW, FruitletState.IGNORED), QUIET, "..."),
+}
+"""The states, color and grayscale hatch pattern for each legend label."""
+
+
+def plot_trend(
+    trend: Sequence[Forecast], sprays: Sequence[date] = (), plan: CropPlan | None = None
+) -> Html:
+    """Plot the forecast at each visit, as crop load with a plan and otherwise as fruit set.
+
+    Error bars are 90% confidence intervals for the block, and are omitted for a single cluster.
+    `trend` must not be empty.
+    """
+
+    def draw(figure: Figure) -> None:
+        axes = figure.subplots()
+        values, intervals = _trend_values(trend, plan)
+        days = [step.end.first for step in trend]
+        low = [value - interval[0] for value, interval in zip(values, intervals, strict=True)]
+        high = [interval[1] - value for value, interval in zip(values, intervals, strict=True)]
+        positions = _to_ordinals(days)
+        axes.errorbar(
+            positions, values, yerr=np.clip([low, high], 0, None), fmt="o-", color=CAMERA, capsize=4
+        )
+        for position, value in zip(positions, values, strict=True):
+            axes.annotate(
+                f"{value:.0f}", (position, value), (7, 5), textcoords="offset points", fontsize=9
+            )
+        axes.set_ylabel("fruit set (%)" if plan is None else "fruit/tree")
+        _mark_sprays(axes, sprays)
+        _mark_target(axes, plan)
+        first = group_visits(trend[0].block)[0].first
+        _date_axis(axes, first, days)
+        axes.set_ylim(bottom=0)
+
+    return render_svg(SIZE_IN, draw, "The forecast at each visit")
+
+
+def plot_rate_histogram(forecast: Forecast) -> Html:
+    """Plot a histogram of growth rates by state, with the reference and the cutoff."""
+
+    def draw(figure: Figure) -> None:
+        axes = figure.subplots()
+        rates = {name: _rates(forecast, states) for name, (states, *_) in _BARS.items()}
+        cutoff, reference = forecast.reference.cutoff_mm_per_day, forecast.reference.rate_mm_per_day
+        edges = compute_bin_edges(np.concatenate(list(rates.values())), cutoff)
+        below = np.zeros(len(edges) - 1)
+        for name, (_, color, pattern) in _BARS.items():
+            counts = np.histogram(rates[name], edges)[0]
+            if counts.any():
+                axes.bar(
+                    edges[:-1], counts, np.diff(edges), below, align="edge", color=color,
+                    hatch=pattern, edgecolor=INK, linewidth=0.4, label=f"{name} ({counts.sum()})",
+                )  # fmt: skip
+            below += counts
+        for at, what, dash in ((cutoff, "cutoff", "--"), (reference, "reference", "-")):
+            axes.axvline(at, color=INK, linestyle=dash, linewidth=1.4)
+            axes.annotate(
+                f"{what} {at:.2f}", (at, 1.0), (0, 3), xycoords=("data", "axes fraction"),
+                textcoords="offset points", ha="left" if what == "reference" else "right",
+                fontsize=9,
+            )  # fmt: skip
+        axes.set_xlabel("growth (mm/day)")
+        axes.set_ylabel("fruitlets")
+        axes.locator_params(axis="y", integer=True)
+        figure.legend(loc="outside lower center", ncols=len(_BARS))
+
+    return render_svg(SIZE_IN, draw, "Histogram of growth rates")
+
+
+def _trend_values(
+    trend: Sequence[Forecast], plan: CropPlan | None
+) -> tuple[list[float], list[Interval]]:
+    if plan is None:
+        steps = [(step.set_pct, step.interval90_pct) for step in trend]
+    else:
+        crops = (compute_crop_forecast(step, plan) for step in trend)
+        steps = [(crop.fruit, crop.interval90_fruit) if crop else (None, None) for crop in crops]
+    values = [np.nan if value is None else value for value, _ in steps]
+    known = [interval for _, interval in steps]
+    intervals = [each or (value, value) for value, each in zip(values, known, strict=True)]
+    return values, intervals
+
+
+def _mark_sprays(axes: Axes, sprays: Sequence[date]) -> None:
+    for position, spray in zip(_to_ordinals(sprays), sprays, strict=True):
+        axes.axvline(position, color=QUIET, linestyle=":", linewidth=1.4)
+        axes.annotate(
+            f"spray {spray.day} {spray:%b}", (position, 0.03), (3, 0), rotation=90, color=QUIET,
+            xycoords=("data", "axes fraction"), textcoords="offset points", fontsize=8.5,
+        )  # fmt: skip
+
+
+def _mark_target(axes: Axes, plan: CropPlan | None) -> None:
+    if plan is None or plan.target_fruit is None:
+        return
+    axes.axhline(plan.target_fruit, color=GOOD, linestyle="--", linewidth=1.6)
+    axes.annotate(
+        f"target {round(plan.target_fruit, 1):g}", (1.0, plan.target_fruit), (-3, 3), ha="right",
+        xycoords=("axes fraction", "data"), textcoords="offset points", color=GOOD,
+    )  # fmt: skip
+
+
+def _date_axis(axes: Axes, first: date, days: Sequence[date]) -> None:
+    """Put ticks at the visits, labeling the later one where labels would overlap."""
+    shown = sorted({first, *days})
+    min_gap = (shown[-1] - shown[0]).days * MIN_TICK_FRACTION
+    named: list[date] = []
+    for day in reversed(shown):
+        if not named or (named[-1] - day).days >= min_gap:
+            named.append(day)
+    axes.set_xticks(_to_ordinals(named), [f"{day.day} {day:%b}" for day in named])
+    axes.set_xticks(_to_ordinals(shown), minor=True)
+    axes.set_xlim(first.toordinal() - 1, shown[-1].toordinal() + 1)
+
+
+def _to_ordinals(days: Sequence[date]) -> list[float]:
+    return [float(day.toordinal()) for day in days]
+
+
+def _rates(forecast: Forecast, states: Sequence[FruitletState]) -> Floats:
+    rates = [e.rate_mm_per_day for e in forecast.fruitlets if e.state in states]
+    return np.array([rate for rate in rates if rate is not None], np.float64)
+
+
+def compute_bin_edges(rates: Floats, cutoff: float) -> Floats:
+    """Return (M,) bin edges for (N,) rates, with one edge exactly at the cutoff."""
+    low, high = float(rates.min()), float(rates.max())
+    span = max(high, cutoff) - min(low, cutoff) or 1.0
+    wanted = len(np.histogram_bin_edges(rates, "fd")) - 1
+    width = span / int(np.clip(wanted, _MIN_BINS, _MAX_BINS))
+    below = int(np.ceil((cutoff - min(low, cutoff)) / width))
+    above = int(np.ceil((max(high, cutoff) - cutoff) / width)) + 1
+    return np.asarray(cutoff + width * np.arange(-below, above + 1))

@@ -1,0 +1,143 @@
+"""Helpers for actions: the current cluster and capture, and learning the route.
+
+A tag that is not on the route is added to the tree being walked.
+"""
+
+from fieldcam.dataset.clusters import list_undecided_views
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.view import WalkView, format_unfinished, is_learning
+from fieldcam.store.queries.blocks import get_trees
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.store.queries.walks import find_tree_at_capture
+from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.orchard import Cluster
+from fieldcam.store.rows.walk import Event, EventKind
+from fieldcam.store.store import Store
+from fieldcam.types import Action, CaptureRecord, EntryId, ResultSummary
+from fieldcam.types.events import Alternative
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.state import DisplayedCapture, count_missing
+
+FIRST_TREE = "1"
+
+
+def require_tag(view: WalkView) -> int:
+    """Return the current tag, raising CommandRefusedError if there is none."""
+    tag_id = view.get_current_tag()
+    if tag_id is not None:
+        return tag_id
+    if view.get_displayed(None, view.get_route()) is not None:
+        message = "This photo's tag is not known yet."
+        raise CommandRefusedError(message, Alternative.SET_TAG_OR_RETAKE)
+    if view.get_route().without_tags:
+        raise CommandRefusedError("Take a photo first.")
+    if is_learning_route(view):
+        raise CommandRefusedError("Take a photo first. Its tag will be added to the route.")
+    raise CommandRefusedError(
+        f"{format_nothing_due(view)} Select a cluster on the route to return to it."
+    )
+
+
+def require_capture(view: WalkView) -> DisplayedCapture:
+    """Return the current cluster's last capture, or raise CommandRefusedError."""
+    shown = view.get_displayed(view.get_current_tag(), view.get_route())
+    if shown is None:
+        raise CommandRefusedError("This cluster has no photo yet.")
+    return shown
+
+
+def require_result(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, ResultSummary]:
+    """Return a capture of any visit and its result, or raise CommandRefusedError."""
+    record = find_capture_record(view.store.database, capture)
+    if record is None or record.result is None:
+        raise CommandRefusedError("This photo has not been analyzed.")
+    return record, record.result
+
+
+def count_missing_now(view: WalkView, shown: DisplayedCapture) -> int:
+    """Count the fruitlets missing from a capture compared with the last visit."""
+    return count_missing(shown.record, view.get_expectation(require_tag(view)).fruitlets)
+
+
+def accept_other_views(view: WalkView, record: CaptureRecord) -> tuple[Decision, ...]:
+    """Return acceptances for the earlier, undecided views that accompany this capture."""
+    if record.view == 1 or record.tag_id is None:
+        return ()
+    views = list_undecided_views(view.store.database, view.get_route().block, record.tag_id)
+    earlier = (v for v in views if v.visit == record.visit and v.view < record.view)
+    return tuple(Decision(each.id, Action.ACCEPT) for each in earlier)
+
+
+def check_tag(shown: DisplayedCapture) -> None:
+    """Raise CommandRefusedError if a capture shows a tag other than the expected one."""
+    decoded, expected = shown.wrong_tag, shown.record.tag_id
+    if decoded is not None:
+        raise CommandRefusedError(
+            f"Found tag {decoded}, expected {expected}.", Alternative.RETAKE_OR_SET_TAG
+        )
+
+
+def is_learning_route(view: WalkView) -> bool:
+    """Return whether new tags are added to the route in the current tree."""
+    return is_learning(view.get_route(), view.get_location()[1])
+
+
+def format_nothing_due(view: WalkView) -> str:
+    """Explain why no cluster is due."""
+    return format_unfinished(view.get_route()) or "All clusters are done."
+
+
+def advance(view: WalkView, tag_id: int) -> None:
+    """Move to the next cluster that needs a capture, if `tag_id` is still the current one."""
+    if view.get_current_tag() == tag_id:
+        move_to(view, view.get_route().next_tag(tag_id))
+
+
+def move_to(view: WalkView, tag_id: int | None) -> None:
+    """Record a move to a tag, unless it is already the current one."""
+    if view.get_current_tag() != tag_id:
+        view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=tag_id))
+
+
+def learn_cluster(view: WalkView, capture: EntryId, result: EncodedResult) -> tuple[Cluster, ...]:
+    """Return the cluster row for a decoded tag that is new to the route, if there is one."""
+    record, tag = find_capture_record(view.store.database, capture), result.parsed.tag
+    if tag is None or record is None or record.tag_id not in (None, tag.id):
+        return ()
+    if view.get_route().find_stop(tag.id) is not None:
+        return ()
+    return (build_cluster(view, capture, tag.id),)
+
+
+def build_cluster(view: WalkView, capture: EntryId, tag_id: int) -> Cluster:
+    """Build a cluster in the tree that was current when the capture was taken."""
+    block = view.get_route().block
+    tree = find_tree_at_capture(view.store.database, view.visit, capture)
+    # A route import may have removed the tree since the operator went to it.
+    if tree not in get_trees(view.store.database, block):
+        tree = _ensure_first_tree(view.store, block)
+    return Cluster(block, tag_id, tree)
+
+
+def ensure_next_tree(view: WalkView) -> EntryId:
+    """Return the block's next tree, creating one after the last."""
+    route, (_, current) = view.get_route(), view.get_location()
+    if route.stops and all(stop.tree is None for stop in route.stops):
+        raise CommandRefusedError("These tags are not assigned to trees.", Alternative.ASSIGN_TREES)
+    known = get_trees(view.store.database, route.block)
+    if current is None or current not in known:
+        return _ensure_first_tree(view.store, route.block)
+    following = [*known][[*known].index(current) + 1 :]
+    if following:
+        return following[0]
+    if all(stop.tree != current for stop in route.stops):
+        raise CommandRefusedError(f"Tree {known[current]} has no clusters yet.")
+    number = len(known) + 1
+    while str(number) in known.values():
+        number += 1
+    return view.store.ensure_tree(route.block, str(number))
+
+
+def _ensure_first_tree(store: Store, block: EntryId) -> EntryId:
+    known = get_trees(store.database, block)
+    return next(iter(known), None) or store.ensure_tree(block, FIRST_TREE)

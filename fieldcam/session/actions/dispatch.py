@@ -1,0 +1,59 @@
+"""Dispatch of the commands that only write rows."""
+
+from typing import assert_never
+
+from fieldcam.session.actions import captures, fruit, navigation
+from fieldcam.session.actions import captures as pictures
+from fieldcam.session.view import WalkView
+from fieldcam.types import commands as c
+
+
+def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = False) -> str:
+    """Apply a command and return a status message.
+
+    Raises:
+        CommandRefusedError: If the command is not possible. Nothing is written.
+        ConfirmationRequiredError: If it is probably a mistake and `confirmed` is false.
+    """
+    match command:
+        case c.Accept():
+            return pictures.accept(view, confirmed)
+        case c.Retake():
+            return pictures.retake(view)
+        case c.AnswerQuestion(answer):
+            return captures.answer_question(view, answer)
+        case c.CorrectTag(tag_id):
+            return pictures.correct_tag(view, tag_id, confirmed)
+        case c.SwitchTarget():
+            return pictures.switch_target(view)
+        case c.Strike(fruitlet):
+            return pictures.exclude_fruitlet(view, fruitlet)
+        case c.AcceptCapture(capture):
+            return captures.accept_capture(view, capture)
+        case c.ExplainMissing():
+            return captures.explain_missing(view, command)
+        case c.MarkKing(capture, fruitlet):
+            return fruit.mark_king(view, capture, fruitlet)
+        case c.AddByHand(capture, diameter_mm):
+            return fruit.add_by_hand(view, capture, diameter_mm, confirmed)
+        case c.NameFruit():
+            return fruit.name_fruit(view, command, confirmed)
+        case c.MatchFruit(annotation):
+            return fruit.match_fruit(view, annotation)
+        case c.WriteNote(text):
+            return pictures.write_note(view, text)
+        case c.SkipCluster(reason):
+            return navigation.skip_cluster(view, reason)
+        case c.GoTo(tag_id):
+            return navigation.go_to(view, tag_id)
+        case c.Step(by):
+            return navigation.step(view, by)
+        case c.NextTree():
+            return navigation.go_to_next_tree(view)
+        case c.UndoLast():
+            return navigation.undo_command(view)
+        case c.UndoMatch(tag_id):
+            return navigation.undo_match(view, tag_id)
+        case c.UndoFruit(tag_id):
+            return navigation.undo_fruit(view, tag_id)
+    assert_never(command)

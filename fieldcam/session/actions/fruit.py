@@ -1,0 +1,147 @@
+"""Actions on individual fruit: caliper sizes, names, matches and the king fruit."""
+
+from collections.abc import Iterator, Mapping
+from itertools import count
+
+from fieldcam.session.actions.context import require_result
+from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.session.view import WalkView
+from fieldcam.store.queries.history import find_capture_of_result
+from fieldcam.store.queries.measurements import (
+    get_fruit_names,
+    list_caliper_sizes,
+    list_named_fruitlets,
+)
+from fieldcam.store.rows.annotations import FruitletMark
+from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
+from fieldcam.types import (
+    EntryId,
+    FruitletSummary,
+    MarkKind,
+    MatchAnnotation,
+    ResultSummary,
+    normalize_fruit_name,
+)
+from fieldcam.types.commands import NameFruit
+from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
+
+MAX_MM = 100.0
+"""No apple is this large in its first weeks."""
+MAX_NAME_CHARS = 20
+MAX_DIFFERENCE_MM = 3.0
+MAX_DIFFERENCE_FRACTION = 1 / 3
+"""A caliper size needs confirmation if it differs from the camera's by more than both."""
+
+
+def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
+    """Name a fruitlet and optionally record its caliper size, confirming likely mistakes."""
+    if requested.diameter_mm is not None:
+        _check_size(requested.diameter_mm)
+    record, result = require_result(view, requested.capture)
+    living = {seen.id: seen for seen in result.target if seen.living}
+    if requested.fruitlet not in living:
+        raise CommandRefusedError("Select a fruitlet in the list first.")
+    if record.tag_id is None or record.day is None:
+        raise CommandRefusedError("This photo's tag is not known yet.")
+    names = get_fruit_names(view.store.database, result.id)
+    typed = normalize_fruit_name(" ".join(requested.fruit.split()))
+    name = typed or names.get(requested.fruitlet) or _find_free_name(view, record.tag_id)
+    if len(name) > MAX_NAME_CHARS or not name.isprintable():
+        raise CommandRefusedError(f"A fruit name can have at most {MAX_NAME_CHARS} characters.")
+    of_living = {each: names[each] for each in living if each in names}
+    warnings = [
+        *_iter_name_warnings(result, of_living, requested.fruitlet, name),
+        *_iter_size_warnings(result, living[requested.fruitlet], requested.diameter_mm),
+    ]
+    if warnings and not confirmed:
+        raise ConfirmationRequiredError(" ".join(warnings))
+    written: list[Row] = [CaliperIdentity(result.id, requested.fruitlet, name)]
+    measured = ""
+    if requested.diameter_mm is not None:
+        block, day = view.get_route().block, record.day
+        written.append(CaliperSize(block, record.tag_id, day, name, requested.diameter_mm))
+        measured = f", {requested.diameter_mm:.2f} mm by caliper"
+    view.store.append(*written)
+    return f"Fruitlet {result.letter(requested.fruitlet)} is named {name}{measured}."
+
+
+def match_fruit(view: WalkView, annotation: MatchAnnotation) -> str:
+    """Record a manual match, provided that both results are still current."""
+    row = ManualMatch.from_annotation(annotation)
+    if row.one_result == row.other_result:
+        raise CommandRefusedError("A match needs two different photos.")
+    _check_current(view, row.one_result, row.one_fruitlet)
+    _check_current(view, row.other_result, row.other_fruitlet)
+    view.store.append(row)
+    return "Matched by hand." if annotation.other is not None else "Unmatched by hand."
+
+
+def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
+    """Mark one of the target's living fruitlets as the king fruit."""
+    _, result = require_result(view, capture)
+    if not any(f.id == fruitlet and f.in_target and f.living for f in result.fruitlets):
+        raise CommandRefusedError("Select a fruitlet in the list first.")
+    view.store.append(FruitletMark.on_fruitlet(MarkKind.KING, result.id, fruitlet))
+    return f"Fruitlet {result.letter(fruitlet)} is the king."
+
+
+def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed: bool) -> str:
+    """Add a fruitlet measured by caliper, asking first if its diameter is implausible."""
+    _, result = require_result(view, capture)
+    _check_size(diameter_mm)
+    if not confirmed and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
+        raise ConfirmationRequiredError(f"{warning} Continue?")
+    view.store.append(
+        FruitletMark(MarkKind.ADDED_BY_HAND, result=result.id, diameter_mm=diameter_mm)
+    )
+    return f"Added by hand: {diameter_mm:.2f} mm."
+
+
+def _check_size(diameter_mm: float) -> None:
+    if not 0 < diameter_mm <= MAX_MM:
+        raise CommandRefusedError(f"The diameter must be between 0 and {MAX_MM:g} mm.")
+
+
+def _check_current(view: WalkView, result: EntryId, fruitlet: int | None) -> None:
+    """Refuse a match whose result was replaced by a newer analysis."""
+    _, now = require_result(view, find_capture_of_result(view.store.database, result) or "")
+    ids = [None, *(seen.id for seen in now.fruitlets)]
+    if now.id != result or fruitlet not in ids:
+        raise CommandRefusedError("The photo has been analyzed again. Check it again.")
+
+
+def _find_free_name(view: WalkView, tag_id: int) -> str:
+    database, block = view.store.database, view.get_route().block
+    used = {size.fruit for size in list_caliper_sizes(database, block) if size.tag_id == tag_id}
+    used |= {seen.fruit for seen in list_named_fruitlets(database, block) if seen.tag_id == tag_id}
+    return next(name for n in count(1) if (name := str(n)) not in used)
+
+
+def _iter_name_warnings(
+    result: ResultSummary, names: Mapping[int, str], fruitlet: int, name: str
+) -> Iterator[str]:
+    """Yield warnings about name conflicts. `names` are those of the living fruitlets."""
+    letter = result.letter(fruitlet)
+    if names.get(fruitlet, name) != name:
+        yield f"{letter} is already named {names[fruitlet]}. Rename it to {name}?"
+    others = (n for n, requested in names.items() if requested == name and n != fruitlet)
+    if other_letter := next(map(result.letter, others), ""):
+        yield f"{other_letter} is already named {name}. Move the name to {letter}?"
+
+
+def _iter_size_warnings(
+    result: ResultSummary, seen: FruitletSummary, calipers_mm: float | None
+) -> Iterator[str]:
+    camera_mm = seen.diameter_mm
+    if calipers_mm is None:
+        return
+    if camera_mm is not None and abs(calipers_mm - camera_mm) > max(
+        MAX_DIFFERENCE_MM, MAX_DIFFERENCE_FRACTION * camera_mm
+    ):
+        yield (
+            f"The camera measured {camera_mm:.2f} mm for {result.letter(seen.id)}. Is the"
+            f" caliper size really {calipers_mm:.2f} mm?"
+        )
+    elif warning := FRUITLET_DIAMETER_MM.format_warning(calipers_mm):
+        yield f"{warning} Continue?"

@@ -1,0 +1,138 @@
+"""Actions that move along the route, choose the next capture or undo a command."""
+
+from fieldcam.session.actions.context import (
+    advance,
+    ensure_next_tree,
+    format_nothing_due,
+    is_learning_route,
+    move_to,
+    require_capture,
+    require_tag,
+)
+from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.session.shutter import Shot
+from fieldcam.session.view import WalkView
+from fieldcam.store.queries.blocks import get_trees
+from fieldcam.store.rows.annotations import Skip
+from fieldcam.store.rows.walk import Event, EventKind
+from fieldcam.store.undo import FRUIT_KINDS, MATCH_KINDS, Undone, undo_for_cluster, undo_last
+from fieldcam.types import OPEN_STATES, ClusterState, EntryId, Expectation, cluster_name
+from fieldcam.types.state import DisplayedCapture, Stage
+
+
+def skip_cluster(view: WalkView, reason: str) -> str:
+    """Skip the current cluster and move to the next one that needs a capture."""
+    tag_id = require_tag(view)
+    view.store.append(Skip(view.visit, tag_id), why=reason or None)
+    advance(view, tag_id)
+    message = f"{cluster_name(tag_id).capitalize()} skipped"
+    return f"{message}: {reason}." if reason else f"{message}."
+
+
+def go_to(view: WalkView, tag_id: int) -> str:
+    """Move to a cluster in any state, provided that it is on the route."""
+    stop = view.get_route().find_stop(tag_id)
+    if stop is None:
+        raise CommandRefusedError(f"Tag {tag_id} is not on this route.")
+    move_to(view, tag_id)
+    done = ", which is already done" if stop.state is ClusterState.ACCEPTED else ""
+    return f"At {cluster_name(tag_id)}{done}."
+
+
+def step(view: WalkView, by: int) -> str:
+    """Move forward or backward along the route, wrapping around."""
+    tags = [stop.tag_id for stop in view.get_route().stops]
+    if not tags:
+        raise CommandRefusedError("This block has no clusters yet.")
+    current = view.get_current_tag()
+    if current not in tags:
+        return go_to(view, tags[0 if by > 0 else -1])
+    return go_to(view, tags[(tags.index(current) + by) % len(tags)])
+
+
+def go_to_next_tree(view: WalkView) -> str:
+    """Move to the next tree. After the last, create one if the current tree has a cluster."""
+    tree = ensure_next_tree(view)
+    route = view.get_route()
+    stops = [stop for stop in route.stops if stop.tree == tree]
+    due = [stop for stop in stops if stop.state in OPEN_STATES]
+    tag_id = next((stop.tag_id for stop in due or stops), None)
+    view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=tag_id, tree=tree))
+    label = get_trees(view.store.database, route.block)[tree]
+    return (
+        f"Tree {label}."
+        if stops
+        else f"Tree {label}: each tag you photograph is added to the route."
+    )
+
+
+def plan_shot(view: WalkView, confirmed: bool = False) -> Shot:
+    """Return the capture that is due, raising ConfirmationRequiredError if none is."""
+    (tag_id, tree), route = view.get_location(), view.get_route()
+    shown = view.get_displayed(tag_id, route)
+    if tag_id is None:
+        return _plan_unknown_tag(view, shown, tree, confirmed)
+    stop = route.find_stop(tag_id)
+    if stop is not None and stop.state is ClusterState.ACCEPTED and not confirmed:
+        raise ConfirmationRequiredError(
+            f"{cluster_name(tag_id).capitalize()} is already done. Retake it?"
+        )
+    expected = view.get_expectation(tag_id)
+    if shown is None:
+        return Shot(expected, tree=tree)
+    return Shot(expected, shown.record.view, retake_of=shown.id, tree=tree)
+
+
+def plan_second_view(view: WalkView) -> Shot:
+    """Return a request for an additional view of the current cluster."""
+    shown, tag_id = require_capture(view), require_tag(view)
+    expected, (_, tree) = view.get_expectation(tag_id), view.get_location()
+    return Shot(expected, shown.record.view + 1, tree=tree)
+
+
+def _plan_unknown_tag(
+    view: WalkView, shown: DisplayedCapture | None, tree: EntryId | None, confirmed: bool
+) -> Shot:
+    """Return a request for an unknown cluster, replacing a capture that showed no tag."""
+    if view.get_route().without_tags:
+        return Shot(Expectation(view.allocate_untagged_id()), tree=tree)
+    if not confirmed and not is_learning_route(view):
+        raise ConfirmationRequiredError(
+            f"{format_nothing_due(view)} Photograph a cluster that is not on the route?"
+        )
+    again = shown is not None and shown.stage is not Stage.ANALYZING
+    replaced = shown.id if shown is not None and again else None
+    return Shot(Expectation(), retake_of=replaced, tree=tree)
+
+
+def undo_command(view: WalkView) -> str:
+    """Undo the latest command and move to the cluster that it affected."""
+    undone = undo_last(view.store, view.visit)
+    if undone is None:
+        raise CommandRefusedError("There is nothing to undo.")
+    if undone.tag_id is None:
+        return f"Undone: {undone.label}."
+    move_to(view, undone.tag_id)
+    return f"Undone: {undone.label} on {cluster_name(undone.tag_id)}."
+
+
+def undo_match(view: WalkView, tag_id: int) -> str:
+    """Undo the latest manual match for a cluster on this visit."""
+    return _format_undo(
+        undo_for_cluster(view.store, view.visit, tag_id, MATCH_KINDS), "match", tag_id
+    )
+
+
+def undo_fruit(view: WalkView, tag_id: int) -> str:
+    """Undo the latest name, size or king mark for a cluster on this visit."""
+    undone = undo_for_cluster(view.store, view.visit, tag_id, FRUIT_KINDS)
+    return _format_undo(undone, "size, name or king", tag_id)
+
+
+def _format_undo(undone: Undone | None, what: str, tag_id: int) -> str:
+    """Describe an undo, or refuse with `what` as the kind of annotation that was not found."""
+    if undone is None:
+        raise CommandRefusedError(
+            f"No {what} to undo for {cluster_name(tag_id)}. Undo decisions on the Walk screen."
+        )
+    return f"Undone: {undone.label} on {cluster_name(tag_id)}."

@@ -1,1 +1,0 @@
-"""What the camera sees while somebody aims."""

@@ -1,0 +1,238 @@
+"""The background tasks of a walk: syncing, GPS and verification of old images.
+
+Syncing runs in a low-priority thread, and verification checks only a few files per second, so that
+neither delays input, capture or analysis.
+"""
+
+import os
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass, replace
+from datetime import datetime
+from pathlib import Path
+from time import monotonic
+
+from sqlite_utils import Database
+
+from fieldcam._util.crash_log import as_fieldcam_error, log_internal_error
+from fieldcam._util.text import format_count
+from fieldcam.camera.gps import Receiver, Source
+from fieldcam.errors import FieldcamError, StorageError
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.store.connection import connect_read_only
+from fieldcam.store.folder import DataFolder, find_database
+from fieldcam.store.objects import Objects, get_objects
+from fieldcam.store.recovery.integrity import FileProblem, rehash_old
+from fieldcam.store.recovery.startup import RESTORE_HINT
+from fieldcam.sync.push import push_folder
+from fieldcam.sync.remotes import open_remote
+from fieldcam.sync.state import list_remotes
+from fieldcam.sync.status import compute_sync_status
+from fieldcam.types import GpsStatus, Position, events
+from fieldcam.types.events import (
+    CorruptionFound,
+    Listener,
+    SyncEnded,
+    SyncOutcome,
+    SyncResult,
+    TaskFailed,
+)
+from fieldcam.types.state import SyncProgress
+
+SYNC_NICENESS = 19
+PROGRESS_INTERVAL_S = 1.0
+CLOSE_TIMEOUT_S = 3.0
+VERIFY_PAUSE_S = 0.1
+
+
+@dataclass(frozen=True, slots=True)
+class SyncSummary:
+    """A summary of a data folder's sync status."""
+
+    captures: int
+    waiting: int
+    """The number of captures that exist on no other disk."""
+    confirmed: int
+    """The number of captures confirmed by an office."""
+    target: str
+    """The most recently reached remote, or empty if there is none."""
+    reached_at: datetime | None
+    refused: tuple[str, ...]
+    """The reasons why an office rejected logs."""
+
+
+def summarize_sync(database: Database) -> SyncSummary:
+    """Summarize the sync status from the saved states of the remotes."""
+    found = compute_sync_status(database, get_objects(database).folder)
+    last = found.targets[0] if found.targets else None
+    return SyncSummary(
+        captures=found.pictures,
+        waiting=found.waiting,
+        confirmed=found.confirmed,
+        target="" if last is None else last.target,
+        reached_at=None if last is None else last.reached_at,
+        refused=() if last is None else last.refused,
+    )
+
+
+class BackgroundSync:
+    """A runner for one sync at a time, used from the walk's thread."""
+
+    def __init__(
+        self, folder: DataFolder, changed: Callable[[], None], ended: Callable[[SyncEnded], None]
+    ) -> None:
+        """Call `changed` on progress, at most once a second, and `ended` when a sync ends.
+
+        Both must be safe to call from any thread.
+        """
+        self._folder, self._changed, self._ended = folder, changed, ended
+        self._closed = threading.Event()
+        self._thread: threading.Thread | None = None
+        self.state = SyncProgress()
+
+    def start(self, target: str = "") -> str:
+        """Start syncing to `target` or all known remotes, and return a status message.
+
+        Raises:
+            CommandRefusedError: If a sync is running or no remote is known.
+        """
+        if self.state.running:
+            raise CommandRefusedError("A sync is already running.")
+        targets = (target,) if target else list_remotes(self._folder.path)
+        if not targets:
+            raise CommandRefusedError("No remote is set up yet. Run `fieldcam sync TARGET` once.")
+        self.state = SyncProgress(running=True, target=targets[0])
+        self._thread = threading.Thread(target=self._run, args=[targets], name="home", daemon=True)
+        self._thread.start()
+        return "Sync started."
+
+    def close(self) -> None:
+        """Cancel a running sync; the next one continues after the files that have arrived."""
+        self._closed.set()
+        if self._thread is not None:
+            # An unresponsive network would otherwise delay quitting by a minute.
+            self._thread.join(CLOSE_TIMEOUT_S)
+            if self._thread.is_alive():
+                self._ended(SyncEnded((SyncResult(self.state.target, SyncOutcome.CANCELED),)))
+
+    def _run(self, targets: Sequence[str]) -> None:
+        with suppress(OSError):
+            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), SYNC_NICENESS)
+        results = tuple(self._try_to_send(target) for target in targets)
+        errors = (f"{each.target}: {each.error}" for each in results if each.error)
+        self.state = replace(self.state, running=False, error=" ".join(errors))
+        self._ended(SyncEnded(results))
+
+    def _try_to_send(self, target: str) -> SyncResult:
+        """Return errors as a result, so that an unplugged drive does not block other remotes."""
+        try:
+            return self._send(target)
+        except (FieldcamError, OSError) as error:
+            return SyncResult(target, SyncOutcome.FAILED, error=str(error))
+        except Exception as error:  # otherwise the sync would be shown as running forever
+            return SyncResult(
+                target, SyncOutcome.FAILED, error=f"This is {log_internal_error(error)}"
+            )
+
+    def _send(self, target: str) -> SyncResult:
+        if self._closed.is_set():
+            return SyncResult(target, SyncOutcome.CANCELED)
+        reported_s, expected, sent = monotonic(), 0, 0
+        with closing(connect_read_only(find_database(self._folder.path))) as database:
+            for step in push_folder(self._folder, database, open_remote(target), target):
+                if self._closed.is_set():
+                    return SyncResult(target, SyncOutcome.CANCELED)
+                # The last step counts only the photos that arrived intact.
+                expected, sent = max(expected, step.total), step.done
+                self.state = replace(self.state, target=target, done=step.done, total=step.total)
+                if monotonic() - reported_s > PROGRESS_INTERVAL_S:
+                    reported_s = monotonic()
+                    self._changed()
+        if sent < expected:
+            missing = f"{format_count(expected - sent, 'photo')} did not arrive intact."
+            advice = "Run `fieldcam verify`, then sync again."
+            return SyncResult(target, SyncOutcome.FAILED, error=f"{missing} {advice}")
+        return SyncResult(target, SyncOutcome.SENT if sent else SyncOutcome.NO_NEW_PHOTOS, sent)
+
+
+class GpsTracker:
+    """The GPS position of a walk. A receiver may be plugged in at any time.
+
+    A receiver error never blocks a capture. The error and the recovery are each reported once.
+    """
+
+    def __init__(
+        self,
+        find: Callable[[], Source | None],
+        changed: Callable[[], None],
+        notify: events.Listener,
+    ) -> None:
+        """Call `changed` from the receiver's thread whenever `poll_status` has an update."""
+        self._find, self._changed, self._notify = find, changed, notify
+        self._receiver: Receiver | None = None
+        self._error = ""
+
+    def get_position(self) -> Position | None:
+        """Return the current position. The camera thread calls this for each capture."""
+        return None if self._receiver is None else self._receiver.status().position
+
+    def poll_status(self) -> GpsStatus | None:
+        """Return the GPS status, or None if no receiver is found. Call from the walk's thread."""
+        if self._receiver is None:
+            if (source := self._find()) is None:
+                return None
+            self._receiver = Receiver(source, self._changed)
+        found = self._receiver.status()
+        if found.position is not None and self._error:
+            self._error = ""
+            self._notify(events.Done("The GPS receiver has a position again."))
+        elif found.error not in ("", self._error):
+            self._error = found.error
+            self._notify(events.PositionLost(found.error))
+        return found
+
+    def close(self) -> None:
+        """Close the receiver. Call this after the last `poll_status`."""
+        if self._receiver is not None:
+            self._receiver.close()
+
+
+class BackgroundVerifier:
+    """A thread that verifies the older images once, because startup has no time for them."""
+
+    def __init__(self, folder: Path, notify: Listener) -> None:
+        self._closed = threading.Event()
+        self._thread = threading.Thread(
+            target=verify_old_files,
+            args=(folder, notify, self._closed),
+            name="old files",
+            daemon=True,
+        )
+        self._thread.start()
+
+    def close(self) -> None:
+        """Stop verifying, which waits for one file at most."""
+        self._closed.set()
+        self._thread.join()
+
+
+def verify_old_files(
+    folder: Path, notify: Listener, closed: threading.Event, pause_s: float = VERIFY_PAUSE_S
+) -> None:
+    """Report each corrupted or missing old file, until all are checked or `closed` is set."""
+    try:
+        with closing(connect_read_only(find_database(folder))) as database:
+            for found in rehash_old(database, Objects(folder)):
+                if closed.wait(pause_s):
+                    return
+                if found is not None:
+                    notify(CorruptionFound(_format_problem(found)))
+    except StorageError:
+        return  # The writer reports database errors.
+    except Exception as error:
+        notify(TaskFailed(as_fieldcam_error(error)))
+
+
+def _format_problem(problem: FileProblem) -> str:
+    return f"An old image file ({problem.belongs_to}) is {problem.fault}. {RESTORE_HINT}"

@@ -1,0 +1,157 @@
+"""The calibration of the camera in use, which is stored with each capture.
+
+A capture taken before the camera was calibrated waits, and is analyzed with the first calibration
+that appears.
+"""
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from fieldcam._util.limits import CALIBRATION, read_untrusted
+from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.formats.sources import read_serials
+from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.errors import CalibrationError, FieldcamError, StorageError
+from fieldcam.store.calibrations import find_current_calibration
+from fieldcam.store.store import Store
+from fieldcam.types import Calibration, SavedCapture
+
+UNCALIBRATED_MESSAGE = (
+    "The camera is not calibrated yet. Photos are saved and will be analyzed after you"
+    " run `fieldcam calibrate`."
+)
+
+FileVersion = tuple[Path, int, int]
+"""A file's path, modification time in ns and size."""
+
+
+@dataclass(frozen=True, slots=True)
+class CalibrationState:
+    """The state of the newest calibration."""
+
+    name: str | None = None
+    """The object name, or None if there is no usable calibration."""
+    problem: str = ""
+    serials: tuple[str, str] | None = None
+    """The serial numbers of the left and right cameras, if the file has them."""
+
+
+class LatestCalibration:
+    """The data folder's newest calibration, checked again for each capture. Thread-safe."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._version: FileVersion | None = None
+        self._state = CalibrationState(problem=UNCALIBRATED_MESSAGE)
+
+    @property
+    def name(self) -> str | None:
+        """The object name, or None if there is no usable calibration."""
+        return self._refresh().name
+
+    @property
+    def problem(self) -> str:
+        """The reason why captures cannot be analyzed, or empty if they can."""
+        return self._refresh().problem
+
+    @property
+    def file(self) -> Path | None:
+        """The stored, immutable calibration file."""
+        name = self.name
+        return None if name is None else self._store.objects.path(name)
+
+    def check_serials(self, serials: tuple[str, str]) -> str:
+        """Return a warning if the calibration is not for these left and right serial numbers."""
+        calibrated = self._refresh().serials
+        if calibrated is None or calibrated == serials:
+            return ""
+        if calibrated == serials[::-1]:
+            return "The left and right cameras were swapped after calibration. Calibrate again."
+        return (
+            f"The calibration is for another camera ({' and '.join(calibrated)}). Sizes will be"
+            " wrong until you run `fieldcam calibrate` with this one."
+        )
+
+    def attach_to(self, saved: SavedCapture) -> SavedCapture | None:
+        """Add this calibration to a capture that has none. Return None if there is none to add."""
+        if saved.calibration is not None:
+            return saved
+        file = self.file
+        return None if file is None else replace(saved, calibration=file)
+
+    def _refresh(self) -> CalibrationState:
+        try:
+            path = find_current_calibration(self._store.folder.path)
+            version = None if path is None else _get_version(path)
+            if version != self._version:
+                self._state = self._load(path)
+                self._version = version
+        except StorageError as error:
+            return CalibrationState(problem=_format_problem(error))
+        return self._state
+
+    def _load(self, path: Path | None) -> CalibrationState:
+        content = None if path is None else _read(path)
+        if path is None or content is None:
+            return CalibrationState(problem=UNCALIBRATED_MESSAGE)
+        try:
+            load_camera(path)
+            serials = read_serials(path)
+        except CalibrationError as error:
+            return CalibrationState(problem=_format_problem(error))
+        return CalibrationState(self._store.save_calibration(content), serials=serials)
+
+
+@dataclass(frozen=True, slots=True)
+class FixedCalibration:
+    """A calibration that is known in advance, such as that of a simulated camera."""
+
+    name: str
+    """The object name."""
+    file: Path
+    problem: str = ""
+
+    def check_serials(self, serials: tuple[str, str]) -> str:
+        """Return no warning, because this calibration applies to any camera."""
+        return ""
+
+    def attach_to(self, saved: SavedCapture) -> SavedCapture:
+        """Add this calibration to a capture that has none."""
+        return saved if saved.calibration is not None else replace(saved, calibration=self.file)
+
+
+CameraCalibration = LatestCalibration | FixedCalibration
+
+
+def store_fixed_calibration(
+    store: Store, camera: Calibration | Path | None
+) -> FixedCalibration | None:
+    """Store a calibration. Return None if there is none or it is not a single file."""
+    if isinstance(camera, Calibration):
+        content: bytes | None = format_rectified_calibration(camera)
+    else:
+        content = None if camera is None else _read(camera)
+    if content is None:
+        return None
+    name = store.save_calibration(content)
+    return FixedCalibration(name, store.objects.path(name))
+
+
+def _format_problem(error: FieldcamError) -> str:
+    return f"Photos are saved but not analyzed: {error}"
+
+
+def _get_version(path: Path) -> FileVersion | None:
+    """Return a file's version, so that it need not be read again on every key press."""
+    try:
+        found = path.stat()
+    except OSError:
+        return None
+    return path, found.st_mtime_ns, found.st_size
+
+
+def _read(path: Path) -> bytes | None:
+    try:
+        return read_untrusted(path, CALIBRATION)
+    except CalibrationError:
+        return None

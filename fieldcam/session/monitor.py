@@ -1,0 +1,111 @@
+"""Monitoring of a walk that runs in another process, by polling its store."""
+
+import threading
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from time import time
+
+from fieldcam.errors import FieldcamError
+from fieldcam.session.aiming import PreviewFile, get_preview_folder
+from fieldcam.session.view import VisitView
+from fieldcam.store.queries.walks import load_resume_state
+from fieldcam.store.read_only import ReadOnlyStore, open_read_only
+from fieldcam.types.events import Previewed
+from fieldcam.types.state import WalkState
+
+POLL_S = 0.3
+"""Checking for changes reads no database page, so it is cheap."""
+RETRY_S = 2.0
+STALE_PREVIEW_S = 5.0
+"""A preview this old was left by a crash."""
+
+
+@dataclass(frozen=True, slots=True)
+class NoWalk:
+    """The reason why there is no walk to show. The monitor keeps retrying."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class PreviewStopped:
+    """The notice that the preview has stopped."""
+
+
+MonitorUpdate = WalkState | NoWalk | Previewed | PreviewStopped
+
+
+class WalkMonitor:
+    """A background thread that reports each new state until it is closed."""
+
+    def __init__(
+        self,
+        data: Path,
+        notify: Callable[[MonitorUpdate], None],
+        poll_s: float = POLL_S,
+        retry_s: float = RETRY_S,
+    ) -> None:
+        self._data, self._notify = data, notify
+        self._poll_s, self._retry_s = poll_s, retry_s
+        self._preview = PreviewFile(get_preview_folder(data))
+        self._preview_time_s: float | None = None
+        """The write time of the last reported preview, or None if there is no preview."""
+        self._closed = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="follower", daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """Stop monitoring. No updates are sent after this returns."""
+        self._closed.set()
+        self._thread.join()
+
+    def _run(self) -> None:
+        try:
+            while not self._closed.is_set():
+                self._open_and_poll()
+        finally:
+            # The last state must not appear to be current.
+            self._notify(NoWalk("Monitoring has stopped. Reload this page."))
+
+    def _open_and_poll(self) -> None:
+        try:
+            with closing(open_read_only(self._data)) as store:
+                self._poll(store)
+        except (FieldcamError, OSError) as error:
+            self._notify(NoWalk(str(error)))
+            self._closed.wait(self._retry_s)
+
+    def _poll(self, store: ReadOnlyStore) -> None:
+        """Poll until the database file is replaced, raising if it becomes unreadable."""
+        file, seen = store.get_file_id(), -1
+        view: VisitView | None = None
+        while not self._closed.is_set() and store.get_file_id() == file:
+            if (changes := store.get_data_version()) != seen:
+                seen, view = changes, _get_current_view(store, view)
+                self._notify(
+                    NoWalk("No walk has been started yet.") if view is None else view.build_state()
+                )
+            self._poll_preview()
+            self._closed.wait(self._poll_s)
+
+    def _poll_preview(self) -> None:
+        """Report a new preview, or report once that previews have stopped."""
+        written_s = self._preview.get_mtime_s()
+        if written_s is None or abs(time() - written_s) > STALE_PREVIEW_S:
+            if self._preview_time_s is not None:
+                self._preview_time_s = None
+                self._notify(PreviewStopped())
+        elif written_s != self._preview_time_s and (seen := self._preview.load()) is not None:
+            self._preview_time_s = written_s
+            self._notify(seen)
+
+
+def _get_current_view(store: ReadOnlyStore, before: VisitView | None) -> VisitView | None:
+    """Return a view of the current visit, reusing the old one and its decoded result."""
+    found = load_resume_state(store.database)
+    if found is None:
+        return None
+    same = before is not None and before.visit == found.visit
+    return before if same else VisitView(store, found.visit)

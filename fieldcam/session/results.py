@@ -1,0 +1,220 @@
+"""Submitting saved captures for analysis and storing the outcomes."""
+
+from collections.abc import Callable
+from concurrent.futures import Future
+from dataclasses import dataclass, field, replace
+from functools import partial
+from time import perf_counter
+from typing import Protocol
+
+from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
+from fieldcam.session.actions.context import learn_cluster
+from fieldcam.session.aiming import PreviewDetector
+from fieldcam.session.calibration import CameraCalibration
+from fieldcam.session.view import WalkView
+from fieldcam.store.queries.captures import has_same_failure
+from fieldcam.store.queries.results import may_receive_result
+from fieldcam.store.results import build_result_row
+from fieldcam.store.rows.annotations import Decision, Undo
+from fieldcam.store.rows.base import MIN_LOGICAL_TIME, Draft, EntryReason, new_id
+from fieldcam.store.rows.walk import AnalysisFailure
+from fieldcam.store.store import Store
+from fieldcam.types import Action, EntryId, Expectation, SavedCapture
+from fieldcam.types.events import AnalysisFailed, Listener, VerdictReady
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.state import AnalysisStatus
+
+MAX_ATTEMPTS = 2
+"""The number of failures after which a capture is not retried automatically."""
+RetryableErrors = tuple[type[AnalysisError], ...]
+
+
+class CaptureAnalyzer(Protocol):
+    """A service that analyzes saved captures."""
+
+    def submit(
+        self,
+        saved: SavedCapture,
+        expectation: Expectation,
+        *,
+        urgent: bool = False,
+        again: bool = False,
+    ) -> Future[EncodedResult]: ...
+
+
+class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
+    """The worker interface that a walk needs, implemented by `Supervisor`."""
+
+    @property
+    def status(self) -> AnalysisStatus: ...
+
+    @property
+    def is_responsive(self) -> bool: ...
+
+    def restart(self) -> None: ...
+
+    def close(self) -> None: ...
+
+
+def _never_accept(saved: SavedCapture, result: EncodedResult) -> bool:
+    """Leave the decision to the operator."""
+    return False
+
+
+@dataclass(frozen=True, slots=True)
+class ResultRecorder:
+    """A writer of analysis outcomes, used by walks, imports and backlog runs."""
+
+    store: Store
+    view: WalkView | None
+    """The view of the capture's block, or None if the capture has no visit."""
+    accepts: Callable[[SavedCapture, EncodedResult], bool] = _never_accept
+    """A predicate for accepting a capture automatically."""
+    deduplicate: bool = False
+    """Whether to skip recording a failure that is already recorded."""
+
+    def analyze(
+        self,
+        analyzer: CaptureAnalyzer,
+        saved: SavedCapture,
+        expectation: Expectation,
+        retryable: RetryableErrors = (),
+    ) -> VerdictReady | AnalysisFailed:
+        """Analyze a capture, wait for the outcome and pass it to `record`."""
+        started = perf_counter()
+        done = analyzer.submit(saved, expectation)
+        return self.record(saved, expectation, started, done, retryable)
+
+    def record(
+        self,
+        saved: SavedCapture,
+        expectation: Expectation,
+        started: float,
+        done: Future[EncodedResult],
+        retryable: RetryableErrors = (),
+    ) -> VerdictReady | AnalysisFailed:
+        """Store a result or failure, and return the matching event.
+
+        WorkerStoppedError and the `retryable` errors are raised without storing anything, so the
+        capture stays pending.
+        """
+        try:
+            result = done.result()
+        except FieldcamError as error:
+            if isinstance(error, (WorkerStoppedError, *retryable)):
+                raise
+            self._record_failure(saved, error)
+            return AnalysisFailed(saved, expectation.tag_id, error)
+        duration_ms = (perf_counter() - started) * 1000
+        new = () if self.view is None else learn_cluster(self.view, saved.key, result)
+        decided = (Decision(saved.key, Action.ACCEPT),) if self.accepts(saved, result) else ()
+        # Use one transaction, so that a crash cannot separate a result from its new tag or its
+        # acceptance.
+        self.store.append(self._build_draft(saved.key, result, duration_ms), *new, *decided)
+        tag_id = new[0].tag_id if new else expectation.tag_id
+        return VerdictReady(saved, tag_id, result.parsed.verdict, duration_ms)
+
+    def _build_draft(self, capture: EntryId, result: EncodedResult, duration_ms: float) -> Draft:
+        """Build a result's row, which yields to an original result that may still be synced.
+
+        The operator's annotations refer to the original result.
+        """
+        late = may_receive_result(self.store.database, capture, self.store.identity.device)
+        row = build_result_row(capture, result, duration_ms)
+        return Draft(row, new_id(), logical_time=MIN_LOGICAL_TIME if late else None)
+
+    def _record_failure(self, saved: SavedCapture, error: FieldcamError) -> None:
+        cause = type(error).__name__
+        if not (
+            self.deduplicate
+            and has_same_failure(self.store.database, saved.key, cause, error.message)
+        ):
+            self.store.append(AnalysisFailure(saved.key, cause, error.message))
+
+
+def store_inactive_result(store: Store, capture: EntryId, result: EncodedResult) -> EntryId:
+    """Store an inactive result, which affects neither growth nor screens until activated.
+
+    Raises:
+        StorageFullError: If the remaining space is needed for captures.
+    """
+    store.space.check()
+    row = build_result_row(capture, result, result.parsed.timing_ms.get("total", 0.0))
+    draft = Draft(row, new_id())
+    store.append(draft, Undo(draft.id), why=EntryReason.COMPARISON)
+    return draft.id
+
+
+@dataclass(frozen=True, slots=True)
+class AnalysisQueue:
+    """The analysis requests of a walk. `post` returns their outcomes to the walk's thread."""
+
+    view: WalkView
+    analysis: AnalysisWorker
+    post: Callable[[Callable[[], None]], None]
+    notify: Listener
+    calibration: CameraCalibration | None = None
+    """The calibration that captures need, or None if the worker knows the camera."""
+    in_progress: set[EntryId] = field(default_factory=set)
+    """The captures currently submitted to the worker."""
+    _timed_out: set[EntryId] = field(default_factory=set)
+    """The captures that have timed out once."""
+
+    def submit(
+        self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool = False
+    ) -> None:
+        """Submit a capture once it has a calibration. `urgent` means the operator is waiting."""
+        complete = saved if self.calibration is None else self.calibration.attach_to(saved)
+        if complete is not None:
+            self._submit(complete, expectation, urgent, again)
+
+    def _submit(
+        self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool
+    ) -> None:
+        started = perf_counter()
+        future = self.analysis.submit(saved, expectation, urgent=urgent, again=again)
+        self.in_progress.add(saved.key)
+        future.add_done_callback(
+            lambda done: self.post(partial(self._handle_outcome, saved, expectation, started, done))
+        )
+
+    def reanalyze(self, tag_id: int) -> None:
+        """Analyze a cluster's last capture again with that cluster's expectation."""
+        shown = self.view.get_displayed(tag_id, self.view.get_route())
+        if shown is None:
+            return
+        expected, summary = self.view.get_expectation(tag_id), shown.record.result
+        if summary is not None and summary.tag_read is not None:
+            # Accept whichever tag the capture shows.
+            expected = replace(expected, tag_id=summary.tag_read)
+        saved = SavedCapture(shown.id, shown.left, shown.right, self.view.store.database_path)
+        self.submit(saved, expected, urgent=True)
+
+    def submit_pending(self, again: bool) -> None:
+        """Submit the block's captures that an earlier run of the app or worker left pending."""
+        for pending, expectation in self.view.list_pending():
+            if pending.saved.key in self.in_progress:
+                continue
+            if again or pending.failures < MAX_ATTEMPTS:
+                self.submit(pending.saved, expectation, urgent=False, again=again)
+
+    def _handle_outcome(
+        self,
+        saved: SavedCapture,
+        expectation: Expectation,
+        started: float,
+        done: Future[EncodedResult],
+    ) -> None:
+        self.in_progress.discard(saved.key)
+        # The first timeout may be due to a busy machine.
+        retryable = () if saved.key in self._timed_out else (AnalysisTimeoutError,)
+        recorder = ResultRecorder(self.view.store, self.view)
+        try:
+            event = recorder.record(saved, expectation, started, done, retryable)
+        except WorkerStoppedError:
+            return  # The worker's status reports this.
+        except AnalysisTimeoutError:
+            self._timed_out.add(saved.key)  # Retry once, after all other pending captures.
+            self._submit(saved, expectation, urgent=False, again=False)
+            return
+        self.notify(event)

@@ -1,1 +1,0 @@
-"""What is set up before a walk."""

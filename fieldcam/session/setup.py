@@ -1,0 +1,439 @@
+"""The setup before a walk: the operator, the date, the block and its settings.
+
+Every change is written immediately. Methods that change something return a status message, or raise
+InputError before writing anything.
+"""
+
+import math
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import date, datetime, timedelta
+from functools import partial
+
+from fieldcam import EARLIEST_DAY
+from fieldcam._util.text import format_count, normalize_name
+from fieldcam.errors import InputError, StorageFullError
+from fieldcam.growth.crop import warn_unusual_trees
+from fieldcam.growth.warnings import MAX_SEASON
+from fieldcam.io.capture_folders import recording_day
+from fieldcam.session.blocks import import_route
+from fieldcam.session.errors import CommandRefusedError, SetupConfirmationError
+from fieldcam.store.clock import Moment, now
+from fieldcam.store.journal import get_logical_time
+from fieldcam.store.queries.blocks import (
+    find_block,
+    get_day_corrections,
+    get_settings,
+    get_tag_size_mm,
+    get_tree_by_tag,
+    get_trees,
+    list_blocks,
+    list_recent_blocks,
+    list_sprays,
+    list_visits,
+)
+from fieldcam.store.queries.captures import get_row
+from fieldcam.store.queries.measurements import get_entered_sizes
+from fieldcam.store.queries.walks import (
+    find_last_operator,
+    is_planned,
+    list_operators,
+    load_resume_state,
+)
+from fieldcam.store.rows.annotations import Undo
+from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Spray, Tree
+from fieldcam.store.rows.walk import Event, EventKind, VisitDay
+from fieldcam.store.store import Store
+from fieldcam.store.undo import undo_last_setup
+from fieldcam.types import (
+    BlockSummary,
+    DataKind,
+    DayCorrection,
+    EntryId,
+    PlannedRoute,
+    Setting,
+    SprayRecord,
+    VisitSummary,
+)
+from fieldcam.types.events import DateChange
+from fieldcam.types.plausibility import format_setting_warning
+
+MAX_TREES = 10_000
+UNITS_MM = {"mm": 1.0, "cm": 10.0, "in": 25.4, "inch": 25.4, "inches": 25.4, '"': 25.4}
+GIRTHS_MM = (20.0, 3_000.0)
+"""The plausible range, from a first-year whip to the oldest standard trees."""
+_GIRTH_PATTERN = re.compile(
+    r"(?P<across>d|diameter|ø)?\s*"
+    r"(?P<number>\d+(?:[.,]\d+)?)\s*(?P<unit>[a-z\"]*)",
+    re.ASCII | re.IGNORECASE,
+)
+_GIRTH_HINT = "Enter the girth with its unit, such as 12.6 cm, or the diameter, such as d 4 cm."
+USUAL_PER_CM2 = {"Gala": 6, "McIntosh": 6, "Empire": 6, "Honeycrisp": 4, "Fuji": 4}
+"""The typical fruit per cm2 TCSA for trees in their second to seventh leaf.
+
+Source: UMass Extension crop load guide (Clements 2017), based on Cornell's thinning gauge.
+"""
+MAX_PER_CM2 = 30
+"""Five times the typical load. More is a typo or a number for the whole tree."""
+
+
+def to_visit_date(moment: Moment) -> date:
+    """Return the visit date for a moment, so that a walk past midnight stays one visit."""
+    local: datetime = moment.utc + timedelta(minutes=moment.utc_offset_min)
+    return recording_day(local)
+
+
+def format_day(day: date) -> str:
+    """Format a date as in `19 May 2026`."""
+    return f"{day:%d %b %Y}"
+
+
+def format_clock_warning(day: date, walked: Iterable[date]) -> str | None:
+    """Return a warning if the clock cannot be right, given the dates of earlier visits."""
+    last = max(walked, default=day)
+    if last > day:
+        reason = f", but the last visit was on {format_day(last)}"
+    elif day < EARLIEST_DAY:
+        reason = ", which is before this version of fieldcam was released"
+    else:
+        return None
+    return f"The clock says {format_day(day)}{reason}. Is today {format_day(day)}?"
+
+
+def format_season_warning(block: str, day: date, walked: Iterable[date]) -> str | None:
+    """Return a warning if a day is too long after the block's last visit."""
+    last = max(walked, default=day)
+    if day - last <= MAX_SEASON:
+        return None
+    return (
+        f"Block {block} was last walked on {format_day(last)}, and a block covers one season."
+        f" Does today's walk ({format_day(day)}) still belong to {block}?"
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class TreeInfo:
+    """A tree with its measurements."""
+
+    id: EntryId
+    label: str
+    bloom_clusters: float | None
+    """The tree's own bloom count, or else the block's."""
+    girth_mm: float | None = None
+    """The tree's own trunk girth, or else the block's."""
+
+
+@dataclass(frozen=True, slots=True)
+class SetupState:
+    """A snapshot of the setup. Without a block, the fields after `blocks` are empty."""
+
+    simulated: bool
+    free_bytes: int
+    day: date
+    operator: str | None
+    operators: tuple[str, ...]
+    block: BlockSummary | None
+    blocks: tuple[str, ...]
+    trees: tuple[TreeInfo, ...] = ()
+    numbers: tuple[tuple[Setting, float], ...] = ()
+    """The block-wide settings."""
+    sprays: tuple[SprayRecord, ...] = ()
+    visits: tuple[VisitSummary, ...] = ()
+    """The visits in date order."""
+    corrections: Mapping[EntryId, DayCorrection] = field(default_factory=dict)
+    """The date corrections by visit."""
+    planned: bool = False
+    """Whether the route was imported rather than learned by walking."""
+
+    def get_setting(self, name: Setting) -> float | None:
+        """Return a block-wide setting, or None if it is not set."""
+        return dict(self.numbers).get(name)
+
+
+class WalkSetup:
+    """The editable setup of a walk, for use by one thread at a time."""
+
+    def __init__(self, store: Store, today: Callable[[], date] | None = None) -> None:
+        self._store = store
+        self._start_time = get_logical_time(store.database)
+        """Rows written before this logical time cannot be undone here."""
+        self.today = today or (lambda: to_visit_date(now()))
+        self.operator: str | None = None
+        self.block: EntryId | None = None
+        self.visit: EntryId | None = None
+        """The current visit, or None until one is opened in this block."""
+        self._opened_on = self.today()
+        """The date on which the visit was opened or last confirmed."""
+
+    def resume(self) -> None:
+        """Restore the last operator and block, and open today's visit if the date is plausible.
+
+        Without an unfinished walk, the newest block is chosen, such as one just imported.
+        """
+        name = find_last_operator(self._store.database, self._store.identity.device)
+        if name is not None:
+            self._store.sign_in(name)
+            self.operator = name
+        last = load_resume_state(self._store.database)
+        newest = list_recent_blocks(self._store.database)
+        self.block = next(iter(newest), None) if last is None else last.block
+        if (
+            self.block is not None
+            and self.get_clock_warning() is None
+            and self.get_season_warning() is None
+        ):
+            # On a full disk, only a visit that already exists can be viewed.
+            with suppress(StorageFullError):
+                self.open_visit(self.today())
+
+    def get_state(self) -> SetupState:
+        """Return a snapshot of the setup."""
+        database = self._store.database
+        found = list_blocks(database)
+        block = next((each for each in found if each.id == self.block), None)
+        state = SetupState(
+            simulated=self._store.folder.kind is DataKind.SIMULATED,
+            free_bytes=self._store.space.free_bytes,
+            day=self.today(),
+            operator=self.operator,
+            operators=list_operators(database),
+            block=block,
+            blocks=tuple(each.name for each in found),
+        )
+        return state if block is None else self._with_block(state, block.id)
+
+    def sign_in(self, name: str) -> str:
+        """Make this person the current operator."""
+        self._store.sign_in(name)
+        self._store.append(Event(EventKind.SIGNED_IN))
+        self.operator = name
+        return f"{name} is signed in."
+
+    def choose_block(self, name: str) -> str:
+        """Switch to another block without opening a visit."""
+        found = find_block(self._store.database, name)
+        if found is None:
+            raise CommandRefusedError(f"There is no block named {name}.")
+        if found.id != self.block:
+            self.block, self.visit = found.id, None
+        return f"Block {name}."
+
+    def create_block(self, name: str, orchard: str = "", variety: str = "", season: int = 0) -> str:
+        """Create a block and switch to it."""
+        check_new_block(name, [each.name for each in list_blocks(self._store.database)])
+        self.block, self.visit = (
+            self._store.ensure_block(Block(name, orchard, variety, season)),
+            None,
+        )
+        return f"Created block {name}."
+
+    def correct_block(self, orchard: str, variety: str, season: int, reason: str = "") -> str:
+        """Correct the block's orchard, variety and season."""
+        details = BlockDetails(self._require_block(), orchard, variety, season)
+        self._store.append(details, why=reason or None)
+        return "Saved."
+
+    def set_trees(self, count: int) -> str:
+        """Add numbered trees until the block has `count` of them."""
+        block = self._require_block()
+        labels = set(get_trees(self._store.database, block).values())
+        check_trees(count, len(labels), is_planned(self._store.database, block))
+        free = (str(n) for n in range(1, 2 * count + 1) if str(n) not in labels)
+        new = [Tree(block, next(free)) for _ in range(count - len(labels))]
+        self._store.append(*new)
+        return f"The block has {format_count(count, 'tree')}."
+
+    def set_setting(self, name: Setting, value: float | None, tree: EntryId | None = None) -> str:
+        """Store a number for the block or one of its trees. None marks it as unknown.
+
+        Raises:
+            SetupConfirmationError: If the value is outside its plausible range.
+        """
+        write = partial(self._write_setting, name, value, tree)
+        if warning := format_setting_warning(name, value or None):
+            raise SetupConfirmationError(warning, write)
+        return write()
+
+    def _write_setting(self, name: Setting, value: float | None, tree: EntryId | None) -> str:
+        self._store.append(BlockSetting(self._require_block(), name, value or 0.0, tree))
+        if not value:
+            return "The value is now unknown."
+        database, block = self._store.database, self._require_block()
+        odd = warn_unusual_trees(
+            [get_settings(database, block, each) for each in get_trees(database, block)]
+        )
+        return " ".join(("Saved.", *(each.text for each in odd)))
+
+    def set_untagged(self, wanted: bool) -> str:
+        """Switch between untagged and tagged sampling. A block with tags must stay tagged."""
+        block = self._require_block()
+        if wanted and get_tree_by_tag(self._store.database, block):
+            raise CommandRefusedError(
+                "This block has tags. Create another block to walk without tags."
+            )
+        self._store.append(BlockSetting(block, Setting.WITHOUT_TAGS, float(wanted)))
+        return "Photograph any clusters, about 120 per walk." if wanted else "The block uses tags."
+
+    @property
+    def walk_key(self) -> tuple[EntryId | None, float | None]:
+        """The visit and its tag size in mm. A change of either starts a new walk."""
+        if self.block is None:
+            return None, None
+        return self.visit, get_tag_size_mm(self._store.database, self.block)
+
+    def add_spray(self, day: date, product: str, rate: str) -> str:
+        """Record a thinning spray."""
+        self._store.append(Spray(self._require_block(), day, product, rate))
+        return f"Recorded {product} on {day}."
+
+    def remove_spray(self, spray: EntryId) -> str:
+        """Revoke a spray that was recorded by mistake."""
+        self._store.undo(spray)
+        return "The spray was removed."
+
+    def plan_route(self, route: PlannedRoute) -> str:
+        """Import a planned route for the block."""
+        return import_route(self._store, self._require_block(), route)
+
+    def undo(self) -> str:
+        """Undo the block's last change since the app started."""
+        undone = undo_last_setup(self._store, self._require_block(), self._start_time)
+        if undone is None:
+            raise CommandRefusedError("There is nothing to undo since the app started.")
+        return f"Undone: {undone.label}."
+
+    def get_clock_warning(self) -> str | None:
+        """Return a warning if today's date is too early or the clock went backward."""
+        if self._store.folder.kind is DataKind.SIMULATED:
+            return None  # Simulated dates do not come from the clock.
+        day, walked = self.today(), self._get_visit_days()
+        last = load_resume_state(self._store.database)
+        if day in walked or last is None:
+            return format_clock_warning(day, () if day in walked else walked)
+        return format_clock_warning(day, (*walked, last.day))
+
+    def get_season_warning(self) -> str | None:
+        """Return a warning if today is outside this block's season."""
+        block = get_row(self._store.database, "block", self._require_block())
+        return format_season_warning(block["name"], self.today(), self._get_visit_days())
+
+    def open_visit(self, day: date) -> None:
+        """Open the block's visit on this day, regardless of the clock."""
+        self.visit = self._store.ensure_visit(self._require_block(), day)
+        self._store.append(Event(EventKind.VISIT_OPENED, self.visit))
+        self._opened_on = self.today()
+
+    def check_date(self) -> DateChange | None:
+        """Return a date change that needs confirmation before a capture, if any. Thread-safe."""
+        day, visit = self.today(), self.visit
+        if visit is None or day == self._opened_on:
+            return None
+        row = get_row(self._store.database, "current_visit", visit)
+        visit_date = date.fromisoformat(row["day"])
+        return None if visit_date == day else DateChange(visit_date, day)
+
+    def keep_day(self) -> str:
+        """Continue the current visit although the date has changed."""
+        self._opened_on = self.today()
+        return "Continuing the visit."
+
+    def correct_day(self, visit: EntryId, day: date, reason: str = "") -> str:
+        """Change the date of a visit and of the caliper sizes entered on it."""
+        database = self._store.database
+        before = date.fromisoformat(get_row(database, "current_visit", visit)["day"])
+        if day == before:
+            raise CommandRefusedError(f"The visit is already dated {format_day(day)}.")
+        twice = day in self._get_visit_days()
+        self._store.transact(self._correct_day, visit, before, day, reason or None)
+        message = f"Moved the visit from {format_day(before)} to {format_day(day)}."
+        return f"{message} That day now has two visits, which count as one." if twice else message
+
+    def _correct_day(self, visit: EntryId, before: date, day: date, reason: str | None) -> None:
+        typed = get_entered_sizes(self._store.database, visit, before)
+        rows = [replace(size, day=day) for size in typed.values()]
+        self._store.append(VisitDay(visit, day), *rows, *map(Undo, typed), why=reason)
+
+    def _get_visit_days(self) -> tuple[date, ...]:
+        return tuple(
+            visit.day for visit in list_visits(self._store.database, self._require_block())
+        )
+
+    def _require_block(self) -> EntryId:
+        if self.block is None:
+            raise CommandRefusedError("Choose or create a block first.")
+        return self.block
+
+    def _with_block(self, state: SetupState, block: EntryId) -> SetupState:
+        database = self._store.database
+        found = []
+        for tree, label in get_trees(database, block).items():
+            known = get_settings(database, block, tree)
+            bloom = known.get(Setting.BLOOM_CLUSTERS_PER_TREE)
+            found.append(TreeInfo(tree, label, bloom, known.get(Setting.TRUNK_GIRTH_MM)))
+        return replace(
+            state,
+            trees=tuple(found),
+            numbers=tuple(get_settings(database, block).items()),
+            sprays=list_sprays(database, block),
+            visits=list_visits(database, block),
+            corrections=get_day_corrections(database, block),
+            planned=is_planned(database, block),
+        )
+
+
+def check_new_block(name: str, known: Sequence[str]) -> None:
+    """Raise CommandRefusedError if a block with this name exists."""
+    if normalize_name(name) in known:
+        raise CommandRefusedError(f"Block {name} already exists. Choose it from the list.")
+
+
+def check_trees(count: int, known: int, has_route: bool) -> None:
+    """Raise CommandRefusedError if a block with `known` trees cannot have `count` trees."""
+    if has_route and count != known:
+        raise CommandRefusedError(
+            f"The route defines this block's {format_count(known, 'tree')}."
+            " To change them, edit the route file and import it again."
+        )
+    if count < known:
+        raise CommandRefusedError(f"The block already has {format_count(known, 'tree')}.")
+    if count > MAX_TREES:
+        raise CommandRefusedError(f"A block can have at most {MAX_TREES} trees.")
+
+
+def parse_girth_mm(text: str) -> float:
+    """Parse a trunk girth or diameter into a girth in mm. The unit is required.
+
+    Raises:
+        InputError: If the text is invalid or the size is implausible.
+    """
+    parsed = _GIRTH_PATTERN.fullmatch(text.strip())
+    if parsed is None:
+        raise InputError(f"{text.strip() or 'An empty value'} is not a trunk size. {_GIRTH_HINT}")
+    if not parsed["unit"]:
+        raise InputError(f"{text.strip()} needs a unit: mm, cm or in. {_GIRTH_HINT}")
+    if (unit := UNITS_MM.get(parsed["unit"].lower())) is None:
+        raise InputError(f"{parsed['unit']} is not a valid unit. Use mm, cm or in. {_GIRTH_HINT}")
+    size_mm = float(parsed["number"].replace(",", ".")) * unit
+    girth = size_mm * math.pi if parsed["across"] else size_mm
+    if not GIRTHS_MM[0] <= girth <= GIRTHS_MM[1]:
+        raise InputError(f"A girth of {girth / 10:.1f} cm is implausible. {_GIRTH_HINT}")
+    return girth
+
+
+def check_load(per_cm2: float) -> float:
+    """Return a target per cm2 TCSA, raising InputError if it is implausibly high."""
+    if per_cm2 > MAX_PER_CM2:
+        raise InputError(
+            f"{per_cm2:g} fruit/cm² TCSA is implausibly high. Is that the number for a whole tree?"
+        )
+    return per_cm2
+
+
+def format_typical_load(variety: str) -> str:
+    """Return a hint with the variety's typical load, or an empty string if none is published."""
+    known = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
+    if known is None:
+        return ""
+    return f" Typical for young {known} trees: {USUAL_PER_CM2[known]}."

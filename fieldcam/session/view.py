@@ -1,0 +1,274 @@
+"""The state and summary of a walk, as read from the store."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import date
+
+from sqlite_utils import Database
+
+from fieldcam.store.journal import get_change_token
+from fieldcam.store.objects import get_objects
+from fieldcam.store.queries.blocks import get_trees, list_visits
+from fieldcam.store.queries.captures import get_row
+from fieldcam.store.queries.history import (
+    count_unseen_fruitlets,
+    find_capture_record,
+    list_cluster_marks,
+    list_visit_captures,
+)
+from fieldcam.store.queries.walks import (
+    PendingCapture,
+    allocate_untagged_id,
+    compute_visit_times,
+    count_failed,
+    count_pending,
+    find_capture_without_tag,
+    find_current_stop,
+    find_retaken_captures,
+    get_expectation,
+    list_pending_captures,
+    load_route,
+)
+from fieldcam.store.read_only import ReadOnlyStore
+from fieldcam.store.results import fetch_result
+from fieldcam.store.store import Store
+from fieldcam.types import (
+    Action,
+    AnalysisResult,
+    CaptureRecord,
+    ClusterMark,
+    ClusterState,
+    DataKind,
+    EntryId,
+    Expectation,
+    MarkKind,
+    Status,
+    Stop,
+    WalkRoute,
+    cluster_number,
+)
+from fieldcam.types.state import DisplayedCapture, WalkState, WalkSummary, count_missing
+
+Location = tuple[int | None, EntryId | None]
+"""A tag and a tree."""
+
+
+def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
+    """Summarize the route's visit."""
+    marks = count_unseen_fruitlets(database, route.visit)
+    captures = list_visit_captures(database, route.visit)
+    accepted = [record for record in captures if record.action is Action.ACCEPT]
+    others = (v for v in list_visits(database, route.block) if v.id != route.visit and v.accepted)
+    return WalkSummary(
+        taken=route.taken,
+        retaken=len(find_retaken_captures(database, route.visit)),
+        skipped=route.skipped,
+        fallen=marks.get(MarkKind.FALLEN, 0),
+        hidden=marks.get(MarkKind.HIDDEN, 0),
+        overridden_tags=tuple(
+            dict.fromkeys(
+                record.tag_id
+                for record in accepted
+                if record.tag_id is not None and _is_overridden(record)
+            )
+        ),
+        visited_before=any(others),
+    )
+
+
+def _is_overridden(record: CaptureRecord) -> bool:
+    return record.result is None or record.result.status is Status.RETAKE
+
+
+MAX_LISTED_TAGS = 6
+"""The number of tags that fit on one line."""
+
+
+UNFINISHED_LABELS = {
+    ClusterState.SKIPPED: "Skipped",
+    ClusterState.UNDECIDED: "Undecided",
+    ClusterState.WAITING: "Not analyzed",
+}
+
+
+def format_unfinished(route: WalkRoute) -> str:
+    """List the unfinished clusters, as in "Skipped: tag 9.", or return an empty string."""
+    found = {
+        label: [stop.tag_id for stop in route.stops if stop.state is state]
+        for state, label in UNFINISHED_LABELS.items()
+    }
+    return " ".join(f"{label}: {format_tags(tags)}." for label, tags in found.items() if tags)
+
+
+def format_tags(tags: Sequence[int]) -> str:
+    """Format tags as in "tags 9, 10", truncating a long list."""
+    named = ", ".join(str(cluster_number(tag_id)) for tag_id in tags[:MAX_LISTED_TAGS])
+    more = f" and {len(tags) - MAX_LISTED_TAGS} more" if len(tags) > MAX_LISTED_TAGS else ""
+    return f"{'tag' if len(tags) == 1 else 'tags'} {named}{more}"
+
+
+@dataclass(slots=True)
+class VisitView:
+    """A view of one visit in an open store, for use by one thread."""
+
+    store: Store | ReadOnlyStore
+    visit: EntryId
+    _results: dict[EntryId, AnalysisResult] = field(default_factory=dict)
+    """A cache of the last result, because decoding one is slow."""
+    _latest: tuple[tuple[int, ...], WalkRoute, Location] | None = None
+    """The cached route and location, with the change token at which they were read."""
+
+    def get_current_tag(self) -> int | None:
+        """Return the current tag, or None if all are done or it is not known yet."""
+        return self.get_location()[0]
+
+    def get_location(self) -> Location:
+        """Return the operator's current tag and tree."""
+        return self._load_current()[1]
+
+    def get_route(self) -> WalkRoute:
+        """Return the visit's route."""
+        return self._load_current()[0]
+
+    def get_displayed(self, tag_id: int | None, route: WalkRoute) -> DisplayedCapture | None:
+        """Return a cluster's last capture or, for None, the last capture with an unknown tag."""
+        if tag_id is None:
+            capture = find_capture_without_tag(self.store.database, self.visit)
+        else:
+            stop = route.find_stop(tag_id)
+            capture = stop.captures[-1] if stop is not None and stop.captures else None
+        record = None if capture is None else find_capture_record(self.store.database, capture)
+        return None if record is None else self._build_displayed(record)
+
+    def build_state(self) -> WalkState:
+        """Build the stored part of the state. The walk adds the camera and worker status."""
+        database, route, (tag_id, tree) = self.store.database, self.get_route(), self.get_location()
+        visit = get_row(database, "current_visit", self.visit)
+        shown = self.get_displayed(tag_id, route)
+        ended = tag_id is None and shown is None and bool(route.stops) and not route.without_tags
+        return WalkState(
+            block=get_row(database, "block", visit["block"])["name"],
+            day=date.fromisoformat(visit["day"]),
+            simulated=self.store.folder.kind is DataKind.SIMULATED,
+            tag_id=tag_id,
+            next_tag=route.next_tag(tag_id),
+            progress=None if tag_id is None else route.progress(tag_id),
+            previous_count=self.get_expectation(tag_id).fruitlets,
+            shown=shown,
+            route=route,
+            folder=self.store.folder.path,
+            tree=get_trees(database, visit["block"]).get(tree or "", ""),
+            learning=tag_id is None and is_learning(route, tree),
+            summary=summarize_walk(database, route) if ended else None,
+            marks=self.list_marks(tag_id),
+            warnings=tuple(_iter_warnings(shown, route)),
+            seconds_per_cluster=compute_visit_times(database, self.visit).median_s,
+            free_bytes=self.store.space.free_bytes,
+            waiting=count_pending(database, self.visit),
+            failed=count_failed(database, self.visit),
+        )
+
+    def list_pending(self) -> list[tuple[PendingCapture, Expectation]]:
+        """Return the block's pending captures with their expectations, including earlier days'."""
+        database = self.store.database
+        here = {visit.id for visit in list_visits(database, self.get_route().block)}
+        return [
+            (pending, find_expectation(database, pending.visit, pending.tag_expected))
+            for pending in list_pending_captures(database)
+            if pending.visit is not None and pending.visit in here
+        ]
+
+    def get_expectation(self, tag_id: int | None) -> Expectation:
+        """Return the expectation for a cluster from the last visit."""
+        return find_expectation(self.store.database, self.visit, tag_id)
+
+    def _load_current(self) -> tuple[WalkRoute, Location]:
+        """Return the route and location, cached because commands and screens ask many times."""
+        database = self.store.database
+        before = get_change_token(database)
+        if self._latest is None or self._latest[0] != before:
+            route = load_route(database, self.visit)
+            self._latest = before, route, find_current_stop(database, route)
+        return self._latest[1:]
+
+    def list_marks(
+        self, tag_id: int | None, visit: EntryId | None = None
+    ) -> tuple[ClusterMark, ...]:
+        """Return the marks for a cluster's unseen fruitlets on this visit or the given one."""
+        if tag_id is None:
+            return ()
+        on, block = visit or self.visit, self.get_route().block
+        found = list_cluster_marks(self.store.database, block, tag_id)
+        return tuple(mark for mark in found if mark.visit == on)
+
+    def _build_displayed(self, record: CaptureRecord) -> DisplayedCapture:
+        result = None if record.result is None else self._load_result(record.result.id)
+        return build_displayed_capture(self.store.database, record, result)
+
+    def _load_result(self, result: EntryId) -> AnalysisResult:
+        if result not in self._results:
+            self._results = {result: fetch_result(self.store.database, result)}
+        return self._results[result]
+
+
+def find_expectation(database: Database, visit: EntryId | None, tag_id: int | None) -> Expectation:
+    """Return a cluster's expectation on a visit. Without a visit it holds only the tag."""
+    if visit is None or tag_id is None:
+        return Expectation(tag_id)
+    return get_expectation(database, visit, tag_id)
+
+
+def count_unexplained(database: Database, block: EntryId, record: CaptureRecord) -> int:
+    """Count the fruitlets missing from a capture that the operator has not explained."""
+    if record.tag_id is None:
+        return 0
+    marks = list_cluster_marks(database, block, record.tag_id)
+    explained = sum(mark.count for mark in marks if mark.visit == record.visit)
+    before = find_expectation(database, record.visit, record.tag_id).fruitlets
+    return max(0, count_missing(record, before) - explained)
+
+
+@dataclass(slots=True)
+class WalkView(VisitView):
+    """A view of one visit in a writable store."""
+
+    store: Store
+
+    def allocate_untagged_id(self) -> int:
+        """Return the ID for the next untagged cluster."""
+        return allocate_untagged_id(
+            self.store.database, self.get_route().block, self.store.identity.device
+        )
+
+
+def build_displayed_capture(
+    database: Database, record: CaptureRecord, result: AnalysisResult | None
+) -> DisplayedCapture:
+    """Combine a capture and its full result for display."""
+    objects = get_objects(database)
+    return DisplayedCapture(
+        record, objects.path(record.left_file), objects.path(record.right_file), result
+    )
+
+
+def is_learning(route: WalkRoute, tree: EntryId | None) -> bool:
+    """Return whether new tags are added to the route in this tree when no cluster is due."""
+    return not route.planned or (
+        tree is not None and all(stop.tree != tree for stop in route.stops)
+    )
+
+
+def _iter_warnings(shown: DisplayedCapture | None, route: WalkRoute) -> Iterator[str]:
+    if shown is None:
+        return
+    decoded_tag, tag_id = shown.wrong_tag, shown.record.tag_id
+    if decoded_tag is None:
+        here = None if tag_id is None else route.find_stop(tag_id)
+        if shown.record.tag_expected is None and here is not None and len(here.captures) > 1:
+            yield f"Tag {tag_id} was already photographed on this visit."
+        return
+    stop: Stop | None = route.find_stop(decoded_tag)
+    if stop is None:
+        yield f"Tag {decoded_tag} is not on this route."
+    elif stop.state is ClusterState.ACCEPTED:
+        yield f"Tag {decoded_tag} is already done."

@@ -1,0 +1,274 @@
+"""The live walk, which any screen or test can drive.
+
+The camera thread takes and saves captures (`Shutter`), and the walk's thread handles everything
+else, so neither a slow exposure nor a slow analysis delays a decision. Commands return immediately.
+Their outcomes go to one listener, which is called from the walk's threads and must only forward
+them.
+"""
+
+import threading
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from queue import SimpleQueue
+
+from fieldcam._util.crash_log import as_fieldcam_error
+from fieldcam.camera.gps import Source
+from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, FlashStereoDevice
+from fieldcam.errors import CorruptResultError, FieldcamError
+from fieldcam.session.actions.dispatch import apply_command
+from fieldcam.session.actions.navigation import plan_second_view, plan_shot
+from fieldcam.session.aiming import Aiming, PreviewFile, get_preview_folder
+from fieldcam.session.background import BackgroundSync, BackgroundVerifier, GpsTracker
+from fieldcam.session.calibration import CameraCalibration
+from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError, DateChangedError
+from fieldcam.session.results import AnalysisQueue, AnalysisWorker
+from fieldcam.session.shutter import Shot, Shutter
+from fieldcam.session.view import WalkView
+from fieldcam.store.results import CORRUPT_REASON
+from fieldcam.store.store import Store
+from fieldcam.types import EntryId, events
+from fieldcam.types import commands as c
+from fieldcam.types.events import DateChange
+from fieldcam.types.state import AnalysisStatus, CameraState
+
+_QueuedCommand = (
+    c.Shoot | c.SecondView | c.RestartAnalysis | c.StartSync | c.Refresh | c.WriteCommand
+)
+
+
+def _same_day() -> None:
+    """Report no date change, for visits whose date does not follow the clock."""
+
+
+class LiveWalk:
+    """One visit in an open store, which runs from construction until `close`."""
+
+    def __init__(
+        self,
+        store: Store,
+        visit: EntryId,
+        open_camera: Callable[[], FlashStereoDevice],
+        start_analysis: Callable[[Callable[[AnalysisStatus], None]], AnalysisWorker],
+        listener: events.Listener,
+        deadline_s: float = CAPTURE_TIMEOUT_S,
+        calibration: CameraCalibration | None = None,
+        another_day: Callable[[], DateChange | None] = _same_day,
+        find_gps: Callable[[], Source | None] = lambda: None,
+    ) -> None:
+        """Start the walk's threads.
+
+        `start_analysis` receives a callback for status changes. `calibration` is stored with each
+        capture, and is None if the worker already knows the camera. `another_day` is called before
+        each capture and reports whether a new visit may be needed. `find_gps` is polled until it
+        finds a receiver.
+        """
+        self._store, self._notify, self._check_date = store, listener, another_day
+        self._view = WalkView(store, visit)
+        self._inbox: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._camera = CameraState.OPENING
+        self._in_flight: Shot | None = None
+        """The requested capture, until it is saved or fails."""
+        self._camera_error = ""
+        self._camera_notes: tuple[str, ...] = ()
+        refresh = partial(self.submit, c.Refresh())
+        self._analysis = start_analysis(lambda status: refresh())
+        self._calibration = calibration
+        self._results = AnalysisQueue(
+            self._view, self._analysis, self._inbox.put, listener, calibration
+        )
+        self._inbox.put(partial(self._results.submit_pending, again=False))
+        file = PreviewFile(get_preview_folder(store.folder.path))
+        self._aiming = Aiming(file, self._analysis, listener, calibration)
+        self._verifier = BackgroundVerifier(store.folder.path, listener)
+        self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
+        self._gps = GpsTracker(find_gps, refresh, listener)
+        self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
+        self._thread.start()
+        self._shutter = Shutter(
+            store,
+            visit,
+            open_camera,
+            self._forward_shutter_event,
+            partial(self.submit, c.Shoot()),
+            self._aiming,
+            deadline_s,
+            calibration,
+            self._gps.get_position,
+        )
+
+    def submit(self, command: c.Command) -> None:
+        """Submit a command and return. All but preview commands run in the walk's thread."""
+        match command:
+            case c.StartPreview():
+                self._shutter.start_preview()
+            case c.StopPreview():
+                self._shutter.stop_preview()
+            case _:
+                self._inbox.put(partial(self._handle, command))
+
+    @property
+    def is_responsive(self) -> bool:
+        """Whether both threads are alive and the worker responds or is shown as stopped."""
+        return self._thread.is_alive() and self._shutter.is_alive and self._analysis.is_responsive
+
+    def close(self) -> None:
+        """Save any requested capture and stop. Unanalyzed captures stay pending in the store."""
+        self._verifier.close()
+        self._sync.close()
+        self._shutter.close()
+        self._analysis.close()
+        self._inbox.put(None)
+        self._thread.join()
+        self._gps.close()
+
+    def _handle(self, command: _QueuedCommand, confirmed: bool = False) -> None:
+        try:
+            done = self._dispatch(command, confirmed)
+        except ConfirmationRequiredError as warning:
+            again = partial(self._handle, command, confirmed=True)
+            self._notify(
+                events.ConfirmationRequested(warning.message, partial(self._inbox.put, again))
+            )
+        except CommandRefusedError as refusal:
+            self._notify(events.Refused(refusal.message, refusal.alternative))
+        except DateChangedError as question:
+            self._notify(events.DateConfirmationRequested(question.day))
+        else:
+            if done:
+                self._notify(events.Done(done))
+
+    def _dispatch(self, command: _QueuedCommand, confirmed: bool) -> str:
+        match command:
+            case c.Shoot():
+                self._check_shutter()
+                return self._fire(plan_shot(self._view, confirmed))
+            case c.SecondView():
+                self._check_shutter()
+                return self._fire(plan_second_view(self._view))
+            case c.RestartAnalysis():
+                self._analysis.restart()
+                self._results.submit_pending(again=True)
+                return "The analysis was restarted."
+            case c.StartSync(target):
+                return self._sync.start(target)
+            case c.Refresh():
+                return ""
+            case _:
+                return self._write(command, confirmed)
+
+    def _write(self, command: c.WriteCommand, confirmed: bool) -> str:
+        """Run a command and write its consequences in one transaction."""
+        if isinstance(command, c.CaptureCommand):
+            self._check_shown()
+        done = self._store.transact(self._apply, command, confirmed)
+        if isinstance(command, c.CorrectTag):
+            self._results.reanalyze(command.tag_id)
+        return done
+
+    def _apply(self, command: c.WriteCommand, confirmed: bool) -> str:
+        """Apply a command, canceling any queued capture if it moves to another cluster."""
+        before = self._view.get_location()
+        done = apply_command(self._view, command, confirmed)
+        here, shot = self._view.get_location(), self._in_flight
+        if shot is None or here == before:
+            return done
+        if here == shot.location:
+            self._shutter.moved_to = None
+            return done
+        self._shutter.moved_to = here
+        if not self._shutter.cancel():
+            return done
+        self._in_flight = None
+        return f"{done} The queued photo of {shot.label} was canceled."
+
+    def _check_shown(self) -> None:
+        shot = self._in_flight
+        if shot is not None and shot.expectation.tag_id == self._view.get_current_tag():
+            raise CommandRefusedError("A photo is being taken here. Decide when it appears.")
+
+    def _run(self) -> None:
+        """Survive a failed task, but crash if the state cannot be published any more."""
+        try:
+            while (task := self._inbox.get()) is not None:
+                try:
+                    self._attempt(task)
+                except Exception as error:
+                    self._notify(events.TaskFailed(as_fieldcam_error(error)))
+                if self._inbox.empty():
+                    self._attempt(self._publish)
+        except Exception as error:
+            self._notify(events.WalkCrashed(as_fieldcam_error(error)))
+
+    def _attempt(self, task: Callable[[], None]) -> None:
+        """Run a task and report its storage errors, including those of repairing a result."""
+        try:
+            try:
+                task()
+            except CorruptResultError as error:
+                self._revoke_corrupt(error)
+        except FieldcamError as error:
+            self._notify(events.StorageFailed(error))
+
+    def _revoke_corrupt(self, error: CorruptResultError) -> None:
+        """Revoke a corrupted result and analyze its capture again."""
+        self._notify(events.CorruptionFound(f"{error.message} The photo will be analyzed again."))
+        self._store.undo(error.result_id, why=CORRUPT_REASON)
+        self._results.submit_pending(again=False)
+        self.submit(c.Refresh())
+
+    def _publish(self) -> None:
+        state = self._view.build_state()
+        if state.shown is not None and state.shown.id in self._results.in_progress:
+            state = replace(state, shown=replace(state.shown, reanalyzing=True))
+        self._aiming.expected_tag = state.tag_id
+        camera = CameraState.EXPOSING if self._in_flight else self._camera
+        status = self._analysis.status
+        published = replace(
+            state,
+            camera=camera,
+            camera_error=self._camera_error,
+            camera_notes=self._camera_notes,
+            analysis=status,
+            sync=self._sync.state,
+            uncalibrated=self._uncalibrated,
+            gps=self._gps.poll_status(),
+        )
+        self._notify(events.Changed(published))
+
+    @property
+    def _uncalibrated(self) -> str:
+        return "" if self._calibration is None else self._calibration.problem
+
+    def _check_shutter(self) -> None:
+        """Refuse a second press during a capture, since the operator may have moved on."""
+        if self._in_flight is not None:
+            raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
+        if (day := self._check_date()) is not None:
+            raise DateChangedError(day)
+
+    def _fire(self, shot: Shot) -> str:
+        self._in_flight, self._shutter.moved_to = shot, None
+        self._shutter.fire(shot)
+        return f"Photographing {shot.label}."
+
+    def _report_sync(self, event: events.SyncEnded) -> None:
+        """Queue the event, so that it follows the message that the sync has started."""
+        self._inbox.put(partial(self._notify, event))
+
+    def _forward_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:
+        """Forward a shutter event from the camera thread to the walk's thread."""
+        self._inbox.put(partial(self._handle_shutter_event, shot, event))
+
+    def _handle_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:
+        if shot is self._in_flight:
+            self._in_flight = None
+        if isinstance(event, events.CameraFailed) and event.lost:
+            self._camera, self._camera_error = CameraState.LOST, str(event.error)
+        elif isinstance(event, events.CameraReady | events.Saved):
+            self._camera = CameraState.READY
+        if isinstance(event, events.CameraReady):
+            self._camera_notes = tuple(n for n in event.notes if n != self._uncalibrated)
+        self._notify(event)
+        if shot is not None and isinstance(event, events.Saved):
+            self._results.submit(event.capture, shot.expectation, urgent=True)

@@ -1,0 +1,281 @@
+"""Triangle meshes, and builders for fruitlets, leaves, stems and tags.
+
+Lengths are in millimeters, and each object has its own frame. A fruitlet is centered at the origin
+with +z from stem to calyx. A leaf runs from the origin along +x with its upper face toward +z. A
+tag is in the plane z = 0 with its rows running down +y.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from enum import IntEnum
+
+import numpy as np
+import numpy.typing as npt
+
+from fieldcam.types import Floats, ImageU8
+
+F32 = npt.NDArray[np.float32]
+I32 = npt.NDArray[np.int32]
+Rgb = F32 | tuple[float, float, float]
+
+
+class MeshPart(IntEnum):
+    """The kind of object that a triangle belongs to, which sets its texture and label."""
+
+    FRUIT = 0
+    SEPAL = 1
+    STEM = 2
+    LEAF = 3
+    BARK = 4
+    TAG = 5
+    STRING = 6
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Mesh:
+    """One connected object.
+
+    `vertices_mm` and `normals` are (V, 3) in the same frame. `local` holds (V, 3) object-fixed
+    texture coordinates (u and v from 0 to 1 for a leaf or tag). `albedo` is (V, 3) linear RGB.
+    """
+
+    vertices_mm: F32
+    normals: F32
+    local: F32
+    albedo: F32
+    triangles: I32
+    part: MeshPart
+    gloss: float = 0.0
+    fruitlet: int = -1
+    """The index into the scene's fruitlets, or -1 for other objects."""
+
+    def transform(self, rotation: F32, translation_mm: F32) -> Mesh:
+        """Return the mesh after x -> rotation @ x + translation, with shapes (3, 3) and (3,)."""
+        return replace(
+            self,
+            vertices_mm=(self.vertices_mm @ rotation.T + translation_mm).astype(np.float32),
+            normals=(self.normals @ rotation.T).astype(np.float32),
+        )
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class TriangleSoup:
+    """All meshes of a scene concatenated. Per-triangle arrays have length T."""
+
+    vertices_mm: F32
+    normals: F32
+    local: F32
+    albedo: F32
+    triangles: I32
+    part: ImageU8
+    gloss: F32
+    fruitlet: npt.NDArray[np.int16]
+    object_id: I32
+    """The index of each triangle's source mesh, which changes at outlines."""
+
+
+def join_meshes(meshes: Sequence[Mesh]) -> TriangleSoup:
+    """Join meshes into the arrays that the ray caster takes."""
+    starts = np.cumsum([0, *(len(m.vertices_mm) for m in meshes)])
+    object_id = np.repeat(
+        np.arange(len(meshes), dtype=np.int32), [len(m.triangles) for m in meshes]
+    )
+    return TriangleSoup(
+        vertices_mm=np.concatenate([m.vertices_mm for m in meshes]).astype(np.float32),
+        normals=np.concatenate([m.normals for m in meshes]).astype(np.float32),
+        local=np.concatenate([m.local for m in meshes]).astype(np.float32),
+        albedo=np.concatenate([m.albedo for m in meshes]).astype(np.float32),
+        triangles=np.concatenate(
+            [m.triangles + s for m, s in zip(meshes, starts, strict=False)]
+        ).astype(np.int32),
+        part=np.array([m.part for m in meshes], np.uint8)[object_id],
+        gloss=np.array([m.gloss for m in meshes], np.float32)[object_id],
+        fruitlet=np.array([m.fruitlet for m in meshes], np.int16)[object_id],
+        object_id=object_id,
+    )
+
+
+def normalize(vectors: F32) -> F32:
+    """Scale (N, 3) vectors to unit length."""
+    length = np.sqrt(np.einsum("ij,ij->i", vectors, vectors))
+    return np.asarray(vectors / np.maximum(length, 1e-6)[:, None], np.float32)
+
+
+def grid_triangles(rows: int, columns: int) -> I32:
+    """Return two triangles for each cell of a (rows, columns) vertex grid."""
+    index = np.arange(rows * columns, dtype=np.int32).reshape(rows, columns)
+    a, b, c, d = index[:-1, :-1], index[:-1, 1:], index[1:, :-1], index[1:, 1:]
+    return np.concatenate(
+        [np.stack([a, b, c], -1).reshape(-1, 3), np.stack([b, d, c], -1).reshape(-1, 3)]
+    ).astype(np.int32)
+
+
+def grid_normals(points: F32) -> F32:
+    """Return the (V, 3) unit normals of a (rows, columns, 3) grid of points."""
+    du = np.gradient(points, axis=1)
+    dv = np.gradient(points, axis=0)
+    return normalize(np.cross(du, dv).reshape(-1, 3))
+
+
+def make_fruitlet(
+    diameter_mm: float, elongation: float, skin: F32, gloss: float, index: int, segments: int = 64
+) -> Mesh:
+    """Build a slightly elongated fruitlet with shallow hollows at both ends.
+
+    Its equator is a circle of `diameter_mm`, which is therefore the minor axis of its silhouette
+    from any direction. `skin` is (3, 3) linear RGB at the stem end, the equator and the calyx end.
+    """
+    radius, half_length = diameter_mm / 2, diameter_mm / 2 * elongation
+    polar: F32 = np.linspace(0.0, np.pi, segments // 2 + 1, dtype=np.float32)
+    around = np.linspace(0.0, 2 * np.pi, segments + 1, dtype=np.float32)
+    hollow = 1.0 - 0.16 * np.exp(-((np.sin(polar) / 0.3) ** 2))
+    profile = -np.cos(polar) * hollow
+    axial = (half_length * profile / profile.max())[:, None] * np.ones_like(around)
+    across = (radius * np.sin(polar))[:, None]
+    grid = np.stack([across * np.cos(around), across * np.sin(around), axial], -1)
+    points: F32 = grid.astype(np.float32)
+    vertices: F32 = points.reshape(-1, 3)
+    return Mesh(
+        vertices_mm=vertices,
+        normals=grid_normals_closed(points),
+        local=vertices,
+        albedo=np.repeat(_blend(skin, (1 - np.cos(polar)) / 2), len(around), axis=0),
+        triangles=grid_triangles(len(polar), len(around)),
+        part=MeshPart.FRUIT,
+        gloss=gloss,
+        fruitlet=index,
+    )
+
+
+def grid_normals_closed(points: F32) -> F32:
+    """Return the (V, 3) normals of a grid whose last column repeats its first."""
+    wrapped = np.concatenate([points[:, -2:-1], points, points[:, 1:2]], axis=1)
+    rows, columns = points.shape[:2]
+    normals = grid_normals(wrapped).reshape(rows, columns + 2, 3)[:, 1:-1]
+    normals[0], normals[-1] = [0, 0, -1], [0, 0, 1]
+    return np.ascontiguousarray(normals.reshape(-1, 3))
+
+
+def _blend(colors: F32, position: Floats) -> F32:
+    """Interpolate three colors at positions from 0 to 1, returning (N, 3)."""
+    knots = np.array([0.0, 0.5, 1.0])
+    return np.stack([np.interp(position, knots, colors[:, c]) for c in range(3)], axis=-1).astype(
+        np.float32
+    )
+
+
+def make_sepals(
+    diameter_mm: float,
+    elongation: float,
+    length_mm: float,
+    spread: float,
+    color: Rgb,
+    count: int = 5,
+) -> list[Mesh]:
+    """Build the dried calyx lobes at a fruitlet's far end.
+
+    `spread` is 0 for lobes closed along the axis and 1 for flat ones.
+    """
+    base_z = diameter_mm / 2 * elongation * 0.84
+    ring = diameter_mm * 0.11
+    lobes = []
+    for angle in np.arange(count) * 2 * np.pi / count:
+        along = np.linspace(0, 1, 6, dtype=np.float32)
+        tilt = spread * 1.4 * (0.4 + 0.6 * along)
+        out = ring + length_mm * np.cumsum(np.sin(tilt)) / len(along)
+        up = base_z + length_mm * np.cumsum(np.cos(tilt)) / len(along)
+        half_width = length_mm * 0.22 * (1 - along**1.5) + 0.05
+        side = np.array([-1.0, 0.0, 1.0], dtype=np.float32)
+        radial = np.array([np.cos(angle), np.sin(angle), 0.0])
+        tangent = np.array([-np.sin(angle), np.cos(angle), 0.0])
+        points = (
+            out[:, None, None] * radial
+            + up[:, None, None] * np.array([0, 0, 1.0])
+            + (half_width[:, None] * side)[:, :, None] * tangent
+        )
+        lobes.append(_make_surface(points.astype(np.float32), color, MeshPart.SEPAL))
+    return lobes
+
+
+def make_leaf(
+    length_mm: float, width_mm: float, bend_rad: float, fold_rad: float, teeth: float, color: Rgb
+) -> Mesh:
+    """Build a leaf blade, bent along its length and folded along its midrib."""
+    rows, columns = 37, 9
+    along = np.linspace(0, 1, rows, dtype=np.float32)
+    outline = np.clip(np.sin(np.pi * along**0.8), 0, 1) ** 0.75
+    outline = outline * (1 + teeth * (np.arange(rows) % 2 - 0.5)) + 0.01
+    across = np.linspace(-1, 1, columns, dtype=np.float32)
+    direction = bend_rad * along
+    x = np.cumsum(np.cos(direction)) * length_mm / rows
+    z = -np.cumsum(np.sin(direction)) * length_mm / rows
+    half = outline[:, None] * across * width_mm / 2
+    ripple = 0.04 * width_mm * np.sin(9 * along)[:, None] * across**2
+    points = np.stack(
+        [
+            np.broadcast_to(x[:, None], half.shape),
+            half * np.cos(fold_rad),
+            z[:, None] + np.abs(half) * np.sin(fold_rad) + ripple,
+        ],
+        -1,
+    ).astype(np.float32)
+    v, u = np.meshgrid(across, along)
+    local = np.stack([u * length_mm, v * outline[:, None] * width_mm / 2, 0 * u], -1)
+    return _make_surface(points, color, MeshPart.LEAF, 0.25, local)
+
+
+def make_tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int = 10) -> Mesh:
+    """Build a round stem along an (N, 3) path with (N,) radii."""
+    heading = np.gradient(path_mm, axis=0)
+    heading /= np.maximum(np.linalg.norm(heading, axis=1, keepdims=True), 1e-6)
+    helper = np.array([0.31, 0.77, 0.56])
+    first = np.cross(heading, helper)
+    first /= np.maximum(np.linalg.norm(first, axis=1, keepdims=True), 1e-6)
+    second = np.cross(heading, first)
+    angle = np.linspace(0, 2 * np.pi, sides + 1)
+    normals = first[:, None] * np.cos(angle)[:, None] + second[:, None] * np.sin(angle)[:, None]
+    points = path_mm[:, None] + normals * radius_mm[:, None, None]
+    vertices = points.reshape(-1, 3).astype(np.float32)
+    return Mesh(
+        vertices_mm=vertices,
+        normals=normals.reshape(-1, 3).astype(np.float32),
+        local=vertices,
+        albedo=np.tile(np.asarray(color, np.float32), (len(vertices), 1)),
+        triangles=grid_triangles(len(path_mm), sides + 1),
+        part=part,
+        gloss=0.1,
+    )
+
+
+def make_arc(start_mm: F32, end_mm: F32, sag_mm: float, points: int = 12) -> F32:
+    """Return an (N, 3) path from start to end that sags toward +y (gravity)."""
+    t = np.linspace(0, 1, points, dtype=np.float32)[:, None]
+    path = start_mm + (end_mm - start_mm) * t
+    path[:, 1] += (4 * sag_mm * t * (1 - t))[:, 0]
+    return np.asarray(path, dtype=np.float32)
+
+
+def make_tag_card(card_mm: float, paper: Rgb) -> Mesh:
+    """Build a square card whose `local` coordinates are (x, y, 0) in mm from its center."""
+    side = np.linspace(-card_mm / 2, card_mm / 2, 5, dtype=np.float32)
+    x, y = np.meshgrid(side, side)
+    bow = 0.0004 * (x**2 - y**2)
+    points = np.stack([x, y, bow], -1).astype(np.float32)
+    return _make_surface(points, paper, MeshPart.TAG, 0.05, np.stack([x, y, 0 * x], -1))
+
+
+def _make_surface(
+    points: F32, color: Rgb, part: MeshPart, gloss: float = 0.0, local: Floats | None = None
+) -> Mesh:
+    vertices = points.reshape(-1, 3)
+    return Mesh(
+        vertices_mm=vertices,
+        normals=grid_normals(points),
+        local=vertices if local is None else local.reshape(-1, 3).astype(np.float32),
+        albedo=np.tile(np.asarray(color, np.float32), (len(vertices), 1)),
+        triangles=grid_triangles(points.shape[0], points.shape[1]),
+        part=part,
+        gloss=gloss,
+    )

@@ -1,0 +1,133 @@
+"""The format and validation of rows that are synced between machines."""
+
+from dataclasses import fields
+from datetime import date, datetime
+from functools import cache
+from typing import Any
+from uuid import UUID
+
+import msgspec
+
+from fieldcam._util.text import is_valid_name
+from fieldcam.errors import InvalidResultError
+from fieldcam.store.rows.base import Row, from_columns
+from fieldcam.store.rows.orchard import Block, BlockDetails, DeviceName, Operator
+from fieldcam.store.rows.registry import KIND_BY_TABLE
+from fieldcam.store.rows.walk import Capture, ResultRow
+from fieldcam.types import EntryId
+from fieldcam.types.serialization import parse_result
+
+MAX_LOGICAL_TIME = 10**15
+"""A logical time near SQLite's integer limit would leave no room for later rows."""
+MAX_TEXT_CHARS = 100_000
+"""The length limit of text from users and cameras. Notes are the longest."""
+YEARS = range(1900, 3000)
+"""Allows a clock that was reset to 1970, but not dates that overflow in other time zones."""
+DAY_MIN = 24 * 60
+_OBJECT_COLUMNS = {
+    "capture": ("left_file", "right_file", "calibration"),
+    "object_file": ("file",),
+}
+_NAMED_ROWS = (Block, BlockDetails, DeviceName, Operator)
+Value = str | int | float | None
+
+
+class LogRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A row with its author, time and reason. The fields match the columns of `entry`."""
+
+    id: EntryId
+    kind: str
+    seq: int
+    logical_time: int
+    operator: EntryId | None
+    reason: str | None
+    at_utc: str
+    utc_offset_min: int
+    boot: str
+    boot_ns: int
+    row: dict[str, Value]
+    """The columns of the row's own table, except `id`."""
+
+    @property
+    def objects(self) -> tuple[str, ...]:
+        """The names of the object files that the row references."""
+        if self.kind not in _OBJECT_COLUMNS:
+            return ()
+        named = map(self.row.get, _OBJECT_COLUMNS[self.kind])
+        return tuple(name for name in named if isinstance(name, str))
+
+
+class _Size(msgspec.Struct, frozen=True):
+    """The fields of a result's `sizes` entry that views and reports use."""
+
+    id: int
+    in_target: bool
+    cluster: int | None
+    diameter_mm: float | None
+    sd_mm: float | None
+
+
+def is_valid_row(device: EntryId, row: LogRow) -> bool:
+    """Return whether fieldcam could have written this row on this device.
+
+    This rejects values that would otherwise break a screen or report later.
+    """
+    try:
+        UUID(row.id)
+        parsed = _parse_row(row)
+        _check_values(row, parsed)
+        if isinstance(parsed, ResultRow):
+            _check_result(parsed, row.row["sha256"])
+    except (ValueError, KeyError, TypeError, OverflowError, RecursionError, InvalidResultError):
+        return False
+    # A device's first row describes the device itself.
+    is_device = {row.id == device, row.seq == 1, row.kind == "device"}
+    return len(is_device) == 1 and 0 <= row.logical_time <= MAX_LOGICAL_TIME
+
+
+def _parse_row(row: LogRow) -> Row:
+    """Convert to a typed row, raising if a column is unknown, missing or of the wrong type."""
+    kind = KIND_BY_TABLE[row.kind]
+    if not row.row.keys() <= set(_get_column_names(row.kind)):
+        raise KeyError(row.kind)
+    return msgspec.convert(_to_dict(from_columns(kind, row.row)), kind)
+
+
+@cache
+def _get_column_names(table: str) -> tuple[str, ...]:
+    return tuple(each.name for each in fields(KIND_BY_TABLE[table]))
+
+
+def _to_dict(row: Row) -> dict[str, Any]:
+    return {name: getattr(row, name) for name in _get_column_names(row.table)}
+
+
+def _check_values(row: LogRow, parsed: Row) -> None:
+    """Raise ValueError for out-of-range dates, overlong text and unprintable names."""
+    written = datetime.fromisoformat(row.at_utc)
+    if written.utcoffset() is None or abs(row.utc_offset_min) > DAY_MIN:
+        raise ValueError(row.at_utc)
+    values = _to_dict(parsed)
+    taken = [datetime.fromisoformat(values["taken_at"])] if isinstance(parsed, Capture) else []
+    days = (value for value in values.values() if isinstance(value, date))
+    if any(each.year not in YEARS for each in (written, *taken, *days)):
+        raise ValueError(row.at_utc)
+    texts = (row.reason, row.boot, *(values[name] for name in values if name != "document"))
+    if any(len(each) > MAX_TEXT_CHARS for each in texts if isinstance(each, str)):
+        raise ValueError(row.kind)
+    if isinstance(parsed, _NAMED_ROWS) and not _is_typable(values):
+        raise ValueError(row.kind)
+
+
+def _is_typable(values: dict[str, Any]) -> bool:
+    """Return whether the name, and the details that disambiguate it, can be typed."""
+    texts = (each for each in values.values() if isinstance(each, str))
+    return is_valid_name(values.get("name", "-")) and all(map(str.isprintable, texts))
+
+
+def _check_result(parsed: ResultRow, sha256: Value) -> None:
+    """Validate a result row. Rows from earlier versions have no checksum."""
+    if sha256 not in (None, parsed.sha256):
+        raise ValueError(sha256)
+    parse_result(parsed.document)
+    msgspec.convert(parsed.sizes, tuple[_Size, ...])

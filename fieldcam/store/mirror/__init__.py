@@ -1,1 +1,0 @@
-"""The rows in PostgreSQL too, for whoever asks them from many machines."""

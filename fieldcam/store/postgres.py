@@ -1,0 +1,432 @@
+"""A one-way PostgreSQL mirror of the database, for SQL queries across many crews.
+
+The mirror's tables and views are derived from SQLite's. Numbers and text keep their types, and JSON
+becomes `jsonb`. Text sorts bytewise as in SQLite, so both agree on which row is the latest.
+
+Rows are immutable and identified by ID, so mirroring is idempotent. Each run is one transaction.
+"""
+
+import json
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from hashlib import sha256
+from itertools import chain
+from typing import Any, LiteralString, get_origin, get_type_hints
+
+import psycopg
+from psycopg import sql
+from psycopg.conninfo import conninfo_to_dict
+from sqlite_utils import Database
+
+from fieldcam.errors import InputError, RemoteError, RemoteUnreachableError
+from fieldcam.store import upgrade
+from fieldcam.store.connection import fetch_rows, get_database_path, translate_sqlite_errors
+from fieldcam.store.rows.registry import KIND_BY_TABLE
+from fieldcam.store.schema import build_views, get_schema_version
+from fieldcam.types import DataKind
+
+LARGE_COLUMNS = ("document",)
+"""A result's masks, clouds and disparity take about 100 KB and are sent only on request."""
+_TYPES = {"TEXT": 'text COLLATE "C"', "INTEGER": "bigint", "REAL": "double precision"}
+SCHEMA = "fieldcam"
+"""The PostgreSQL schema that separates the mirror from other tables."""
+CONNECT_S = 10
+_WITHOUT_PASSWORD = (
+    "Remove it. PostgreSQL reads the password from ~/.pgpass, which only you can read."
+)
+_WITH_PASSWORD = "Put the password in ~/.pgpass as HOST:PORT:*:USER:PASSWORD, readable only by you."
+_BEFORE_REASON = re.compile(r"^.* failed: (?:FATAL:  |fe_sendauth: )?")
+Connection = psycopg.Connection[tuple[Any, ...]]
+
+
+@dataclass(frozen=True, slots=True)
+class MirrorColumn:
+    """A column of a mirrored table."""
+
+    name: str
+    type: str
+    required: bool
+
+
+@dataclass(frozen=True, slots=True)
+class MirrorTable:
+    """A mirrored table. Its primary key is `id`."""
+
+    name: str
+    columns: tuple[MirrorColumn, ...]
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The names of the columns that are always sent."""
+        return tuple(column.name for column in self.columns if column.name not in LARGE_COLUMNS)
+
+
+@dataclass(frozen=True, slots=True)
+class MirrorSchema:
+    """The schema of a mirror."""
+
+    version: int
+    """The schema version of the source database."""
+    tables: tuple[MirrorTable, ...]
+    """The tables. `entry`, which holds each row's author and time, comes last."""
+    indexes: tuple[str, ...]
+    views: dict[str, str]
+    """The CREATE statement of each view by name, in dependency order."""
+
+    @property
+    def digest(self) -> str:
+        """A hash of the whole schema."""
+        return sha256(repr(self).encode()).hexdigest()[:16]
+
+
+def derive_schema(database: Database) -> MirrorSchema:
+    """Derive the mirror's schema from an up-to-date database."""
+    tables = tuple(_derive_table(database, name) for name in (*KIND_BY_TABLE, "entry"))
+    wanted = {table.name for table in tables}
+    found = fetch_rows(database, "SELECT tbl_name, sql FROM sqlite_schema WHERE type = 'index'")
+    indexes = (
+        row["sql"].replace("CREATE INDEX", "CREATE INDEX IF NOT EXISTS")
+        for row in found
+        if row["sql"] and row["tbl_name"] in wanted
+    )
+    return MirrorSchema(
+        get_schema_version(database), tables, tuple(sorted(indexes)), dict(_derive_views(tables))
+    )
+
+
+def _derive_table(database: Database, name: str) -> MirrorTable:
+    hints = get_type_hints(KIND_BY_TABLE[name]) if name in KIND_BY_TABLE else {}
+    json = {column for column, hint in hints.items() if get_origin(hint) in (tuple, dict)}
+    found = fetch_rows(database, f"SELECT * FROM pragma_table_info('{name}')")
+    return MirrorTable(
+        name,
+        tuple(
+            MirrorColumn(
+                each["name"],
+                "jsonb" if each["name"] in json else _TYPES[each["type"]],
+                required=bool(each["notnull"] or each["pk"]),
+            )
+            for each in found
+        ),
+    )
+
+
+def _derive_views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
+    required = {
+        f"current_{table.name}": {column.name for column in table.columns if column.required}
+        for table in tables
+    }
+    for name, statement in build_views().items():
+        yield (
+            name,
+            _POSTGRES_VIEWS.get(name) or _translate_view(statement, required.get(name, set())),
+        )
+
+
+def _translate_view(statement: str, required: set[str]) -> str:
+    """Translate SQLite's null-safe IS, using `=` for NOT NULL columns so that indexes apply."""
+
+    def rewrite(found: re.Match[str]) -> str:
+        one, column, other = found.groups()
+        return f"{one}.{column} {'=' if column in required else 'IS NOT DISTINCT FROM'} {other}"
+
+    return re.sub(r"\b(\w+)\.(\w+) IS (\w+\.\w+)", rewrite, statement)
+
+
+_FRUITLET = """
+CREATE VIEW current_fruitlet AS
+SELECT
+    result.id AS result,
+    result.capture AS capture,
+    size.fruitlet AS fruitlet,
+    size.cluster AS cluster,
+    size.diameter_mm AS diameter_mm,
+    size.sd_mm AS sd_mm,
+    coalesce(
+        (
+            SELECT target.cluster IS NOT DISTINCT FROM size.cluster
+            FROM current_target_correction AS target WHERE target.result = result.id
+        ),
+        size.in_target
+    ) AS in_target,
+    NOT EXISTS (
+        SELECT 1 FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id
+            AND mark.fruitlet = size.fruitlet
+            AND mark.mark IN ('fallen', 'not_a_fruitlet')
+    ) AS living
+FROM current_result AS result
+CROSS JOIN LATERAL (
+    SELECT
+        (value ->> 'id')::bigint AS fruitlet,
+        (value ->> 'cluster')::bigint AS cluster,
+        (value ->> 'diameter_mm')::double precision AS diameter_mm,
+        (value ->> 'sd_mm')::double precision AS sd_mm,
+        (value ->> 'in_target')::boolean AS in_target
+    FROM jsonb_array_elements(result.sizes) AS value
+) AS size
+"""
+_POSTGRES_VIEWS = {"current_fruitlet": _FRUITLET.strip()}
+"""The views that read JSON, which need PostgreSQL's own syntax."""
+
+
+@dataclass(frozen=True, slots=True)
+class MirrorResult:
+    """The outcome of a mirror run."""
+
+    rows: int
+    """The total number of rows in the mirror."""
+    new: int
+    """The number of rows added by this run."""
+
+
+def describe_server(address: str) -> str:
+    """Return a label for the server, raising InputError if the address has a password."""
+    try:
+        parts = conninfo_to_dict(address)
+    except psycopg.ProgrammingError:
+        # The original error quotes the address, which may contain a password.
+        raise InputError(
+            "This is not a valid PostgreSQL address.",
+            "Example: postgresql://reader@office/orchard.",
+        ) from None
+    if any("password" in name and value for name, value in parts.items()):
+        raise InputError(
+            "The address contains a password, which every user of this machine can see in"
+            " the process list.",
+            _WITHOUT_PASSWORD,
+        )
+    return f"PostgreSQL at {parts.get('host') or 'this machine'}"
+
+
+def update_mirror(
+    source: Database, kind: DataKind, address: str, *, documents: bool = False
+) -> MirrorResult:
+    """Copy the rows that PostgreSQL does not have yet.
+
+    Args:
+        source: The SQLite database.
+        kind: The kind of data in `source`.
+        address: The PostgreSQL connection string.
+        documents: Whether to copy masks, clouds and disparity too, including for existing rows.
+
+    Raises:
+        InputError: If the address is invalid or contains a password.
+        RemoteError: If PostgreSQL is unreachable or refuses.
+    """
+    with _connect(address) as connection, connection.transaction():
+        schema = derive_schema(source)
+        connection.execute("SELECT pg_advisory_xact_lock(hashtext(%s))", [SCHEMA])
+        changed = _prepare(connection, schema, kind)
+        new = _copy_rows(connection, source, schema, _get_mirrored_seqs(connection))
+        if documents:
+            _copy_documents(connection, source)
+        if changed:
+            # Building indexes afterward is faster than updating them during the load.
+            _finish(connection, schema, kind)
+        (count,) = _fetch_one(connection, "SELECT count(*) FROM entry")
+    return MirrorResult(count, new)
+
+
+@contextmanager
+def _connect(address: str) -> Iterator[Connection]:
+    """Open a connection, keeping the address out of error messages."""
+    where = describe_server(address)
+    try:
+        connection = psycopg.connect(
+            address, connect_timeout=CONNECT_S, application_name="fieldcam", autocommit=True
+        )
+    except psycopg.OperationalError as error:
+        reason = _extract_reason(error)
+        if "password" in reason:
+            raise RemoteError(
+                f"{where} refused the connection: {reason}", _WITH_PASSWORD
+            ) from error
+        if "FATAL" in str(error):
+            raise RemoteError(f"{where} refused the connection: {reason}") from error
+        raise RemoteUnreachableError(f"Cannot reach {where}: {reason}") from error
+    try:
+        with connection:
+            yield connection
+    except psycopg.OperationalError as error:
+        hint = "No changes were saved. Run the command again."
+        raise RemoteUnreachableError(
+            f"Lost the connection to {where}: {_extract_reason(error)}", hint
+        ) from error
+    except psycopg.Error as error:
+        raise RemoteError(f"{where} refused the request: {_extract_reason(error)}") from error
+
+
+def _extract_reason(error: psycopg.Error) -> str:
+    """Return the server's or library's message without the connection details."""
+    text = error.diag.message_primary or str(error).strip().splitlines()[0]
+    return f"{_BEFORE_REASON.sub('', text).rstrip('.')}."
+
+
+def _prepare(connection: Connection, schema: MirrorSchema, kind: DataKind) -> bool:
+    """Create or upgrade the tables, and return whether the schema changed."""
+    name = sql.Identifier(SCHEMA)
+    connection.execute(sql.SQL("CREATE SCHEMA IF NOT EXISTS {}").format(name))
+    connection.execute(sql.SQL("SET LOCAL search_path TO {}").format(name))
+    (text,) = _fetch_one(
+        connection, "SELECT obj_description(to_regnamespace(%s), 'pg_namespace')", SCHEMA
+    )
+    version, mirror_kind, digest = (text or f"0 {kind} -").split()
+    if mirror_kind != kind:
+        raise InputError(
+            f"This mirror holds {mirror_kind} captures and cannot store {kind} ones.",
+            "Choose another PostgreSQL database.",
+        )
+    if int(version) > schema.version:
+        raise RemoteError(
+            "The mirror was created by a newer fieldcam.", "Update fieldcam on this machine."
+        )
+    if digest == schema.digest:
+        return False
+    if 0 < int(version) <= upgrade.OLD_SCHEMA_VERSION:
+        _upgrade(connection)
+    for view in reversed(schema.views):
+        connection.execute(sql.SQL("DROP VIEW IF EXISTS {}").format(sql.Identifier(view)))
+    for table in schema.tables:
+        _create_table(connection, table)
+    return True
+
+
+def _upgrade(connection: Connection) -> None:
+    """Rename the tables and columns of a mirror that version 0.1.0 made."""
+    views = connection.execute("SELECT viewname FROM pg_views WHERE schemaname = %s", [SCHEMA])
+    if old := [sql.Identifier(name) for (name,) in views if upgrade.is_old_view(name)]:
+        # Without CASCADE, so that a reader's own views are never dropped silently.
+        connection.execute(sql.SQL("DROP VIEW {}").format(sql.SQL(", ").join(old)))
+    columns = connection.execute(
+        "SELECT table_name, array_agg(column_name::text) FROM information_schema.columns"
+        " JOIN pg_tables ON (schemaname, tablename) = (table_schema, table_name)"
+        " WHERE table_schema = %s GROUP BY table_name",
+        [SCHEMA],
+    )
+    for statement in upgrade.upgrade_statements({table: names for table, names in columns}):
+        connection.execute(statement.encode())
+
+
+def _finish(connection: Connection, schema: MirrorSchema, kind: DataKind) -> None:
+    """Create the indexes and views, and record the schema version."""
+    for each in (*schema.indexes, *schema.views.values()):
+        connection.execute(each.encode())
+    text = sql.Literal(f"{schema.version} {kind} {schema.digest}")
+    name = sql.Identifier(SCHEMA)
+    connection.execute(sql.SQL("COMMENT ON SCHEMA {} IS {}").format(name, text))
+
+
+def _create_table(connection: Connection, table: MirrorTable) -> None:
+    """Create a table if necessary and add its missing columns."""
+    name = sql.Identifier(table.name)
+    connection.execute(
+        sql.SQL('CREATE TABLE IF NOT EXISTS {} (id text COLLATE "C" PRIMARY KEY)').format(name)
+    )
+    for column in table.columns:
+        connection.execute(
+            sql.SQL("ALTER TABLE {} ADD COLUMN IF NOT EXISTS {} {}").format(
+                name, sql.Identifier(column.name), sql.SQL(column.type)
+            )
+        )
+
+
+def _get_mirrored_seqs(connection: Connection) -> dict[str, int]:
+    """Return the last mirrored sequence number of each device that has no gaps."""
+    found = connection.execute("SELECT device, count(*), max(seq) FROM entry GROUP BY device")
+    return {device: last for device, count, last in found if count == last}
+
+
+def _copy_rows(
+    connection: Connection, source: Database, schema: MirrorSchema, known: Mapping[str, int]
+) -> int:
+    """Send all rows that may be new, and return how many were."""
+    new = 0
+    with _snapshot(source):
+        for table in schema.tables:  # The last table, `entry`, has one row per row of the others.
+            new = _copy_table(connection, table, _iter_new_rows(source, table, known))
+    return new
+
+
+def _copy_documents(connection: Connection, source: Database) -> None:
+    """Send the documents of all mirrored results that lack one."""
+    lacking = {key for (key,) in connection.execute("SELECT id FROM result WHERE document IS NULL")}
+    connection.execute("CREATE TEMPORARY TABLE incoming_document (id text, document text)")
+    with (
+        _snapshot(source),
+        connection.cursor() as cursor,
+        cursor.copy("COPY incoming_document FROM STDIN") as copy,
+    ):
+        for key, document in source.execute("SELECT id, document FROM result"):
+            if key in lacking:
+                copy.write_row((key, _replace_nul(document)))
+    connection.execute(
+        "UPDATE result SET document = incoming.document FROM incoming_document AS incoming"
+        " WHERE incoming.id = result.id"
+    )
+    connection.execute("DROP TABLE incoming_document")
+
+
+@contextmanager
+def _snapshot(source: Database) -> Iterator[None]:
+    """Read all tables from one consistent snapshot."""
+    with translate_sqlite_errors(get_database_path(source)):
+        source.execute("BEGIN")
+        try:
+            yield
+        finally:
+            source.execute("ROLLBACK")
+
+
+def _iter_new_rows(
+    source: Database, table: MirrorTable, known: Mapping[str, int]
+) -> Iterator[tuple[Any, ...]]:
+    """Yield the rows after each device's last mirrored sequence number."""
+    columns = ", ".join(f"own.{name}" for name in table.names)
+    yield from source.execute(
+        f"SELECT {columns} FROM {table.name} AS own JOIN entry ON entry.id = own.id"
+        " LEFT JOIN json_each(?) AS known ON known.key = entry.device"
+        " WHERE entry.seq > coalesce(known.value, 0)",
+        [json.dumps(known)],
+    )
+
+
+def _copy_table(
+    connection: Connection, table: MirrorTable, found: Iterator[tuple[Any, ...]]
+) -> int:
+    first = next(found, None)
+    if first is None:
+        return 0
+    name, incoming = sql.Identifier(table.name), sql.Identifier(f"incoming_{table.name}")
+    columns = sql.SQL(", ").join(map(sql.Identifier, table.names))
+    connection.execute(
+        sql.SQL("CREATE TEMPORARY TABLE {} (LIKE {}) ON COMMIT DROP").format(incoming, name)
+    )
+    with connection.cursor() as cursor:
+        with cursor.copy(sql.SQL("COPY {} ({}) FROM STDIN").format(incoming, columns)) as copy:
+            for row in chain([first], found):
+                copy.write_row(tuple(map(_replace_nul, row)))
+        cursor.execute(
+            sql.SQL("INSERT INTO {} ({}) SELECT {} FROM {} ON CONFLICT (id) DO NOTHING").format(
+                name, columns, columns, incoming
+            )
+        )
+        new = cursor.rowcount
+        # The views rely on indexes, which the planner uses only once it has statistics.
+        cursor.execute(sql.SQL("ANALYZE {}").format(name))
+    return new
+
+
+def _replace_nul(value: object) -> object:
+    """Replace NUL characters, which PostgreSQL text cannot hold."""
+    return value.replace("\0", "\N{REPLACEMENT CHARACTER}") if isinstance(value, str) else value
+
+
+def _fetch_one(
+    connection: Connection, query: LiteralString, *parameters: object
+) -> tuple[Any, ...]:
+    found = connection.execute(query, parameters).fetchone()
+    assert found is not None  # Scalar queries always return a row.
+    return found

@@ -1,0 +1,150 @@
+"""Rows for the operator's decisions, marks, corrections, notes and undos."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from fieldcam.store.rows.base import (
+    VISIT_SUBJECT,
+    ClusterSubject,
+    LetterLookup,
+    Row,
+    make_capture_subject,
+    make_result_subject,
+    match_columns,
+)
+from fieldcam.types import Action, Answer, EntryId, MarkKind
+
+
+@dataclass(frozen=True, slots=True)
+class Decision(Row):
+    """The operator's decision on a capture. The latest active row wins."""
+
+    table: ClassVar[str] = "decision"
+    undo_label: ClassVar[str] = "the decision"
+    applies_to: ClassVar[ClusterSubject] = make_capture_subject()
+    key: ClassVar[str] = match_columns("capture")
+    capture: EntryId
+    action: Action
+    answer: Answer | None = None
+    """The answer to a CONFIRM question, if there was one."""
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Describe the decision."""
+        return self.action.label + (
+            "" if self.answer is None else f", missing fruitlets {self.answer}"
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Skip(Row):
+    """A cluster that is skipped on a visit."""
+
+    table: ClassVar[str] = "skip"
+    undo_label: ClassVar[str] = "the skip"
+    applies_to: ClassVar[ClusterSubject] = VISIT_SUBJECT
+    visit: EntryId
+    tag_id: int
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Describe the skip."""
+        return "skipped"
+
+
+@dataclass(frozen=True, slots=True)
+class FruitletMark(Row):
+    """A mark on a result's fruitlet or on a cluster. Create it with the `on_*` methods."""
+
+    table: ClassVar[str] = "fruitlet_mark"
+    undo_label: ClassVar[str] = "the mark"
+    applies_to: ClassVar[ClusterSubject] = make_result_subject() | VISIT_SUBJECT
+    mark: MarkKind
+    result: EntryId | None = None
+    fruitlet: int | None = None
+    """The fruitlet's ID in the result, or None if the result did not detect it."""
+    visit: EntryId | None = None
+    tag_id: int | None = None
+    count: int = 1
+    """The number of fruitlets, if they are not identified individually."""
+    x_px: float | None = None
+    """The position in the rectified left image."""
+    y_px: float | None = None
+    diameter_mm: float | None = None
+    """The diameter, if it was measured by hand."""
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Describe the mark."""
+        if self.diameter_mm is not None:
+            return f"{self.mark.label}, {self.diameter_mm:.2f} mm"
+        if self.fruitlet is None:
+            return f"{self.count} {self.mark.label}"
+        return f"fruitlet {letter(self.result or '', self.fruitlet)} {self.mark.label}"
+
+    @classmethod
+    def on_fruitlet(cls, mark: MarkKind, reading: EntryId, fruitlet: int) -> FruitletMark:
+        """Create a mark on one fruitlet of a result."""
+        return cls(mark, result=reading, fruitlet=fruitlet)
+
+    @classmethod
+    def on_cluster(
+        cls, mark: MarkKind, visit: EntryId, tag_id: int, count: int = 1
+    ) -> FruitletMark:
+        """Create a mark on fruitlets that no result of this visit shows."""
+        return cls(mark, visit=visit, tag_id=tag_id, count=count)
+
+
+@dataclass(frozen=True, slots=True)
+class TagCorrection(Row):
+    """A manually set tag of a capture, which overrides the decoded and expected ones."""
+
+    table: ClassVar[str] = "tag_correction"
+    undo_label: ClassVar[str] = "the tag correction"
+    applies_to: ClassVar[ClusterSubject] = make_capture_subject()
+    key: ClassVar[str] = match_columns("capture")
+    capture: EntryId
+    tag_id: int
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Describe the correction."""
+        return f"tag set to {self.tag_id}"
+
+
+@dataclass(frozen=True, slots=True)
+class TargetCorrection(Row):
+    """A manual choice of a result's target cluster (`Fruitlet.cluster`)."""
+
+    table: ClassVar[str] = "target_correction"
+    undo_label: ClassVar[str] = "the target choice"
+    applies_to: ClassVar[ClusterSubject] = make_result_subject()
+    key: ClassVar[str] = match_columns("result")
+    result: EntryId
+    cluster: int
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Describe the correction."""
+        return f"cluster {self.cluster + 1} is the target"
+
+
+@dataclass(frozen=True, slots=True)
+class Note(Row):
+    """Free text about another row, such as a capture, cluster, visit or block."""
+
+    table: ClassVar[str] = "note"
+    undo_label: ClassVar[str] = "the note"
+    applies_to: ClassVar[ClusterSubject] = make_capture_subject("subject")
+    text: str
+    subject: EntryId | None = None
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Describe the note."""
+        return f"note: {self.text}"
+
+
+@dataclass(frozen=True, slots=True)
+class Undo(Row):
+    """The revocation or reactivation of `target`, which is never another Undo."""
+
+    table: ClassVar[str] = "undo"
+    target: EntryId
+    undone: bool = True

@@ -1,0 +1,206 @@
+"""The base class of rows, and conversion between rows and columns.
+
+A row is a frozen dataclass whose fields are its table's columns. Its ID, author, time and reason
+are added when it is appended. Class attributes declare the rest: the label for undo messages, the
+subject, and the key under which later rows supersede earlier ones.
+
+Subjects are SQL expressions in which the row has the alias `word`.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, fields
+from datetime import date
+from enum import Enum, StrEnum
+from functools import cache, partial
+from types import NoneType
+from typing import Any, ClassVar, TypeVar, get_args, get_origin, get_type_hints
+from uuid import uuid4
+
+from fieldcam.store.clock import Moment
+from fieldcam.types import EntryId
+
+_CAPTURES_SQL = "(SELECT value FROM json_each(here.captures))"
+_RESULTS_SQL = f"(SELECT id FROM result WHERE capture IN {_CAPTURES_SQL})"
+_DataclassT = TypeVar("_DataclassT")
+LetterLookup = Callable[[EntryId, int], str]
+"""A function that returns the display letter of a fruitlet in a result."""
+_ColumnReader = Callable[[Any], object]
+"""A function that converts a column value to its field's type."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterSubject:
+    """The subject of a cluster annotation, which Walk can undo and Cluster lists."""
+
+    tag: str
+    """SQL for the cluster's tag, which is NULL if it is no longer known."""
+    here: str
+    """The SQL condition that the row is about the cluster `here` (captures, block, tag_id)."""
+    picture: str = "NULL"
+    """SQL for the capture, or NULL if the row is about the cluster on a visit."""
+
+    def __or__(self, other: ClusterSubject) -> ClusterSubject:
+        """Combine two subjects, of which a row sets one. The capture is that of the first."""
+        return ClusterSubject(
+            f"coalesce({other.tag}, {self.tag})", f"{self.here} OR {other.here}", self.picture
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class BlockSubject:
+    """The subject of a block setup change, which the Set-up screen can undo."""
+
+    block: str = "item.block"
+
+
+def make_capture_subject(column: str = "capture") -> ClusterSubject:
+    """Return the subject of rows whose `column` references a capture."""
+    return ClusterSubject(
+        f"(SELECT tag_id FROM current_capture WHERE id = item.{column})",
+        f"item.{column} IN {_CAPTURES_SQL}",
+        f"item.{column}",
+    )
+
+
+def make_result_subject(column: str = "result") -> ClusterSubject:
+    """Return the subject of rows whose `column` references a result."""
+    return ClusterSubject(
+        f"(SELECT tag_id FROM current_capture WHERE result = item.{column})",
+        f"item.{column} IN {_RESULTS_SQL}",
+        f"(SELECT capture FROM result WHERE result.id = item.{column})",
+    )
+
+
+VISIT_SUBJECT = ClusterSubject(
+    "item.tag_id",
+    "(item.tag_id = here.tag_id"
+    " AND item.visit IN (SELECT id FROM visit WHERE visit.block = here.block))",
+)
+TAG_SUBJECT = ClusterSubject(
+    "item.tag_id", "(item.block = here.block AND item.tag_id = here.tag_id)"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """The base class of all rows."""
+
+    table: ClassVar[str]
+    undo_label: ClassVar[str] = ""
+    """The label in undo messages, or empty if the row cannot be undone."""
+    applies_to: ClassVar[ClusterSubject | BlockSubject | None] = None
+    """The subject. With None, the row is undone only together with the rest of its command."""
+    key: ClassVar[str] = ""
+    """The SQL condition under which the rows `said` and `other` supersede each other."""
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Describe the row for a cluster's list of annotations."""
+        return self.undo_label
+
+
+class EntryReason(StrEnum):
+    """The values of `entry.reason` that queries depend on. Any other value is free text."""
+
+    REBUILT = "rebuilt"
+    """Recovery recreated the row from the sidecar file of its images."""
+    ADOPTED = "adopted"
+    """Recovery found files that had no row."""
+    COMPARISON = "comparison"
+    """The capture was analyzed again, only to compare the results."""
+
+
+MIN_LOGICAL_TIME = 0
+"""The logical time of a row that any other row with the same key supersedes."""
+
+
+@dataclass(frozen=True, slots=True)
+class Draft:
+    """A row with a preassigned ID and, optionally, an earlier time."""
+
+    row: Row
+    id: EntryId
+    at: Moment | None = None
+    """None means the time of writing."""
+    logical_time: int | None = None
+    """None means after all known rows, so that this row wins."""
+
+
+def new_id() -> EntryId:
+    """Return a new row ID."""
+    return str(uuid4())
+
+
+def match_columns(*names: str) -> str:
+    """Return the key condition for rows that agree in these columns."""
+    return " AND ".join(f"other.{name} IS own.{name}" for name in names)
+
+
+def to_columns(row: Row) -> dict[str, Any]:
+    """Convert a row's fields to SQLite values."""
+    return {
+        field.name: _to_column(getattr(row, field.name))
+        for field in fields(row)
+        if hasattr(row, field.name)  # A derived field is not set yet during `__post_init__`.
+    }
+
+
+def from_columns(kind: type[_DataclassT], values: Mapping[str, Any]) -> _DataclassT:
+    """Build a row or any other dataclass from the columns named by its fields.
+
+    Text is converted to the field's type: an enum, a date or, from JSON, a tuple.
+    """
+    plain: type = kind  # mypy needs this to treat the class as hashable.
+    names, readers = _inspect_columns(plain)
+    made = {name: values[name] for name in names}
+    for name, read in readers:
+        made[name] = read(made[name])
+    return kind(**made)
+
+
+@cache
+def _inspect_columns(kind: type) -> tuple[tuple[str, ...], tuple[tuple[str, _ColumnReader], ...]]:
+    """Return a dataclass's column names, and converters for the columns that need one."""
+    hints = get_type_hints(kind)
+    names = tuple(field.name for field in fields(kind) if field.init)
+    readers = ((name, _make_converter(hints[name])) for name in names)
+    return names, tuple((name, read) for name, read in readers if read is not _identity)
+
+
+def _to_column(value: object) -> object:
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, bool):
+        return int(value)
+    if isinstance(value, date):
+        return value.isoformat()
+    if isinstance(value, tuple | dict):
+        return json.dumps(value, separators=(",", ":"), allow_nan=False)
+    return value
+
+
+def _make_converter(hint: object) -> _ColumnReader:
+    """Return the inverse of `_to_column` for a type. It leaves other values unchanged."""
+    kind = get_args(hint)[0] if NoneType in get_args(hint) else hint
+    if get_origin(kind) in (tuple, frozenset, dict):
+        return partial(_parse_collection, kind)
+    if isinstance(kind, type) and issubclass(kind, date):
+        return lambda value: kind.fromisoformat(value) if isinstance(value, str) else value
+    if isinstance(kind, type) and issubclass(kind, Enum | bool):
+        return lambda value: None if value is None else kind(value)
+    return _identity
+
+
+def _identity(value: object) -> object:
+    return value
+
+
+def _parse_collection(kind: object, value: object) -> object:
+    """Parse a tuple, set or mapping from JSON."""
+    found = json.loads(value) if isinstance(value, str) else value
+    made = get_origin(kind)
+    if isinstance(found, list) and made in (tuple, frozenset):
+        return made(map(_make_converter(get_args(kind)[0]), found))
+    return found

@@ -1,0 +1,351 @@
+"""Creating the database schema, and bringing an existing database up to date.
+
+`schema.sql` creates the tables of a new database. `fieldcam.store.upgrade` converts one that
+version 0.1.0 wrote. SQLite's `user_version` holds the schema version.
+"""
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from functools import cache
+from importlib.resources import files
+from pathlib import Path
+
+from sqlite_utils import Database
+
+from fieldcam.errors import DatabaseVersionError, StorageError
+from fieldcam.io.atomic import fsync_folder, translate_disk_errors
+from fieldcam.store import upgrade
+from fieldcam.store.connection import (
+    APPLICATION_ID,
+    check_application_id,
+    fetch_rows,
+    translate_sqlite_errors,
+    write_transaction,
+)
+from fieldcam.store.rows.annotations import Decision, TagCorrection
+from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.orchard import BlockDetails
+from fieldcam.store.rows.registry import KINDS
+from fieldcam.store.rows.walk import ResultRow
+
+_LATEST_FIRST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
+"""Selects the highest logical time, then the later wall-clock time, then the ID."""
+SCHEMA_VERSION = 10
+
+
+def select_latest(kind: type[Row], condition: str) -> str:
+    """Return SQL for the ID of the latest active row that meets a condition on `other`."""
+    return (
+        f"SELECT other.id FROM {kind.table} AS other JOIN active_entry AS item ON item.id ="
+        f" other.id WHERE ({condition}) {_LATEST_FIRST}"
+    )
+
+
+def _select_current(kind: type[Row]) -> str:
+    if not kind.key:
+        return (
+            f"SELECT own.*, active_entry.logical_time FROM {kind.table} AS own"
+            " JOIN active_entry ON active_entry.id = own.id"
+        )
+    return (
+        f"SELECT own.*, entry.logical_time FROM {kind.table} AS own JOIN entry ON entry.id = own.id"
+        f" WHERE own.id = ({select_latest(kind, kind.key)})"
+    )
+
+
+_ACTIVE = f"""
+SELECT * FROM entry
+WHERE coalesce((
+    SELECT undo.undone FROM undo JOIN entry AS item ON item.id = undo.id
+    WHERE undo.target = entry.id {_LATEST_FIRST}
+), 0) = 0
+"""
+"""The rows that are not revoked."""
+
+_BLOCK = f"""
+SELECT
+    block.id AS id,
+    block.name AS name,
+    coalesce(facts.orchard, block.orchard) AS orchard,
+    coalesce(facts.variety, block.variety) AS variety,
+    coalesce(facts.season, block.season) AS season
+FROM block
+LEFT JOIN block_correction AS facts
+    ON facts.id = ({select_latest(BlockDetails, "other.block = block.id")})
+"""
+
+_VISIT = """
+SELECT visit.id AS id, visit.block AS block, coalesce(own.day, visit.day) AS day
+FROM visit LEFT JOIN current_visit_correction AS own ON own.visit = visit.id
+"""
+
+_CAPTURE = f"""
+SELECT
+    capture.*,
+    entry.logical_time AS logical_time,
+    result.id AS result,
+    decision.id AS decision,
+    decision.action AS action,
+    coalesce(
+        tag_correction.tag_id,
+        CASE decision.action WHEN 'accept' THEN result.tag_read END,
+        capture.tag_expected,
+        result.tag_read
+    ) AS tag_id
+FROM capture
+JOIN entry ON entry.id = capture.id
+LEFT JOIN result ON result.id = ({select_latest(ResultRow, "other.capture = capture.id")})
+LEFT JOIN decision ON decision.id = ({select_latest(Decision, "other.capture = capture.id")})
+LEFT JOIN tag_correction
+    ON tag_correction.id = ({select_latest(TagCorrection, "other.capture = capture.id")})
+"""
+"""An accepted capture belongs to the tag that it shows, and any other to the expected tag.
+
+This way, capturing the wrong tag does not end the search for the right one. The tables are joined
+directly because joining their views would scan each of them.
+"""
+
+_TAG_CANDIDATE = """
+SELECT tag_expected AS tag_id, id AS capture FROM capture
+UNION ALL SELECT tag_read, capture FROM result
+UNION ALL SELECT tag_id, capture FROM tag_correction
+"""
+"""The captures that may belong to a tag. Filtering by these avoids a full scan."""
+
+_FRUITLET = """
+SELECT
+    result.id AS result,
+    result.capture AS capture,
+    json_extract(size.value, '$.id') AS fruitlet,
+    json_extract(size.value, '$.cluster') AS cluster,
+    json_extract(size.value, '$.diameter_mm') AS diameter_mm,
+    json_extract(size.value, '$.sd_mm') AS sd_mm,
+    coalesce(
+        (
+            SELECT target.cluster IS json_extract(size.value, '$.cluster')
+            FROM current_target_correction AS target WHERE target.result = result.id
+        ),
+        json_extract(size.value, '$.in_target')
+    ) AS in_target,
+    NOT EXISTS (
+        SELECT 1 FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id
+            AND mark.fruitlet = json_extract(size.value, '$.id')
+            AND mark.mark IN ('fallen', 'not_a_fruitlet')
+    ) AS living
+FROM current_result AS result, json_each(result.sizes) AS size
+"""
+"""The fruitlets of each capture's current result, with corrections and marks applied."""
+
+_COUNT = """
+SELECT
+    result.capture AS capture,
+    (
+        SELECT count(*) FROM current_fruitlet AS fruitlet
+        WHERE fruitlet.capture = result.capture AND fruitlet.in_target AND fruitlet.living
+    ) + (
+        SELECT coalesce(sum(mark.count), 0) FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id AND mark.fruitlet IS NULL AND mark.mark = 'added_by_hand'
+    ) AS living
+FROM current_result AS result
+"""
+"""The number of living fruitlets in each capture's target cluster."""
+
+_CAPTURES = """
+SELECT
+    block.name AS block,
+    block.variety AS variety,
+    block.season AS season,
+    visit.day AS date,
+    tree.label AS tree,
+    capture.tag_id AS tag,
+    capture.view AS view,
+    capture.taken_at AS taken_at,
+    capture.action AS decision,
+    result.status AS verdict,
+    (
+        SELECT counted.living FROM current_count AS counted WHERE counted.capture = capture.id
+    ) AS fruitlets,
+    capture.left_file AS left_file,
+    capture.right_file AS right_file,
+    block.id AS block_id,
+    visit.id AS visit_id,
+    capture.id AS capture_id
+FROM current_capture AS capture
+LEFT JOIN current_visit AS visit ON visit.id = capture.visit
+LEFT JOIN current_block AS block ON block.id = visit.block
+LEFT JOIN result ON result.id = capture.result
+LEFT JOIN current_cluster AS cluster ON cluster.block = block.id AND cluster.tag_id = capture.tag_id
+LEFT JOIN tree ON tree.id = cluster.tree
+"""
+"""One row per capture, with names instead of IDs. This and the next two are for researchers."""
+
+_MEASUREMENTS = """
+SELECT
+    captures.block AS block,
+    captures.variety AS variety,
+    captures.season AS season,
+    captures.date AS date,
+    captures.tree AS tree,
+    captures.tag AS tag,
+    captures.view AS view,
+    fruitlet.fruitlet AS fruitlet,
+    fruitlet.diameter_mm AS diameter_mm,
+    fruitlet.sd_mm AS sd_mm,
+    captures.block_id AS block_id,
+    captures.capture_id AS capture_id
+FROM captures JOIN current_fruitlet AS fruitlet ON fruitlet.capture = captures.capture_id
+WHERE captures.decision = 'accept' AND fruitlet.in_target AND fruitlet.living
+"""
+"""One row per detected fruitlet of the tagged cluster in each accepted capture."""
+
+_VISITS = """
+SELECT
+    block.name AS block,
+    block.variety AS variety,
+    block.season AS season,
+    visit.day AS date,
+    count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS clusters,
+    count(capture.id) AS captures,
+    block.id AS block_id,
+    visit.id AS visit_id
+FROM current_visit AS visit
+JOIN current_block AS block ON block.id = visit.block
+LEFT JOIN current_capture AS capture ON capture.visit = visit.id
+GROUP BY block.name, block.variety, block.season, visit.day, block.id, visit.id
+"""
+"""One row per visit, with the number of accepted clusters and of all captures."""
+
+
+@cache
+def build_views() -> dict[str, str]:
+    """Return the CREATE statement of each view by name."""
+    of_kinds = {
+        f"current_{kind.table}": _select_current(kind)
+        for kind in KINDS
+        if kind.undo_label or kind.key
+    }
+    selects = {
+        "active_entry": _ACTIVE,
+        **of_kinds,
+        "current_block": _BLOCK,
+        "current_visit": _VISIT,
+        "current_capture": _CAPTURE,
+        "tag_candidate": _TAG_CANDIDATE,
+        "current_fruitlet": _FRUITLET,
+        "current_count": _COUNT,
+        "captures": _CAPTURES,
+        "measurements": _MEASUREMENTS,
+        "visits": _VISITS,
+    }
+    return {name: f"CREATE VIEW {name} AS {select.strip()}" for name, select in selects.items()}
+
+
+def renew_views(database: Database) -> None:
+    """Recreate the views that are missing or outdated."""
+    if find_stale_views(database):
+        with write_transaction(database):
+            # Another process may have done it while this one waited for the lock.
+            for name in find_stale_views(database):
+                database.execute(f"DROP VIEW IF EXISTS {name}")
+                database.execute(build_views()[name])
+
+
+def find_stale_views(database: Database) -> list[str]:
+    """Return the names of the views that are missing or outdated."""
+    found = fetch_rows(database, "SELECT name, sql FROM sqlite_schema WHERE type = 'view'")
+    known = {row["name"]: row["sql"] for row in found}
+    return [name for name, sql in build_views().items() if known.get(name) != sql]
+
+
+def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
+    """Create or upgrade the schema in one transaction, and then update the views.
+
+    Args:
+        database: A connection that may write.
+        path: The database file.
+        keep_copy: Whether to copy a database of version 0.1.0 to `<name>.0.1.0` before upgrading.
+
+    Raises:
+        StorageError: If the file is not a database that this version can use, or the disk is full.
+    """
+    check_version(database, path)
+    if get_schema_version(database) < SCHEMA_VERSION:
+        with write_transaction(database):
+            # Another process may have migrated the file while this one waited for the lock.
+            version = get_schema_version(database)
+            if version == upgrade.OLD_SCHEMA_VERSION and keep_copy:
+                _copy_database(path, path.with_name(path.name + upgrade.COPY_SUFFIX))
+            if version < SCHEMA_VERSION:
+                _build_schema(database, is_new=version == 0)
+    renew_views(database)
+
+
+def check_version(database: Database, path: Path) -> None:
+    """Raise `StorageError` if a database is another program's, too new, or older than 0.1.0."""
+    with translate_sqlite_errors(path):
+        check_application_id(database, path)
+        version = get_schema_version(database)
+    if version > SCHEMA_VERSION:
+        raise DatabaseVersionError(
+            f"{path} was written by a newer fieldcam (schema version {version};"
+            f" this one supports up to {SCHEMA_VERSION}).",
+            "Update fieldcam on this machine.",
+        )
+    if 0 < version < upgrade.OLD_SCHEMA_VERSION:
+        raise StorageError(
+            f"{path} was written by a development version of fieldcam (schema version {version}).",
+            "Open it once with fieldcam 0.1.0, and then with this version.",
+        )
+
+
+def get_schema_version(database: Database) -> int:
+    """Return the schema version of a database, which is 0 for an empty one."""
+    return int(database.execute("PRAGMA user_version").fetchone()[0])
+
+
+def is_schema_current(database: Database) -> bool:
+    """Return True if a database has this version's tables and views."""
+    return get_schema_version(database) >= SCHEMA_VERSION and not find_stale_views(database)
+
+
+def _build_schema(database: Database, *, is_new: bool) -> None:
+    script = (files("fieldcam.store") / "schema.sql").read_text(encoding="utf-8")
+    if not is_new:
+        upgrade.upgrade_tables(database)
+    for statement in _split_statements(script):
+        if is_new or statement.lstrip().startswith("CREATE INDEX"):
+            database.execute(statement)
+    for table in database.table_names():
+        for action in ("UPDATE", "DELETE"):
+            database.execute(
+                f"CREATE TRIGGER no_{action.lower()}_of_{table} BEFORE {action} ON {table} BEGIN"
+                f" SELECT RAISE(ABORT, 'rows of {table} are never changed'); END"
+            )
+    database.execute(f"PRAGMA application_id={APPLICATION_ID}")
+    database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
+
+
+def _split_statements(script: str) -> Iterator[str]:
+    """Yield the statements of a script; `executescript` would commit the open transaction."""
+    pending = ""
+    for line in script.splitlines(keepends=True):
+        pending += line
+        if sqlite3.complete_statement(pending):
+            yield pending
+            pending = ""
+
+
+def _copy_database(source: Path, target: Path) -> None:
+    """Copy a database atomically, including rows that are only in its write-ahead log."""
+    partial = target.with_name(f".{target.name}.part")
+    with translate_disk_errors(target), translate_sqlite_errors(target):
+        try:
+            partial.unlink(missing_ok=True)
+            with closing(sqlite3.connect(source)) as old, closing(sqlite3.connect(partial)) as new:
+                old.backup(new)
+            partial.replace(target)
+            fsync_folder(target.parent)
+        finally:
+            partial.unlink(missing_ok=True)

@@ -1,0 +1,140 @@
+"""Undoing the operator's latest command, including all rows written with it.
+
+On the Walk screen any command can be undone. On a cluster's screens, only commands about its
+fruitlets can.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from sqlite_utils import Database
+
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.captures import get_row
+from fieldcam.store.rows.annotations import FruitletMark, Undo
+from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
+from fieldcam.store.rows.registry import ANNOTATION_KINDS, KIND_BY_TABLE, SETUP_KINDS
+from fieldcam.store.store import Store
+from fieldcam.types import EntryId, MarkKind
+
+MATCH_KINDS = (ManualMatch,)
+"""The annotations made on the Two days screen."""
+FRUIT_KINDS = (CaliperSize, CaliperIdentity, FruitletMark)
+"""The annotations made on the Cluster screen."""
+_SAME_MOMENT = (
+    "FROM (SELECT here.* FROM active_entry AS here JOIN entry AS last"
+    " ON last.device = here.device AND last.boot = here.boot"
+    " AND last.boot_ns = here.boot_ns AND last.at_utc = here.at_utc"
+    " WHERE last.id = ?) AS written"
+)
+"""Selects the active rows of one command, which share a timestamp."""
+
+
+@dataclass(frozen=True, slots=True)
+class Undoable:
+    """An active annotation that can be undone."""
+
+    id: EntryId
+    kind: type[Row]
+
+
+@dataclass(frozen=True, slots=True)
+class Undone:
+    """A description of an undone command."""
+
+    label: str
+    """The name shown to the operator."""
+    tag_id: int | None = None
+    """The cluster that the command applied to."""
+
+
+def undo_last(store: Store, visit: EntryId) -> Undone | None:
+    """Undo the latest annotation since the visit began, or return None if there is none."""
+    return _undo(store, find_last_undoable(store.database, store.identity.device, visit))
+
+
+def undo_for_cluster(
+    store: Store, visit: EntryId, tag_id: int, kinds: Sequence[type[Row]]
+) -> Undone | None:
+    """Undo the latest annotation of these kinds on one cluster, ignoring walk decisions."""
+    candidates = _list_undoable(store.database, store.identity.device, visit, kinds)
+    fruit = (
+        annotation
+        for annotation in candidates
+        if annotation.kind is not FruitletMark or _is_fruit_mark(store, annotation)
+    )
+    last = next(
+        (annotation for annotation in fruit if _get_tag(store.database, annotation) == tag_id), None
+    )
+    return _undo(store, last)
+
+
+def undo_last_setup(store: Store, block: EntryId, since: int) -> Undone | None:
+    """Undo the latest change to a block's setup after the logical time `since`."""
+    candidates = (
+        f"SELECT id, {subject.block} AS block FROM {kind.table} AS item"
+        for kind, subject in SETUP_KINDS.items()
+    )
+    sql = (
+        f"SELECT id FROM active_entry JOIN ({' UNION ALL '.join(candidates)}) AS item USING (id)"
+        " WHERE item.block = ? AND device = ? AND logical_time > ? ORDER BY logical_time DESC"
+        " LIMIT 1"
+    )
+    found = fetch_rows(store.database, sql, block, store.identity.device, since)
+    return Undone(_revoke_command(store, found[0]["id"])) if found else None
+
+
+def find_last_undoable(database: Database, device: EntryId, visit: EntryId) -> Undoable | None:
+    """Return the annotation that the undo key would revoke on the Walk screen."""
+    return next(iter(_list_undoable(database, device, visit, tuple(ANNOTATION_KINDS))), None)
+
+
+def _undo(store: Store, annotation: Undoable | None) -> Undone | None:
+    if annotation is None:
+        return None
+    named = _revoke_command(store, annotation.id)
+    return Undone(named, _get_tag(store.database, annotation))
+
+
+def _list_undoable(
+    database: Database, device: EntryId, visit: EntryId, kinds: Sequence[type[Row]]
+) -> tuple[Undoable, ...]:
+    """Return this device's active annotations of these kinds since the visit, newest first."""
+    placeholders = ", ".join("?" * len(kinds))
+    sql = (
+        f"SELECT id, kind FROM active_entry WHERE device = ? AND kind IN ({placeholders})"
+        " AND logical_time > (SELECT logical_time FROM entry WHERE id = ?) ORDER BY"
+        " logical_time DESC"
+    )
+    found = fetch_rows(database, sql, device, *(kind.table for kind in kinds), visit)
+    return tuple(Undoable(row["id"], KIND_BY_TABLE[row["kind"]]) for row in found)
+
+
+def _is_fruit_mark(store: Store, mark: Undoable) -> bool:
+    kind = get_row(store.database, "fruitlet_mark", mark.id)["mark"]
+    return kind in (MarkKind.KING, MarkKind.ADDED_BY_HAND)
+
+
+def _get_tag(database: Database, annotation: Undoable) -> int | None:
+    sql = (
+        f"SELECT {ANNOTATION_KINDS[annotation.kind].tag} AS tag_id FROM {annotation.kind.table} AS"
+        " item WHERE id = ?"
+    )
+    tag_id: int | None = fetch_rows(database, sql, annotation.id)[0]["tag_id"]
+    return tag_id
+
+
+def _revoke_command(store: Store, entry: EntryId) -> str:
+    """Revoke all rows of an entry's command, and reactivate the rows that it had revoked."""
+    sql = (
+        f"SELECT written.id, written.kind, undo.target {_SAME_MOMENT} LEFT JOIN undo USING (id)"
+        " ORDER BY written.seq"
+    )
+    command_rows = fetch_rows(store.database, sql, entry)
+    named = {
+        row["id"]: name for row in command_rows if (name := KIND_BY_TABLE[row["kind"]].undo_label)
+    }
+    revoked = (row["target"] for row in command_rows if row["target"])
+    store.append(*map(Undo, named), *(Undo(each, undone=False) for each in revoked))
+    return " and ".join(dict.fromkeys(named.values()))

@@ -1,0 +1,260 @@
+"""Pulling from a remote: first the new rows, then the files that they reference.
+
+An office pulls from its inbox, and a laptop pulls what others pushed. Rows come first because an
+image without a row would look like an orphan from a crash. Until its files arrive, a capture counts
+as missing.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from shutil import rmtree
+from tempfile import TemporaryDirectory
+
+from sqlite_utils import Database
+
+from fieldcam._util.limits import IMAGE, LOG, read_untrusted
+from fieldcam.errors import InputError, StorageBusyError, StorageError
+from fieldcam.io.atomic import (
+    TEMP_FILE_GLOB,
+    fsync_folder,
+    make_folder,
+    to_storage_error,
+    write_durably,
+)
+from fieldcam.store.folder import FolderLock
+from fieldcam.store.ingest import IngestResult, RowBatch, RowOutcome, ingest_rows
+from fieldcam.store.journal import STAGING_FOLDER, SYNC_STATE_FOLDER
+from fieldcam.store.objects import Objects, read_offloaded_images
+from fieldcam.store.queries.devices import StoredObject, get_ingested_logs, list_stored_objects
+from fieldcam.store.recovery.integrity import FileFault, FileProblem
+from fieldcam.store.recovery.orphans import has_pulled_files
+from fieldcam.store.store import Store
+from fieldcam.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
+from fieldcam.sync.logs import InvalidLogError, parse_header, parse_log
+from fieldcam.sync.transport import Transport, get_regular_file_size
+from fieldcam.types import DataKind, EntryId
+
+_SUSPECTS_FILE = f"{SYNC_STATE_FOLDER}/suspects.txt"
+LOGS_PER_BATCH = 20
+"""The number of logs fetched together, which takes up to 60 MB."""
+MAX_PROBED_LOGS = 5
+"""The number of logs read to detect a remote's kind of data."""
+UNNAMED = "the office does not know this device"
+NO_FILE = "it is a link or cannot be read"
+MISNAMED = "its file name is invalid"
+TOO_LARGE = "it is too large"
+
+
+def record_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
+    """Record the files that `fieldcam verify` found changed, replacing the earlier list.
+
+    An office hashes files on arrival and afterward checks only their sizes, because hashing a
+    season takes minutes. Suspect files are hashed every time, so that they are no longer confirmed
+    and are fetched again. Write errors are ignored, since a read-only folder issues no receipts.
+    """
+    changed = [each.name for each in problems if each.fault is FileFault.CHANGED]
+    if changed and has_pulled_files(data):
+        with suppress(StorageError):
+            write_durably(data / _SUSPECTS_FILE, "\n".join(changed).encode(errors="replace"))
+
+
+def read_suspects(data: Path) -> frozenset[str]:
+    """Return the names of the suspect files. Some may have been repaired since."""
+    try:
+        return frozenset((data / _SUSPECTS_FILE).read_text("utf-8", "replace").split())
+    except OSError:
+        return frozenset()
+
+
+@dataclass(slots=True)
+class PullResult:
+    """The outcome of one pull."""
+
+    new: int = 0
+    """The number of new rows."""
+    devices: frozenset[EntryId] = frozenset()
+    """The devices that have logs on the remote."""
+    ingested: dict[LogName, IngestResult] = field(default_factory=dict)
+    """The final outcome of each log that was read."""
+    refused: dict[LogName, str] = field(default_factory=dict)
+    """The reason for each rejected log."""
+    misnamed: frozenset[str] = frozenset()
+    """The paths of files with invalid names."""
+    files: int = 0
+    """The number of images downloaded."""
+    corrupt: set[str] = field(default_factory=set)
+    """The objects that are corrupted on the remote."""
+    receipt_error: str = ""
+    """The reason why an office could not write its receipts."""
+
+    @property
+    def conflicts(self) -> int:
+        """The number of rows skipped because they conflict with existing ones."""
+        return sum(each.rows[RowOutcome.CONFLICT] for each in self.ingested.values())
+
+    @property
+    def partial(self) -> dict[LogName, str]:
+        """A description of the skipped rows of each partly ingested log."""
+        return {log: each.skipped for log, each in self.ingested.items() if each.skipped}
+
+
+def pull_remote(
+    store: Store, transport: Transport, admits: Callable[[EntryId], bool]
+) -> PullResult:
+    """Pull everything new from the devices that `admits` accepts."""
+    result = PullResult()
+    with _open_staging(store) as folder:
+        _pull_rows(
+            store, transport, _list_new_logs(store, transport, result, admits), folder, result
+        )
+        _pull_objects(store, transport, folder, result)
+    return result
+
+
+@contextmanager
+def _open_staging(store: Store) -> Iterator[Path]:
+    """Lock and yield the staging folder, from which an interrupted transfer resumes."""
+    folder = store.folder.path / STAGING_FOLDER
+    make_folder(folder)
+    lock = FolderLock(folder)
+    try:
+        with lock.try_exclusive() as acquired:
+            if not acquired:
+                raise StorageBusyError(
+                    f"Another fieldcam process is pulling into {store.folder.path}.",
+                    "Wait until it finishes.",
+                )
+            for temp_file in folder.rglob(TEMP_FILE_GLOB):
+                temp_file.unlink()
+            yield folder
+            rmtree(folder / LOG_FOLDER, ignore_errors=True)
+    finally:
+        lock.close()
+
+
+def detect_data_kind(transport: Transport) -> DataKind | None:
+    """Return a remote's kind of data from its first readable log, or None if it has none."""
+    names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
+    with TemporaryDirectory() as name:
+        for path in transport.get([log.path for log in names[:MAX_PROBED_LOGS]], Path(name)):
+            with suppress(InvalidLogError, InputError):
+                return parse_header(read_untrusted(Path(name) / path, LOG)).data
+    return None
+
+
+def find_missing_objects(database: Database, data: Path) -> tuple[StoredObject, ...]:
+    """Return the referenced files that are missing or known to be corrupted, once per row."""
+    objects, suspect_names = Objects(data), read_suspects(data)
+
+    def has_expected_size(each: StoredObject) -> bool:
+        return (
+            each.name not in suspect_names
+            and 0 < get_regular_file_size(objects.path(each.name)) == each.bytes
+        )
+
+    # The hash decides, because a row may have the wrong size for an intact file.
+    return tuple(
+        each
+        for each in list_stored_objects(database)
+        if not has_expected_size(each) and not objects.is_intact(each.name)
+    )
+
+
+def _list_new_logs(
+    store: Store, transport: Transport, result: PullResult, admits: Callable[[EntryId], bool]
+) -> list[LogName]:
+    sizes = transport.list(LOG_FOLDER)
+    paths = {path: LogName.parse(path) for path in sizes}
+    result.misnamed = frozenset(path for path, name in paths.items() if name is None)
+    names = sorted(filter(None, paths.values()))
+    result.devices = frozenset(name.device for name in names)
+    result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
+    result.refused |= {name: UNNAMED for name in names if not admits(name.device)}
+    known = result.refused.keys() | set(map(LogName.parse, get_ingested_logs(store.database)))
+    return [name for name in names if name not in known]
+
+
+def _pull_rows(
+    store: Store, transport: Transport, names: Sequence[LogName], folder: Path, result: PullResult
+) -> None:
+    """Ingest each log as it arrives, then retry the deferred ones while there is progress."""
+    waiting = []
+    for first in range(0, len(names), LOGS_PER_BATCH):
+        asked = names[first : first + LOGS_PER_BATCH]
+        fetched = set(transport.get([name.path for name in asked], folder))
+        result.refused |= {name: NO_FILE for name in asked if name.path not in fetched}
+        waiting += _ingest_logs(
+            store, [name for name in asked if name.path in fetched], folder, result
+        )
+    before = -1
+    while waiting and result.new > before:
+        before = result.new
+        waiting = _ingest_logs(store, waiting, folder, result)
+
+
+def _ingest_logs(
+    store: Store, names: Iterable[LogName], folder: Path, result: PullResult
+) -> list[LogName]:
+    """Ingest logs, and return those that have rows with missing references."""
+    waiting = []
+    for name in names:
+        try:
+            arrived = ingest_rows(store.database, _read_log(store, name, folder))
+        except InvalidLogError as refused:
+            result.refused[name] = str(refused)
+            continue
+        result.new += arrived.rows[RowOutcome.NEW]
+        result.ingested[name] = arrived
+        if arrived.rows[RowOutcome.DEFERRED]:
+            waiting.append(name)
+        else:
+            (folder / name.path).unlink()
+    return waiting
+
+
+def _read_log(store: Store, name: LogName, folder: Path) -> RowBatch:
+    try:
+        content = read_untrusted(folder / name.path, LOG)
+    except InputError as error:
+        raise InvalidLogError(TOO_LARGE) from error
+    return parse_log(name, content, store.folder.kind)
+
+
+def _pull_objects(store: Store, transport: Transport, folder: Path, result: PullResult) -> None:
+    """Download objects and verify each before moving it, since stored files get confirmed."""
+    staged, data = Objects(folder), store.folder.path
+    wanted = _select_by_size(store, transport, result)
+    folders = {(data / path).parent for path in wanted}
+    try:
+        make_folder(*folders)
+        for path in transport.get(wanted, folder):
+            name = path.rpartition("/")[2]
+            if staged.is_intact(name):
+                (folder / path).replace(data / path)
+                result.files += 1
+            else:
+                (folder / path).unlink()
+                result.corrupt.add(name)
+        for each in folders:
+            fsync_folder(each)
+    except OSError as error:
+        raise to_storage_error(Path(error.filename2 or data), error) from error
+
+
+def _select_by_size(store: Store, transport: Transport, result: PullResult) -> list[str]:
+    """Return the paths of the missing objects whose remote size matches their row.
+
+    The others are corrupted or could fill the disk.
+    """
+    data, expected_sizes = store.folder.path, dict[str, set[int]]()
+    offloaded = read_offloaded_images(data)
+    for each in find_missing_objects(store.database, data):
+        if each.name not in offloaded and each.bytes <= IMAGE.max_bytes:
+            expected_sizes.setdefault(get_object_path(each.name), set()).add(each.bytes)
+    sizes = transport.list(OBJECT_FOLDER) if expected_sizes else {}
+    available = [path for path in expected_sizes if path in sizes]
+    matching = [path for path in available if sizes[path] in expected_sizes[path]]
+    result.corrupt |= {path.rpartition("/")[2] for path in set(available).difference(matching)}
+    return matching

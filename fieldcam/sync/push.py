@@ -1,0 +1,229 @@
+"""Pushing to a remote: first the images, then the rows that reference them."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+from msgspec.structs import replace
+from sqlite_utils import Database
+
+from fieldcam.errors import TargetFullError
+from fieldcam.io.atomic import to_storage_error
+from fieldcam.store.folder import DataFolder
+from fieldcam.store.ingest import find_cloned_devices
+from fieldcam.store.queries.devices import (
+    StoredCapture,
+    get_ingested_logs,
+    get_last_seqs,
+    list_stored_captures,
+    list_stored_objects,
+)
+from fieldcam.sync.layout import (
+    LOG_FOLDER,
+    OBJECT_FOLDER,
+    RECEIPT_FOLDER,
+    ReceiptName,
+    SeqRanges,
+    get_object_path,
+)
+from fieldcam.sync.logs import LogFile, iter_unsent_logs
+from fieldcam.sync.remotes import (
+    check_still_connected,
+    ensure_remote_id,
+    is_on_same_disk,
+    load_remote_state,
+    read_remote_id,
+)
+from fieldcam.sync.state import Receipt, RemoteState, is_known, read_receipt, save_state
+from fieldcam.sync.transport import FolderTransport, Prefetcher, Transport, get_regular_file_size
+from fieldcam.types import DataKind
+
+MAX_RECEIPTS = 1000
+"""The limit over all offices and devices. A crew with one office has about ten."""
+PREFETCH_LOGS = 16
+"""The number of logs prepared while images upload, which takes up to 40 MB."""
+
+
+def refresh_remote_state(
+    data: Path, database: Database, transport: Transport, target: str
+) -> RemoteState:
+    """Update a remote's saved state from its file listing and receipts.
+
+    Raises:
+        RemoteUnreachableError: If it is not the folder that was synced to before.
+    """
+    state = load_remote_state(data, target, transport)
+    listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
+    taken, copied = get_ingested_logs(database), find_cloned_devices(database)
+    # A clone's row may share its number with a local row that was never pushed.
+    of_copies = {path for path in taken - state.sent if path.split("/")[1] in copied}
+    sent = frozenset(path for path in state.sent | taken - of_copies if listing.get(path))
+    # Receipts that this folder wrote as an office confirm nothing.
+    own, devices = read_remote_id(FolderTransport(data)), get_last_seqs(database)
+    receipts = [
+        name.path
+        for name in map(ReceiptName.parse, sorted(listing))
+        if name and name.office != own and name.device in devices
+    ]
+    state = replace(
+        state,
+        reached_at=datetime.now(UTC),
+        shares_disk=is_on_same_disk(data, target),
+        sent=sent,
+        of_copies=frozenset(path for path in of_copies if listing.get(path)),
+        lacking=_find_lacking(database, listing, SeqRanges.from_logs(sent)),
+        receipts=_fetch_receipts(transport, receipts[:MAX_RECEIPTS]),
+    )
+    save_if_used(data, state, arrived=False)
+    return state
+
+
+def _fetch_receipts(transport: Transport, receipts: Sequence[str]) -> dict[str, Receipt]:
+    with TemporaryDirectory() as name:
+        folder = Path(name)
+        return {path: read_receipt(folder / path) for path in transport.get(receipts, folder)}
+
+
+def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
+    """Save a remote's state, unless it never received anything and may be a typo."""
+    if arrived or state.sent or state.of_copies or is_known(data, state.target, state.place):
+        save_state(data, state)
+
+
+def _find_lacking(database: Database, sizes: Mapping[str, int], sent: SeqRanges) -> frozenset[str]:
+    """Return the objects that these rows reference and that are missing or differ in size."""
+    if not sent.ranges:
+        return frozenset()
+    return frozenset(
+        each.name
+        for each in list_stored_objects(database)
+        if (each.device, each.seq) in sent and sizes.get(get_object_path(each.name)) != each.bytes
+    )
+
+
+class PushProgress(NamedTuple):
+    """The number of captures pushed, out of those that the remote lacked."""
+
+    done: int
+    total: int
+    """The total. The last update excludes captures that are corrupted locally."""
+
+
+class _Batch(NamedTuple):
+    """Objects to push, with the log that references them unless it was pushed before."""
+
+    objects: tuple[str, ...]
+    captures: int
+    log: LogFile | None
+
+
+def push_folder(
+    folder: DataFolder, database: Database, transport: Transport, target: str
+) -> Iterator[PushProgress]:
+    """Update a remote and read its receipts, yielding progress.
+
+    An interrupted push resumes on the next call. Files pushed earlier are checked by name and size,
+    and pushed again if they are missing or differ.
+    """
+    data = folder.path
+    with TemporaryDirectory() as name:
+        state = refresh_remote_state(data, database, transport, target)
+        captures = list_stored_captures(database)
+        before, done, uploaded = _count_complete(captures, state), 0, set[str]()
+        total = len(captures) - before
+        try:
+            remote_id = ensure_remote_id(transport)
+            state = replace(state, place=remote_id, shares_disk=is_on_same_disk(data, target))
+            yield PushProgress(0, total)
+            batches = Prefetcher(
+                _iter_batches(database, folder.kind, state, captures), PREFETCH_LOGS
+            )
+            for batch in batches:
+                check_still_connected(target, remote_id, transport)
+                new = [path for path in map(get_object_path, batch.objects) if path not in uploaded]
+                for count, path in enumerate(transport.put(data, new), 1):
+                    uploaded.add(path)
+                    batches.prefetch()  # Other files upload in the meantime.
+                    yield PushProgress(done + batch.captures * count // len(new), total)
+                if batch.log is not None:
+                    check_still_connected(target, remote_id, transport)
+                    _push_log(transport, batch.log, Path(name))
+                    state = replace(state, sent=state.sent | {batch.log.name.path})
+                state = replace(
+                    state, lacking=_filter_unsent(uploaded, state.lacking.union(batch.objects))
+                )
+                done += batch.captures
+            state = replace(
+                state, lacking=state.lacking | _find_size_mismatches(data, transport, uploaded)
+            )
+            arrived = _count_complete(captures, state) - before
+            yield PushProgress(arrived, arrived)
+        except TargetFullError as error:
+            needed = _count_remaining_bytes(database, state, uploaded) / 1e6
+            raise TargetFullError(
+                f"{target} is full, and {needed:,.1f} MB of photos remain to be synced.",
+                "Free some space there and sync again. The files already copied are kept.",
+            ) from error
+        finally:
+            # If this is interrupted too, the next sync lists the remote.
+            save_if_used(data, state, arrived=bool(uploaded))
+
+
+def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> set[str]:
+    """Return the objects whose remote size differs. Some remotes never overwrite a file."""
+    sizes = transport.list(OBJECT_FOLDER) if sent else {}
+    return {
+        path.rpartition("/")[2]
+        for path in sent
+        if sizes.get(path) != get_regular_file_size(data / path)
+    }
+
+
+def _count_complete(captures: Iterable[StoredCapture], state: RemoteState) -> int:
+    """Count the captures whose row and both images are on the remote."""
+    sent = state.rows
+    return sum(
+        (each.device, each.seq) in sent and state.lacking.isdisjoint(each.files)
+        for each in captures
+    )
+
+
+def _count_remaining_bytes(database: Database, state: RemoteState, uploaded: set[str]) -> int:
+    sent = state.rows
+    left = {
+        each.name: each.bytes
+        for each in list_stored_objects(database)
+        if (each.device, each.seq) not in sent or each.name in state.lacking
+    }
+    return sum(size for name, size in left.items() if get_object_path(name) not in uploaded)
+
+
+def _iter_batches(
+    database: Database, kind: DataKind, state: RemoteState, captures: Sequence[StoredCapture]
+) -> Iterator[_Batch]:
+    """Yield the objects that must be pushed again, then the new logs."""
+    if state.lacking:
+        whole = replace(state, lacking=frozenset())
+        again = _count_complete(captures, whole) - _count_complete(captures, state)
+        yield _Batch(tuple(state.lacking), again, None)
+    sent = state.rows
+    for device in get_last_seqs(database):
+        for log in iter_unsent_logs(database, kind, device, sent):
+            yield _Batch(log.objects, log.captures, log)
+
+
+def _filter_unsent(uploaded: set[str], names: Iterable[str]) -> frozenset[str]:
+    return frozenset(name for name in names if get_object_path(name) not in uploaded)
+
+
+def _push_log(transport: Transport, log: LogFile, staging: Path) -> None:
+    file = staging / log.name.path
+    try:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(log.content)
+    except OSError as error:
+        raise to_storage_error(file, error) from error
+    list(transport.put(staging, [log.name.path]))
+    file.unlink()

@@ -1,0 +1,143 @@
+"""The saved state of each remote (`sync/<hash>.json`), and the receipts from offices.
+
+Two USB drives that are mounted at the same path in turn count as two remotes.
+"""
+
+from datetime import datetime
+from hashlib import sha256
+from pathlib import Path
+
+import msgspec
+
+from fieldcam._util.limits import RECEIPT, read_untrusted
+from fieldcam.errors import InputError
+from fieldcam.io.atomic import write_durably
+from fieldcam.store.journal import SYNC_STATE_FOLDER
+from fieldcam.sync.layout import SeqRanges
+
+RECEIPT_FORMAT = 1
+
+
+class Receipt(msgspec.Struct, frozen=True):
+    """An office's report on one device's files, rewritten after each ingest."""
+
+    office: str = ""
+    """The office's host name."""
+    folder: str = ""
+    """The path of the office's data folder, relative to the inbox."""
+    written_at: datetime | None = None
+    taken: frozenset[str] = frozenset()
+    """The paths of the logs that the office has ingested."""
+    missing: frozenset[str] = frozenset()
+    """The referenced objects that are missing or arrived corrupted."""
+    refused: dict[str, str] = {}
+    """The reason for each rejected log, by path."""
+    form: int = RECEIPT_FORMAT
+
+
+def dump_receipt(receipt: Receipt) -> bytes:
+    """Serialize a receipt as JSON."""
+    return msgspec.json.encode(receipt, order="deterministic")
+
+
+def read_receipt(path: Path) -> Receipt:
+    """Read a receipt. An unreadable one confirms nothing and holds the reason in `refused`."""
+    try:
+        receipt = msgspec.json.decode(read_untrusted(path, RECEIPT), type=Receipt)
+    except (InputError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return Receipt(refused={"": "the office's receipt cannot be read"})
+    if receipt.form > RECEIPT_FORMAT:
+        newer = "the office has a newer fieldcam; update fieldcam on this machine"
+        return Receipt(refused={"": newer})
+    return receipt
+
+
+class RemoteState(msgspec.Struct, frozen=True):
+    """The saved state of one remote. Losing it only makes the next sync slower."""
+
+    target: str
+    """The address as the user gave it."""
+    place: str = ""
+    """The ID stored on the remote, if it is a folder."""
+    reached_at: datetime | None = None
+    sent: frozenset[str] = frozenset()
+    """The paths of the logs on the remote, whose objects were pushed before them."""
+    of_copies: frozenset[str] = frozenset()
+    """The logs on the remote that were ingested from cloned devices."""
+    lacking: frozenset[str] = frozenset()
+    """The objects that are missing or differ in size there although their rows are present."""
+    shares_disk: bool = False
+    """Whether it was on the same disk as the data folder when last reached."""
+    receipts: dict[str, Receipt] = {}
+    """The receipts of all offices on the remote, by path."""
+
+    @property
+    def rows(self) -> SeqRanges:
+        """The sequence numbers of all rows on the remote."""
+        return SeqRanges.from_logs(self.sent)
+
+    @property
+    def refused(self) -> frozenset[str]:
+        """The device and reason of each log that an office rejected and none ingested."""
+        taken = frozenset().union(*(receipt.taken for receipt in self.receipts.values()))
+        return frozenset(
+            f"device {Path(receipt_path).name[:8]}: {reason}"
+            for receipt_path, receipt in self.receipts.items()
+            for path, reason in receipt.refused.items()
+            if path not in taken
+        )
+
+
+def load_state(data: Path, target: str, remote_id: str) -> RemoteState:
+    """Load a remote's state. `remote_id` is empty unless the remote is a folder."""
+    return _read_state(_get_state_path(data, target, remote_id)) or RemoteState(target, remote_id)
+
+
+def load_all_states(data: Path) -> tuple[RemoteState, ...]:
+    """Load the states of all remotes, most recently reached first."""
+    found = [
+        state for path in (data / SYNC_STATE_FOLDER).glob("*.json") if (state := _read_state(path))
+    ]
+    return tuple(sorted(found, key=_get_reached_timestamp, reverse=True))
+
+
+def list_remotes(data: Path) -> tuple[str, ...]:
+    """Return the distinct remote addresses, most recently reached first."""
+    return tuple(dict.fromkeys(state.target for state in load_all_states(data)))
+
+
+def is_known(data: Path, target: str, remote_id: str) -> bool:
+    """Return whether a remote has a saved state."""
+    return _get_state_path(data, target, remote_id).exists()
+
+
+def forget_remote(data: Path, target: str) -> None:
+    """Delete a remote's saved state. The files on the remote are kept."""
+    for state in load_all_states(data):
+        if state.target == target:
+            _get_state_path(data, target, state.place).unlink(missing_ok=True)
+
+
+def save_state(data: Path, state: RemoteState) -> None:
+    """Durably save a remote's state."""
+    content = msgspec.json.encode(state, order="deterministic")
+    write_durably(_get_state_path(data, state.target, state.place), content)
+    if state.place:
+        # Remove the state saved before the folder had an ID.
+        _get_state_path(data, state.target, "").unlink(missing_ok=True)
+
+
+def _get_state_path(data: Path, target: str, remote_id: str) -> Path:
+    name = sha256(f"{target}\n{remote_id}".encode() if remote_id else target.encode()).hexdigest()
+    return data / SYNC_STATE_FOLDER / f"{name[:16]}.json"
+
+
+def _read_state(path: Path) -> RemoteState | None:
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=RemoteState)
+    except (OSError, msgspec.DecodeError, UnicodeDecodeError):
+        return None
+
+
+def _get_reached_timestamp(state: RemoteState) -> float:
+    return 0.0 if state.reached_at is None else state.reached_at.timestamp()

@@ -1,0 +1,160 @@
+"""The sync status of a data folder's captures."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from datetime import datetime
+from pathlib import Path
+from typing import NamedTuple
+
+from sqlite_utils import Database
+
+from fieldcam.store.ingest import derive_clone_ids
+from fieldcam.store.objects import Objects, read_offloaded_images
+from fieldcam.store.queries.devices import StoredCapture, get_local_device, list_stored_captures
+from fieldcam.sync.layout import LogName, SeqRanges
+from fieldcam.sync.remotes import identify_disk, identify_office_disk
+from fieldcam.sync.state import RemoteState, load_all_states
+from fieldcam.types import EntryId
+
+
+@dataclass(frozen=True, slots=True)
+class RemoteStatus:
+    """The sync status of one remote."""
+
+    target: str
+    place: str
+    """A folder's ID, which distinguishes drives that share a mount point."""
+    reached_at: datetime | None
+    shares_disk: bool
+    """Whether it is on the same disk as the data folder."""
+    waiting: int
+    """The number of local captures that the remote lacks."""
+    sent: int
+    """The number of captures on the remote that no office has confirmed."""
+    confirmed: int
+    """The number of captures confirmed by an office's receipt."""
+    refused: tuple[str, ...]
+    """The reasons why an office rejected logs."""
+    lacking: int
+    """The number of image files that the remote lacks although it has their rows."""
+    let_go: int
+    """The number of such files that are offloaded, so that they cannot be pushed again."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncStatus:
+    """The sync status of a data folder across all remotes."""
+
+    device: EntryId
+    """The ID by which an office knows this machine."""
+    pictures: int
+    confirmed: int
+    """The number of captures confirmed by at least one office."""
+    waiting: int
+    """The number of captures that exist on no other disk."""
+    absent: int
+    """The number of captures whose rows were pulled but whose images no remote has."""
+    targets: tuple[RemoteStatus, ...]
+    """The remotes, most recently reached first."""
+
+
+class ConfirmingOffice(NamedTuple):
+    """An office that has confirmed a capture."""
+
+    office: str
+    """The office's host name."""
+    disk: str | None
+    """The value from `identify_office_disk`."""
+
+
+def compute_sync_status(database: Database, data: Path) -> SyncStatus:
+    """Compute the sync status from the saved states, without contacting any remote."""
+    captures, offloaded = list_stored_captures(database), read_offloaded_images(data).keys()
+    own, disk = get_local_device(database), identify_disk(data)
+    files = {path.name for path in Objects(data).iter_paths()}
+    local = {each.id for each in captures if files.issuperset(each.files)}
+    named: set[EntryId] = set()
+    confirmed: set[EntryId] = set()
+    safe: set[EntryId] = set()
+    targets = []
+    for state in load_all_states(data):
+        logs = state.sent | _expand_clone_logs(state.of_copies, own)
+        on_remote = {each.id for each in filter_in_logs(captures, logs, state.lacking)}
+        offices = find_confirmations(state, captures, own)
+        known = offices.keys()
+        named |= on_remote | known
+        confirmed |= known
+        if not state.shares_disk:
+            safe |= on_remote
+        safe |= {
+            each for each, by in offices.items() if any(o.disk not in (None, disk) for o in by)
+        }
+        offloaded_count = len(state.lacking & offloaded)
+        targets.append(
+            RemoteStatus(
+                target=state.target,
+                place=state.place,
+                reached_at=state.reached_at,
+                shares_disk=state.shares_disk,
+                waiting=len(local - on_remote - known),
+                sent=len(on_remote - known),
+                confirmed=len(known),
+                refused=tuple(sorted(state.refused)),
+                lacking=len(state.lacking) - offloaded_count,
+                let_go=offloaded_count,
+            )
+        )
+    expected = {each.id for each in captures if offloaded.isdisjoint(each.files)}
+    return SyncStatus(
+        device=own,
+        pictures=len(captures),
+        confirmed=len(confirmed),
+        waiting=len(local - safe),
+        absent=len(expected - local - named),
+        targets=tuple(targets),
+    )
+
+
+def find_confirmations(
+    state: RemoteState, captures: Iterable[StoredCapture], own: EntryId
+) -> dict[EntryId, set[ConfirmingOffice]]:
+    """Return the offices that have confirmed each capture, according to their receipts.
+
+    For a cloned device, a sequence number is confirmed once the office has it from every clone.
+    """
+    taken: dict[str, set[str]] = {}
+    for path, receipt in state.receipts.items():
+        taken.setdefault(path.rpartition("/")[0], set()).update(receipt.taken)
+    found: dict[EntryId, set[ConfirmingOffice]] = {}
+    for path, receipt in state.receipts.items():
+        office = ConfirmingOffice(receipt.office, identify_office_disk(state.target, path, receipt))
+        of_copies = _expand_clone_logs(receipt.taken & state.of_copies, own)
+        unconfirmed = _expand_clone_logs(state.of_copies - taken[path.rpartition("/")[0]], own)
+        on_remote = filter_in_logs(
+            captures, receipt.taken & state.sent | of_copies, receipt.missing
+        )
+        for each in on_remote - filter_in_logs(captures, unconfirmed, frozenset()):
+            found.setdefault(each.id, set()).add(office)
+    return found
+
+
+def _expand_clone_logs(paths: Iterable[str], own: EntryId) -> frozenset[str]:
+    """Expand the logs of cloned devices to all device IDs that their rows may have locally."""
+    return frozenset(
+        replace(log, device=device).path
+        for log in filter(None, map(LogName.parse, paths))
+        for device in (log.device, *derive_clone_ids(log.device))
+        if device != own
+    )
+
+
+def filter_in_logs(
+    captures: Iterable[StoredCapture], paths: frozenset[str], without: frozenset[str]
+) -> set[StoredCapture]:
+    """Return the captures that are in these logs and have no file in `without`."""
+    on_remote = SeqRanges.from_logs(paths)
+    return {
+        each
+        for each in captures
+        if (each.device, each.seq) in on_remote and without.isdisjoint(each.files)
+    }

@@ -1,0 +1,195 @@
+"""The app's appearance on a terminal: color themes and the way images are drawn.
+
+`FIELDCAM_PICTURES` may be `kitty`, `sixel`, `blocks`, `cells` or `none`. If it is unset, the
+terminal is queried when the `pictures` extra is installed, and half blocks are used otherwise.
+
+Status colors have a contrast of at least 7:1. Green is good, yellow needs an answer, red is bad or
+excluded, and blue is selected or in progress. White and gray are neutral. The 16-color Linux
+console has its own themes, because its red lacks contrast and only black is dark enough on its
+gray.
+"""
+
+import sys
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
+
+from textual.theme import Theme
+
+from fieldcam._util.paths import UserFolder, get_user_folder
+from fieldcam.errors import MissingExtraError, StorageError
+from fieldcam.io.atomic import write_durably
+from fieldcam.tui.text.glyphs import has_utf8
+
+DARK = Theme(
+    name="fieldcam-dark",
+    dark=True,
+    primary="#8cc8ff",
+    secondary="#b8b8b8",
+    accent="#8cc8ff",
+    success="#7cff9b",
+    warning="#ffd75f",
+    error="#ff9b9b",
+    foreground="#ffffff",
+    background="#000000",
+    surface="#000000",
+    panel="#262626",
+    variables={"footer-key-foreground": "#8cc8ff", "footer-background": "#262626"},
+)
+LIGHT = Theme(
+    name="fieldcam-light",
+    dark=False,
+    primary="#003a9e",
+    secondary="#484848",
+    accent="#003a9e",
+    success="#005a1e",
+    warning="#7a3b00",
+    error="#a00000",
+    foreground="#000000",
+    background="#ffffff",
+    surface="#ffffff",
+    panel="#e6e6e6",
+    variables={"footer-key-foreground": "#003a9e", "footer-background": "#e6e6e6"},
+)
+CONSOLE = Theme(
+    name="fieldcam-console",
+    dark=True,
+    primary="#55ffff",
+    secondary="#aaaaaa",
+    accent="#55ffff",
+    success="#55ff55",
+    warning="#ffff55",
+    error="#ff55ff",
+    foreground="#ffffff",
+    background="#000000",
+    surface="#000000",
+    panel="#0000aa",
+    variables={"footer-key-foreground": "#ffff55", "footer-background": "#0000aa"},
+)
+CONSOLE_LIGHT = Theme(
+    name="fieldcam-console-light",
+    dark=False,
+    primary="#000000",
+    secondary="#000000",
+    accent="#000000",
+    success="#000000",
+    warning="#000000",
+    error="#000000",
+    foreground="#000000",
+    background="#aaaaaa",
+    surface="#aaaaaa",
+    panel="#ffffff",
+    variables={"footer-key-foreground": "#0000aa", "footer-background": "#ffffff"},
+)
+ALL_THEMES = (DARK, LIGHT, CONSOLE, CONSOLE_LIGHT)
+OPPOSITE_THEME = {
+    DARK.name: LIGHT.name,
+    LIGHT.name: DARK.name,
+    CONSOLE.name: CONSOLE_LIGHT.name,
+    CONSOLE_LIGHT.name: CONSOLE.name,
+}
+"""The day or night counterpart of each theme."""
+IMAGE_STYLE_VARIABLE = "FIELDCAM_PICTURES"
+IMAGE_LIBRARY = "textual_image"
+
+
+class ImageStyle(StrEnum):
+    """The way in which images are drawn."""
+
+    KITTY = "kitty"
+    """Pixels, using the kitty graphics protocol."""
+    SIXEL = "sixel"
+    """Sixel graphics, supported by xterm, foot, WezTerm and others."""
+    BLOCKS = "blocks"
+    """Two pixels per cell."""
+    CELLS = "cells"
+    """One pixel per cell, which needs no special glyph."""
+    NONE = "none"
+    """No images."""
+
+
+PIXEL_STYLES = (ImageStyle.KITTY, ImageStyle.SIXEL)
+"""The styles that need the `pictures` extra."""
+
+
+@dataclass(frozen=True, slots=True)
+class Appearance:
+    """The display settings for a terminal."""
+
+    image_style: ImageStyle = ImageStyle.BLOCKS
+    theme: str = DARK.name
+    color: bool = True
+
+
+def detect_image_style() -> ImageStyle:
+    """Query the terminal's graphics support. This reads stdin, so call it before the app runs."""
+    at_a_terminal = all(stream.isatty() for stream in (sys.stdin, sys.stdout))
+    if not at_a_terminal or find_spec(IMAGE_LIBRARY) is None:
+        return ImageStyle.BLOCKS
+    from textual_image import renderable
+
+    known = {renderable.TGPImage: ImageStyle.KITTY, renderable.SixelImage: ImageStyle.SIXEL}
+    return known.get(renderable.Image, ImageStyle.BLOCKS)
+
+
+def choose_appearance(
+    environ: Mapping[str, str], ask: Callable[[], ImageStyle] = detect_image_style
+) -> Appearance:
+    """Choose the appearance from the environment, calling `ask` if it leaves the style open."""
+    terminal = environ.get("TERM", "")
+    if environ.get("NO_COLOR") or terminal in ("dumb", "unknown") or terminal.startswith("vt"):
+        return Appearance(ImageStyle.NONE, color=False)
+    named = environ.get(IMAGE_STYLE_VARIABLE, "")
+    if terminal == "linux":
+        return Appearance(
+            ImageStyle.NONE if named == ImageStyle.NONE else ImageStyle.CELLS, CONSOLE.name
+        )
+    style = ImageStyle(named) if named in tuple(ImageStyle) else ask()
+    if style is ImageStyle.BLOCKS and not has_utf8(environ):
+        style = ImageStyle.CELLS
+    if style in PIXEL_STYLES:
+        _load_image_library()
+    return Appearance(style)
+
+
+def apply_theme(appearance: Appearance, theme: str | None) -> Appearance:
+    """Apply the saved theme if it is this terminal's alternative theme."""
+    return (
+        replace(appearance, theme=theme)
+        if theme == OPPOSITE_THEME[appearance.theme]
+        else appearance
+    )
+
+
+def _load_image_library() -> None:
+    """Import the image library, which queries the cell size and so must precede the app."""
+    if find_spec(IMAGE_LIBRARY) is None:
+        raise MissingExtraError(
+            "Pixel graphics require the `pictures` extra.",
+            f"Install it with `pip install 'fieldcam[pictures]'`, or unset {IMAGE_STYLE_VARIABLE}.",
+        )
+    import_module(f"{IMAGE_LIBRARY}.widget")
+
+
+def load_saved_theme() -> str | None:
+    """Return the name of the last chosen theme without validating it, or None."""
+    if (path := _get_theme_path()) is not None:
+        with suppress(OSError, UnicodeDecodeError):
+            return path.read_text(encoding="utf-8").strip()
+    return None
+
+
+def save_chosen_theme(name: str) -> None:
+    """Save the chosen theme, ignoring write errors."""
+    if (path := _get_theme_path()) is not None:
+        with suppress(StorageError):
+            write_durably(path, f"{name}\n".encode())
+
+
+def _get_theme_path() -> Path | None:
+    folder = get_user_folder(UserFolder.STATE)
+    return None if folder is None else folder / "fieldcam" / "theme"

@@ -1,0 +1,197 @@
+"""The base class of all apps, with orderly key handling and clean shutdown on signals.
+
+Textual handles only Ctrl+C. Any other signal would kill it and leave the terminal in raw mode on
+the alternate screen.
+"""
+
+import asyncio
+import os
+import signal
+import sys
+from codecs import IncrementalDecoder, getincrementaldecoder
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from types import FrameType
+from typing import Any, Generic, TextIO, TypeVar, cast
+
+from textual.app import App, ReturnType
+from textual.dom import DOMNode
+from textual.driver import Driver
+from textual.drivers import linux_driver
+from textual.drivers.linux_driver import LinuxDriver
+from textual.events import Event, Key, Paste
+from textual.worker import WorkerFailed
+
+from fieldcam.errors import SignalInterrupt
+from fieldcam.tui.text.glyphs import has_utf8, to_ascii
+
+ROUNDS = 3
+"""The passes from the focused widget to the app: the key, its message and a new screen."""
+KEY_TIMEOUT_S = 2.0
+"""A widget that never responds must not block the keyboard."""
+Result = TypeVar("Result")
+SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+
+
+class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
+    """An app in which each key waits until the previous one has taken effect.
+
+    Textual would send a whole burst of keys, as from a slow connection, to the widget that had the
+    focus before the first.
+    """
+
+    def __init__(self, ansi_color: bool | None = None) -> None:
+        super().__init__(ansi_color=ansi_color)
+        self._pending_keys: deque[Key | Paste] = deque()
+        """The queued keys. The first one is being processed."""
+
+    async def on_event(self, event: Event) -> None:
+        if isinstance(event, Key | Paste) and not event.is_forwarded:
+            self._pending_keys.append(event)
+            if len(self._pending_keys) == 1:
+                await self._process_next_key()
+        else:
+            await super().on_event(event)
+
+    def simulate_key(self, key: str) -> None:
+        """Queue a key ahead of the waiting ones, because it replaces the current key."""
+        if self._pending_keys:
+            self._pending_keys.insert(1, Key(key, None))
+        else:
+            super().simulate_key(key)
+
+    def intercept_key(self, key: str) -> bool:
+        """Return True to keep a key from its widgets and bindings; subclasses override this."""
+        return False
+
+    async def _process_next_key(self) -> None:
+        key = self._pending_keys[0]
+        if not (isinstance(key, Key) and self.intercept_key(key.key)):
+            await super().on_event(key)
+        self._queue_behind(key, self._iter_focus_path())
+        self.set_timer(KEY_TIMEOUT_S, partial(self._finish_key, key))
+
+    def _iter_focus_path(self) -> Iterator[DOMNode]:
+        for _ in range(ROUNDS):
+            yield from (self.focused or self.screen).ancestors_with_self
+
+    def _queue_behind(self, key: Event, path: Iterator[DOMNode]) -> None:
+        """Wait behind each node's pending messages in turn, skipping closed nodes."""
+        if not any(node.call_later(self._queue_behind, key, path) for node in path):
+            self.call_later(self._finish_key, key)
+
+    async def _finish_key(self, key: Event) -> None:
+        if self._pending_keys and self._pending_keys[0] is key:
+            self._pending_keys.popleft()
+            if self._pending_keys:
+                await self._process_next_key()
+
+
+class SafeOutput:
+    """A terminal output stream that ignores write errors and falls back to ASCII.
+
+    If the terminal closed, Textual's writer thread would otherwise die and the app would hang.
+    """
+
+    def __init__(self, terminal: TextIO) -> None:
+        self._terminal = terminal
+        self._has_utf8 = has_utf8(os.environ) and terminal.encoding.lower() in ("utf-8", "utf8")
+
+    def write(self, text: str) -> None:
+        """Write text, converted to ASCII if the terminal lacks UTF-8."""
+        with suppress(OSError):
+            self._terminal.write(text if self._has_utf8 else to_ascii(text))
+
+    def flush(self) -> None:
+        """Flush the terminal, ignoring errors."""
+        with suppress(OSError):
+            self._terminal.flush()
+
+    def fileno(self) -> int:
+        """Return the terminal's file descriptor."""
+        return self._terminal.fileno()
+
+
+def _make_lenient_decoder(encoding: str) -> Callable[[], IncrementalDecoder]:
+    """Return a lenient decoder, because a key in another encoding crashes Textual's."""
+    return partial(getincrementaldecoder(encoding), errors="replace")
+
+
+vars(linux_driver)["getincrementaldecoder"] = _make_lenient_decoder
+
+
+class TerminalDriver(LinuxDriver):
+    """Textual's Linux driver, made tolerant of a closed terminal."""
+
+    def start_application_mode(self) -> None:
+        """Start application mode with the error-tolerant output stream."""
+        assert sys.__stderr__ is not None  # The app always runs in a terminal.
+        self._file = cast(Any, SafeOutput(sys.__stderr__))
+        super().start_application_mode()  # type: ignore[no-untyped-call]
+
+
+class BaseApp(OrderedKeysApp[Result], Generic[Result]):
+    """An app that can be asked to exit at any time, even before it runs."""
+
+    _signal_loop: asyncio.AbstractEventLoop | None = None
+    _should_exit = False
+
+    def __init__(self, ansi_color: bool | None = None) -> None:
+        """Create the app. With `ansi_color`, the terminal's own colors are kept."""
+        if not os.environ.get("NO_COLOR"):
+            os.environ.pop("NO_COLOR", None)  # Textual would honor even an empty value.
+        super().__init__(ansi_color=ansi_color)
+
+    def get_driver_class(self) -> type[Driver]:
+        """Return the driver class, substituting `TerminalDriver` for the Linux driver."""
+        found = super().get_driver_class()
+        return TerminalDriver if found is LinuxDriver else found
+
+    def on_mount(self) -> None:
+        self._signal_loop = asyncio.get_running_loop()
+        if self._should_exit:
+            self.exit()
+
+    def request_exit(self) -> None:
+        """Ask the app to exit. This is safe to call from a signal handler."""
+        self._should_exit = True
+        if self._signal_loop is not None:
+            self._signal_loop.call_soon_threadsafe(self.exit)
+
+    def action_help_quit(self) -> None:
+        """Ignore Ctrl+C, because Textual's notification would cover the buttons."""
+
+    def raise_if_crashed(self) -> None:
+        """Raise RuntimeError with the cause if the app crashed. Call this after `run`."""
+        if self.return_code:
+            error = self._exception
+            cause = error.error if isinstance(error, WorkerFailed) else error
+            raise RuntimeError("The user interface crashed.") from cause
+
+    def _fatal_error(self) -> None:
+        """Exit without printing a traceback. `raise_if_crashed` passes it on to the log."""
+        self._close_messages_no_wait()
+
+
+@contextmanager
+def exit_on_signals(app: BaseApp[Any]) -> Iterator[None]:
+    """Make signals exit the app, and then raise SignalInterrupt if one arrived."""
+    received: list[int] = []
+
+    def handle_signal(number: int, frame: FrameType | None) -> None:
+        received.append(number)
+        app.request_exit()
+
+    before = {number: signal.signal(number, handle_signal) for number in SIGNALS}
+    try:
+        yield
+    except OSError:
+        if signal.SIGHUP not in received:
+            raise  # After SIGHUP, write errors are expected because the terminal is gone.
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+    if received:
+        raise SignalInterrupt(received[0])

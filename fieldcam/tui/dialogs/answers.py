@@ -1,0 +1,86 @@
+"""Parsers for typed answers. Each raises InputError for invalid text."""
+
+from datetime import date
+from pathlib import Path
+
+from fieldcam._util.paths import expand_user
+from fieldcam._util.text import is_valid_name, normalize_name, parse_decimal
+from fieldcam.errors import InputError
+
+MAX_NAME_CHARS = 60
+TAG_SIZES_MM = (5.0, 200.0)
+"""Smaller tags cannot be decoded at 30 cm."""
+
+
+def parse_name(text: str, what: str) -> str:
+    """Parse a name. `what` is its subject in error messages, such as "The block"."""
+    found = normalize_name(text)
+    if not is_valid_name(found):
+        raise InputError(f"{what} needs a name.")
+    if len(found) > MAX_NAME_CHARS:
+        raise InputError(f"{what}: at most {MAX_NAME_CHARS} characters.")
+    return found
+
+
+def parse_text(text: str) -> str:
+    """Normalize a possibly empty line of text and drop unprintable characters."""
+    return "".join(filter(str.isprintable, normalize_name(text)))
+
+
+def parse_count(text: str, least: int = 0, most: int = 1_000_000) -> int:
+    """Parse an integer between `least` and `most`."""
+    written = text.strip()
+    digits = written.removeprefix("-")
+    if not (digits.isascii() and digits.isdigit()):
+        raise InputError(f"{written or 'An empty value'} is not a whole number.")
+    # Python refuses to convert very long numbers, and they are out of range anyway.
+    found = int(written) if len(digits) <= len(str(most)) else most + 1
+    if not least <= found <= most:
+        raise InputError(f"The value must be between {least} and {most}.")
+    return found
+
+
+def parse_number(text: str, most: int = 1_000_000) -> float:
+    """Parse a number between 0 and `most`."""
+    found = parse_decimal(text)
+    if not 0 <= found <= most:
+        raise InputError(f"The value must be between 0 and {most}.")
+    return found
+
+
+def parse_positive(text: str) -> float:
+    """Parse a positive number, such as a count, target or price."""
+    found = parse_number(text)
+    if not found:
+        raise InputError("The value must be greater than 0. Leave it empty if it is unknown.")
+    return found
+
+
+def parse_tag_size_mm(text: str) -> float:
+    """Parse the measured side length of a tag's black square."""
+    found = parse_number(text)
+    if not TAG_SIZES_MM[0] <= found <= TAG_SIZES_MM[1]:
+        raise InputError(
+            "The side of a tag's black square must be {:g} to {:g} mm.".format(*TAG_SIZES_MM)
+        )
+    return found
+
+
+def parse_size_mm(text: str) -> float | None:
+    """Parse a caliper diameter, or return None for empty text."""
+    return parse_number(text, most=100) if text.strip() else None
+
+
+def parse_day(text: str) -> date:
+    """Parse an ISO 8601 date."""
+    try:
+        return date.fromisoformat(text.strip())
+    except ValueError as error:
+        raise InputError("Enter the date as year-month-day, such as 2026-05-19.") from error
+
+
+def parse_path(text: str) -> Path:
+    """Parse a file path, expanding `~`."""
+    if not text.strip():
+        raise InputError("Enter a file name.")
+    return expand_user(Path(text.strip()))

@@ -1,0 +1,358 @@
+"""The dialog for each line of the Set-up screen, and the change that its answer makes."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from textual.app import App
+
+from fieldcam import EARLIEST_DAY
+from fieldcam.errors import FieldcamError, InputError
+from fieldcam.io.route_table import read_route
+from fieldcam.session.errors import SetupConfirmationError
+from fieldcam.session.setup import (
+    MAX_TREES,
+    SetupState,
+    TreeInfo,
+    WalkSetup,
+    check_load,
+    check_new_block,
+    check_trees,
+    format_typical_load,
+    parse_girth_mm,
+)
+from fieldcam.tui.dialogs import answers
+from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
+from fieldcam.tui.dialogs.file_picker import FileDialog
+from fieldcam.tui.text.setup import (
+    Subject,
+    format_spray,
+    format_tree_bloom,
+    format_tree_girth,
+    format_visit,
+)
+from fieldcam.types import TAG_SIZE_MM, EntryId, Setting, events
+
+Change = Callable[[], str]
+"""A function that writes a change and returns a status message."""
+SEASON_RANGE = (1900, 2200)
+TABLE_SUFFIXES = (".csv", ".txt", ".tsv", ".xlsx", ".ods")
+GIRTH = Setting.TRUNK_GIRTH_MM
+BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
+
+
+def apply_change(change: Change, submit: Callable[[Change], object]) -> events.LiveEvent:
+    """Apply a change and return the event that reports its outcome.
+
+    Args:
+        change: The change to apply.
+        submit: Queues the change again if it needed confirmation and the operator gave it.
+    """
+    try:
+        return events.Done(change())
+    except SetupConfirmationError as pending:
+        apply = pending.apply
+
+        def confirm() -> None:
+            submit(apply)
+
+        return events.ConfirmationRequested(f"{pending} Continue?", confirm)
+    except InputError as refusal:
+        return events.Refused(str(refusal))
+    except FieldcamError as error:
+        return events.StorageFailed(error)
+
+
+@dataclass(frozen=True, slots=True)
+class SetupDialogs:
+    """The setup dialogs. `submit` receives the change that the operator enters."""
+
+    app: App[None]
+    setup: WalkSetup
+    state: SetupState
+    submit: Callable[[Change], object]
+
+    def ask(self, subject: Subject) -> None:
+        """Open the dialog for one line."""
+        {
+            Subject.OPERATOR: self.ask_operator,
+            Subject.BLOCK: self.ask_block,
+            Subject.FACTS: self.ask_details,
+            Subject.TAGGED: self.ask_tagged,
+            Subject.TAGS: self.ask_tag_size,
+            Subject.TREES: self.ask_trees,
+            Subject.BLOOM: self.ask_bloom,
+            Subject.TARGET: self.ask_target,
+            Subject.TRUNK: self.ask_trunk,
+            Subject.DENSITY: self.ask_density,
+            Subject.PRICE: self.ask_price,
+            Subject.SPRAYS: self.ask_sprays,
+            Subject.VISITS: self.ask_visit_date,
+            Subject.ROUTE: self.ask_route,
+        }[subject]()
+
+    def ask_operator(self) -> None:
+        """Ask for the operator."""
+        known = self.state.operators
+
+        def change(name: str) -> Change:
+            return partial(self.setup.sign_in, answers.parse_name(name, "The operator"))
+
+        def ask_new() -> None:
+            self._ask_form("Who is the operator?", [Field("Name")], change)
+
+        def choose_known(index: int) -> None:
+            self.submit(change(known[index]))
+
+        self._ask_choice("Who is the operator?", known, "New operator", choose_known, ask_new)
+
+    def ask_block(self) -> None:
+        """Ask for an existing or new block."""
+        known = self.state.blocks
+
+        def choose_known(index: int) -> None:
+            self.submit(partial(self.setup.choose_block, known[index]))
+
+        def ask_new() -> None:
+            season = Field("Season (year)", str(max(self.state.day, EARLIEST_DAY).year))
+            name = Field("Name", check=partial(answers.parse_name, what="The block"))
+            fields = [name, Field("Orchard"), Field("Variety"), season]
+            self._ask_form(
+                "A block is one variety of one orchard in one season.",
+                fields,
+                self._make_block_change,
+            )
+
+        self._ask_choice("Which block?", known, "New block", choose_known, ask_new)
+
+    def ask_details(self) -> None:
+        """Ask for the block's orchard, variety and season."""
+        if (block := self.state.block) is None:
+            return
+        fields = [
+            Field("Orchard", block.orchard),
+            Field("Variety", block.variety),
+            Field("Season (year)", str(block.season or self.state.day.year)),
+            Field("Reason (optional)"),
+        ]
+        self._ask_form(f"Details of block {block.name}:", fields, self._make_details_change)
+
+    def ask_tagged(self) -> None:
+        """Ask whether the block has tags."""
+
+        def chosen(index: int | None) -> None:
+            if index is not None:
+                self.submit(partial(self.setup.set_untagged, bool(index)))
+
+        lines = ["Yes: the same clusters on every walk", "No: about 120 clusters on each walk"]
+        self.app.push_screen(ChoiceDialog("Are the block's clusters tagged?", lines), chosen)
+
+    def ask_tag_size(self) -> None:
+        """Ask for the tag size."""
+
+        def change(size: str) -> Change:
+            return partial(
+                self.setup.set_setting, Setting.TAG_SIZE_MM, answers.parse_tag_size_mm(size)
+            )
+
+        current = self.state.get_setting(Setting.TAG_SIZE_MM) or TAG_SIZE_MM
+        field = Field("Side in mm", f"{current:g}", answers.parse_tag_size_mm)
+        self._ask_form(
+            "How long is one side of the black square on the block's tags?", [field], change
+        )
+
+    def ask_trees(self) -> None:
+        """Ask for the number of trees."""
+
+        def change(count: str) -> Change:
+            wanted = answers.parse_count(count, 1, MAX_TREES)
+            check_trees(wanted, len(self.state.trees), self.state.planned)
+            return partial(self.setup.set_trees, wanted)
+
+        self._ask_form("How many trees does the block have?", [Field("Trees")], change)
+
+    def ask_bloom(self) -> None:
+        """Ask for the bloom count of one tree or all trees."""
+        trees = self.state.trees
+
+        def ask_for_tree(index: int) -> None:
+            tree = trees[index]
+            known = tree.bloom_clusters
+            self._ask_number(f"Bloom clusters on tree {tree.label}?", BLOOM, known, tree=tree)
+
+        def ask_for_all() -> None:
+            self._ask_block_setting("Bloom clusters per tree, counted or estimated?", BLOOM)
+
+        lines = [format_tree_bloom(tree) for tree in trees]
+        self._ask_choice("Bloom clusters", lines, "All trees", ask_for_tree, ask_for_all)
+
+    def ask_target(self) -> None:
+        """Ask for the target crop load."""
+        self._ask_block_setting("How many apples should a tree carry at harvest?", TARGET)
+
+    def ask_trunk(self) -> None:
+        """Ask for the trunk girth of one tree or all trees."""
+        trees, hint = self.state.trees, "Girth with unit (12.6 cm) or diameter (d 4 cm)."
+
+        def ask_for_tree(index: int) -> None:
+            tree = trees[index]
+            asked = f"How thick is the trunk of tree {tree.label}? {hint}"
+            self._ask_girth(asked, tree.girth_mm, tree)
+
+        def ask_for_all() -> None:
+            self._ask_girth(f"How thick is a typical trunk? {hint}", self.state.get_setting(GIRTH))
+
+        lines = [format_tree_girth(tree) for tree in trees]
+        self._ask_choice("Trunks", lines, "All trees", ask_for_tree, ask_for_all)
+
+    def ask_density(self) -> None:
+        """Ask for the target per cm2 TCSA, which applies if there is no target per tree."""
+        usual = "" if self.state.block is None else format_typical_load(self.state.block.variety)
+        asked = f"Apples per cm\N{SUPERSCRIPT TWO} of trunk cross-section (TCSA)?{usual}"
+        name = Setting.TARGET_FRUIT_PER_CM2
+        known = self.state.get_setting(name)
+        self._ask_number(asked, name, known, lambda text: check_load(answers.parse_positive(text)))
+
+    def ask_price(self) -> None:
+        """Ask for the price per apple."""
+        asked = "What is the price of one apple at harvest? Enter a number, in any currency."
+        self._ask_block_setting(asked, Setting.PRICE_PER_FRUIT)
+
+    def ask_sprays(self) -> None:
+        """Ask for a spray to add or remove."""
+        known = self.state.sprays
+
+        def ask_new() -> None:
+            today = self.state.day.isoformat() if self.state.day >= EARLIEST_DAY else ""
+            day = Field("Date", today, answers.parse_day)
+            product = Field("Product", check=partial(answers.parse_name, what="The product"))
+            fields = [day, product, Field("Rate, with unit")]
+            self._ask_form("Thinning spray:", fields, self._make_spray_change)
+
+        def confirm_removal(index: int) -> None:
+            spray = known[index]
+
+            def answered(yes: bool | None) -> None:
+                if yes:
+                    self.submit(partial(self.setup.remove_spray, spray.id))
+
+            self.app.push_screen(ConfirmDialog(f"Remove {format_spray(spray)}?"), answered)
+
+        lines = [f"{format_spray(spray)}   (Enter, then Y, removes it)" for spray in known]
+        self._ask_choice("Sprays", lines, "New spray", confirm_removal, ask_new)
+
+    def ask_visit_date(self) -> None:
+        """Ask for a visit and its correct date."""
+        known, current = self.state.visits, self.state.corrections
+
+        def chosen(index: int | None) -> None:
+            if index is None:
+                return
+            visit = known[index]
+
+            def change(day: str, reason: str) -> Change:
+                corrected = answers.parse_day(day)
+                return partial(
+                    self.setup.correct_day, visit.id, corrected, answers.parse_text(reason)
+                )
+
+            fields = [
+                Field("Date", visit.day.isoformat(), answers.parse_day),
+                Field("Reason (optional)"),
+            ]
+            self._ask_form(f"Correct date of the visit of {visit.day}:", fields, change)
+
+        lines = [format_visit(visit, current.get(visit.id)) for visit in known]
+        self.app.push_screen(ChoiceDialog("Which visit has the wrong date?", lines), chosen)
+
+    def ask_route(self) -> None:
+        """Ask for a route file."""
+
+        def change(name: str) -> Change:
+            return partial(self.setup.plan_route, read_route(answers.parse_path(name)))
+
+        question = (
+            "Choose a table (CSV, .xlsx, .ods) with the columns tree and tag, in walking"
+            " order. Without one, each tag is added to the route when it is first"
+            " photographed."
+        )
+        self.app.push_screen(FileDialog(question, change, TABLE_SUFFIXES), self._submit_answer)
+
+    def _make_block_change(self, name: str, orchard: str, variety: str, season: str) -> Change:
+        named = answers.parse_name(name, "The block")
+        details = self._parse_details(orchard, variety, season)
+        check_new_block(named, self.state.blocks)
+        return partial(self.setup.create_block, named, *details)
+
+    def _make_details_change(self, orchard: str, variety: str, season: str, reason: str) -> Change:
+        details = self._parse_details(orchard, variety, season)
+        return partial(self.setup.correct_block, *details, answers.parse_text(reason))
+
+    def _parse_details(self, orchard: str, variety: str, season: str) -> tuple[str, str, int]:
+        return (
+            answers.parse_text(orchard),
+            answers.parse_text(variety),
+            answers.parse_count(season, *SEASON_RANGE),
+        )
+
+    def _make_spray_change(self, day: str, product: str, rate: str) -> Change:
+        found = answers.parse_name(product, "The product")
+        return partial(
+            self.setup.add_spray, answers.parse_day(day), found, answers.parse_text(rate)
+        )
+
+    def _ask_block_setting(self, question: str, name: Setting) -> None:
+        """Ask for a block-wide setting."""
+        self._ask_number(question, name, self.state.get_setting(name))
+
+    def _ask_girth(
+        self, question: str, known_mm: float | None, tree: TreeInfo | None = None
+    ) -> None:
+        self._ask_number(question, GIRTH, known_mm, parse_girth_mm, tree)
+
+    def _ask_number(
+        self,
+        question: str,
+        name: Setting,
+        known: float | None,
+        read: Callable[[str], float] = answers.parse_positive,
+        tree: TreeInfo | None = None,
+    ) -> None:
+        """Ask for a numeric setting. An empty field clears it."""
+        key: EntryId | None = None if tree is None else tree.id
+
+        def change(text: str) -> Change:
+            value = read(text) if text.strip() else None
+            return partial(self.setup.set_setting, name, value, key)
+
+        per_unit, unit = (10, " cm") if name is GIRTH else (1, "")
+        field = Field("Number", "" if known is None else f"{known / per_unit:.12g}{unit}")
+        self._ask_form(question, [field], change)
+
+    def _ask_form(
+        self, question: str, fields: Sequence[Field], make: Callable[..., Change]
+    ) -> None:
+        self.app.push_screen(FormDialog(question, fields, make), self._submit_answer)
+
+    def _submit_answer(self, change: Change | None) -> None:
+        if change is not None:
+            self.submit(change)
+
+    def _ask_choice(
+        self,
+        question: str,
+        lines: Sequence[str],
+        other: str,
+        chosen: Callable[[int], None],
+        otherwise: Callable[[], None],
+    ) -> None:
+        """Offer a list plus one other option, which is chosen directly if the list is empty."""
+
+        def answered(index: int | None) -> None:
+            if index is not None:
+                otherwise() if index == len(lines) else chosen(index)
+
+        if lines:
+            self.app.push_screen(ChoiceDialog(question, [*lines, other]), answered)
+        else:
+            otherwise()

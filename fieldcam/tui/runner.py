@@ -1,0 +1,107 @@
+"""Running the app's screens over a walk, and closing the walk afterward."""
+
+import gc
+import os
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+
+from fieldcam._util.systemd import ServiceState, get_service_manager
+from fieldcam.dataset.precompute import Precomputer
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.walk import LiveWalk
+from fieldcam.tui import appearance, sound
+from fieldcam.tui.app import BINDING_GROUPS, FieldcamApp
+from fieldcam.tui.appearance import (
+    apply_theme,
+    choose_appearance,
+    load_saved_theme,
+    save_chosen_theme,
+)
+from fieldcam.tui.base_app import exit_on_signals
+from fieldcam.tui.keys import load_custom_keys
+from fieldcam.tui.palette import ExtraCommand
+from fieldcam.tui.sound import VARIABLE, choose_sound
+from fieldcam.types.events import Listener
+from fieldcam.types.state import CameraState
+from fieldcam.vision.model_registry import PRECISION_VARIABLE, Models, Precision
+
+VARIABLE_CHOICES = {
+    sound.VARIABLE: sound.CHOICES,
+    appearance.IMAGE_STYLE_VARIABLE: tuple(appearance.ImageStyle),
+    PRECISION_VARIABLE: tuple(Precision),
+}
+SWITCH_INTERVAL_S = 0.001
+"""The GIL switch interval.
+
+Saving a capture acquires the GIL a dozen times, and each may wait this long for the screen.
+"""
+GC_THRESHOLDS = (700, 4, 25)
+"""The garbage collector's thresholds.
+
+Each screen has thousands of objects. With the defaults, every second capture triggers a full
+collection that delays keys by 40 to 80 ms. With these, every thirtieth does, and each capture
+leaves 0.2 MB of cycles until then.
+"""
+
+
+def iter_variable_warnings(environ: Mapping[str, str]) -> Iterator[str]:
+    """Yield a warning for each environment variable whose value is not one of its choices."""
+    for variable, choices in VARIABLE_CHOICES.items():
+        value = environ.get(variable, "")
+        if value and value not in choices:
+            yield (
+                f"{variable} has the unknown value {value!a}. Valid values: {', '.join(choices)}."
+            )
+
+
+def run_app(
+    start: Callable[[Listener], LiveWalk],
+    lines: Sequence[str] = (),
+    extra_commands: Sequence[ExtraCommand] = (),
+    models: Models | None = None,
+    setup: WalkSetup | None = None,
+) -> None:
+    """Run the app, and close the walk however the app ends.
+
+    Raises:
+        SignalInterrupt: If a signal ended it.
+    """
+    sys.setswitchinterval(SWITCH_INTERVAL_S)
+    appearance = choose_appearance(os.environ)
+    if not appearance.color:
+        # Textual reads this when the app is created.
+        os.environ["NO_COLOR"] = "1"
+    appearance = apply_theme(appearance, load_saved_theme())
+    precomputer, custom_keys = Precomputer(), load_custom_keys(BINDING_GROUPS)
+    app = FieldcamApp(
+        lambda listener: start(precomputer.wrap(listener)),
+        lines=(*lines, *custom_keys.problems, *iter_variable_warnings(os.environ)),
+        extra_commands=extra_commands,
+        models=models,
+        appearance=appearance,
+        setup=setup,
+        save_theme=save_chosen_theme,
+    )
+    app.custom_keymap = custom_keys.keymap
+    app.sound = choose_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
+    app.manager = get_service_manager(os.environ)
+    gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
+    gc.set_threshold(*GC_THRESHOLDS)
+    with precomputer, exit_on_signals(app):
+        try:
+            app.run()
+        finally:
+            app.manager.notify(ServiceState.STOPPING)
+            if app.walk is not None:
+                if app.state is not None and app.state.camera is CameraState.EXPOSING:
+                    print_notice("Finishing the current photo …")
+                app.walk.close()
+    app.raise_if_crashed()
+
+
+def print_notice(message: str) -> None:
+    """Print a message to stderr, outside the screens."""
+    with suppress(OSError):  # The terminal may be closed.
+        sys.stderr.write(f"{message}\n")
+        sys.stderr.flush()

@@ -1,0 +1,359 @@
+"""The table of fruitlet matches between two captures, and the effects of a manual match."""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from fieldcam._util.text import format_sd
+from fieldcam.dataset.comparison import Pair
+from fieldcam.growth.rates import (
+    MIN_MATCH_CONFIDENCE,
+    NOISE,
+    Growth,
+    GrowthFlag,
+    flag_growth,
+    sd_of_difference,
+)
+from fieldcam.growth.tracks import Track, TrackedVisit
+from fieldcam.tui.widgets.sketch import get_letter, get_living_fruitlets
+from fieldcam.types import (
+    Answer,
+    EntryId,
+    Fruitlet,
+    FruitletRef,
+    MatchAnnotation,
+    Presence,
+    SizeSource,
+)
+from fieldcam.types.state import DisplayedCapture
+
+IN_ANOTHER_PHOTO = "in another photo"
+NO_ANSWERS: Mapping[FruitletRef, Answer] = {}
+NO_FRUITLETS = "Neither photo shows a fruitlet of this cluster."
+IMPLAUSIBLE_VERBS = {GrowthFlag.GROWTH: "grows", GrowthFlag.SHRUNK: "shrinks"}
+MIN_WIDTH = 9
+"""The minimum width of a size column."""
+OTHER_DAYS_CHANGED = "fruitlets on other days were rematched"
+COUNTS_AS: dict[Presence | None, str] = {
+    Presence.FALLEN: "now counts as fallen",
+    Presence.NOT_SEEN: "now counts as not seen",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class PairRow:
+    """One fruitlet in one or both captures of a pair."""
+
+    number: int
+    """The track number, as in reports and tables."""
+    one: FruitletRef | None
+    """The fruitlet in the earlier capture."""
+    other: FruitletRef | None
+    sizes_mm: tuple[float | None, float | None]
+    presences: tuple[Presence | None, Presence | None]
+    """Its presence on each day, or None before it was first seen."""
+    confidence: float
+    """The confidence of the match, if both captures show the fruitlet."""
+    by_hand: bool
+    """Whether the operator made, confirmed or removed the match."""
+    answer: Answer | None = None
+    """The operator's answer for a fruitlet that the later capture does not show."""
+    sds_mm: tuple[float | None, float | None] = (None, None)
+    """The standard deviations of the two sizes, or None if unknown."""
+
+    @property
+    def is_uncertain(self) -> bool:
+        """Whether the match has low confidence and was not confirmed."""
+        return self.confidence < MIN_MATCH_CONFIDENCE and not self.by_hand
+
+    @property
+    def is_missing(self) -> bool:
+        """Whether the later capture does not show the fruitlet."""
+        return self.other is None
+
+    def get_growth(self, elapsed_days: int) -> Growth | None:
+        """Return the growth, or None without two sizes from different days."""
+        one, other = self.sizes_mm
+        if one is None or other is None or not elapsed_days:
+            return None
+        return Growth(one, other, elapsed_days, sd_of_difference(*self.sds_mm))
+
+
+def build_pair_rows(
+    tracks: Sequence[Track],
+    pair: Pair,
+    annotations: Sequence[MatchAnnotation] = (),
+    given: Mapping[FruitletRef, Answer] = NO_ANSWERS,
+) -> tuple[PairRow, ...]:
+    """Return a row for each fruitlet in either capture, in track order.
+
+    `annotations` are the manual matches, and `given` holds the answers on the later day.
+    """
+    rows = [row for track in tracks if (row := _build_row(track, pair)) is not None]
+    alone = {
+        (annotation.one, annotation.not_in)
+        for annotation in annotations
+        if annotation.other is None
+    }
+    return tuple(
+        replace(
+            row,
+            by_hand=row.by_hand or _is_unmatched_by_hand(row, pair, alone),
+            answer=_find_answer(row, tracks, given),
+        )
+        for row in rows
+    )
+
+
+def find_unmatchable(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitlet, ...], ...]:
+    """Return each capture's fruitlets that have no depth and so cannot be matched."""
+    known = {ref for track in tracks for visit in track.visits.values() for ref in visit.refs}
+    return tuple(
+        tuple(
+            fruitlet
+            for fruitlet in get_living_fruitlets(shown)
+            if shown.record.result is not None
+            and FruitletRef(shown.record.result.id, fruitlet.id) not in known
+        )
+        for shown in pair
+    )
+
+
+def build_match_annotation(
+    rows: Sequence[PairRow], chosen: int, number: int, pair: Pair
+) -> MatchAnnotation | None:
+    """Build the annotation that matches row `chosen` to row `number`, or to nothing for 0.
+
+    Returns None if a row does not exist or the two are not from different captures.
+    """
+    selected = next((row for row in rows if row.number == chosen), None)
+    partner = next((row for row in rows if row.number == number), None)
+    if selected is None or (number and partner is None):
+        return None
+    if partner is not None:
+        one, other = selected.one or partner.one, partner.other if selected.one else selected.other
+        return None if one is None or other is None else MatchAnnotation(one, other)
+    later, earlier = pair[1].record.result, pair[0].record.result
+    if selected.one is not None and later is not None:
+        return MatchAnnotation(selected.one, None, later.id)
+    if selected.other is not None and earlier is not None:
+        return MatchAnnotation(selected.other, None, earlier.id)
+    return None
+
+
+def format_pair_table(
+    rows: Sequence[PairRow],
+    pair: Pair,
+    chosen: int,
+    alone: Sequence[Sequence[Fruitlet]] = ((), ()),
+    asked: bool = False,
+) -> Iterator[str]:
+    """Yield a table of both days' sizes, the growth and the match confidence.
+
+    `alone` holds each capture's fruitlets without depth. `asked` means that the missing fruitlets
+    await an answer.
+    """
+    if not rows and not any(alone):
+        yield NO_FRUITLETS
+        return
+    days = [f"{shown.record.day:%d %b}" for shown in pair]
+    sizes = [_format_sizes(row, pair) for row in rows]
+    width = max([MIN_WIDTH, *(len(size) for of_row in sizes for size in of_row)])
+    yield f"      {days[0]:>{width}}  {days[1]:>{width}}   mm/day"
+    elapsed = _count_days(pair)
+    for row, (one, other) in zip(rows, sizes, strict=True):
+        mark = ">" if row.number == chosen else " "
+        growth = row.get_growth(elapsed)
+        remark = (
+            _format_question(row)
+            if asked and row.is_missing
+            else _format_remark(row, days[0], growth)
+        )
+        grown = f"{one:>{width}}  {other:>{width}}   {_format_rate(growth):8}"
+        yield f"{mark}{row.number:3}  {grown} {remark}".rstrip()
+    for day, shown, fruitlets in zip(days, pair, alone, strict=True):
+        for fruitlet in fruitlets:
+            letter = get_letter(shown, fruitlet.id)
+            yield f"   ?  {letter} on {day} has no depth and may be any of these"
+
+
+def _build_row(track: Track, pair: Pair) -> PairRow | None:
+    one, other = (_find_ref(track, shown) for shown in pair)
+    if one is None and other is None:
+        return None
+    earlier, later = (_get_visit(track, shown) for shown in pair)
+    first, second = _get_fruitlet(pair[0], one), _get_fruitlet(pair[1], other)
+    return PairRow(
+        track.number,
+        one,
+        other,
+        (_get_diameter(first), _get_diameter(second)),
+        (
+            None if earlier is None else earlier.sighting.presence,
+            None if later is None else later.sighting.presence,
+        ),
+        1.0 if later is None or one is None or other is None else later.sighting.confidence,
+        one is not None and other is not None and later is not None and later.by_hand,
+        sds_mm=(
+            None if first is None else first.sd_mm,
+            None if second is None else second.sd_mm,
+        ),
+    )
+
+
+def _is_unmatched_by_hand(
+    row: PairRow, pair: Pair, alone: Collection[tuple[FruitletRef, EntryId | None]]
+) -> bool:
+    """Return whether the operator stated that the other capture does not show the fruitlet."""
+    earlier, later = (shown.record.result for shown in pair)
+    if row.one is None and row.other is not None and earlier is not None:
+        return (row.other, earlier.id) in alone
+    if row.other is None and row.one is not None and later is not None:
+        return (row.one, later.id) in alone
+    return False
+
+
+def _get_visit(track: Track, shown: DisplayedCapture) -> TrackedVisit | None:
+    day = shown.record.day
+    return None if day is None else track.visits.get(day)
+
+
+def _find_ref(track: Track, shown: DisplayedCapture) -> FruitletRef | None:
+    result, visit = shown.record.result, _get_visit(track, shown)
+    if result is None or visit is None:
+        return None
+    return next((ref for ref in visit.refs if ref.reading == result.id), None)
+
+
+def _get_fruitlet(shown: DisplayedCapture, ref: FruitletRef | None) -> Fruitlet | None:
+    if shown.result is None or ref is None:
+        return None
+    return next((each for each in shown.result.fruitlets if each.id == ref.fruitlet), None)
+
+
+def _get_diameter(fruitlet: Fruitlet | None) -> float | None:
+    return None if fruitlet is None else fruitlet.diameter_mm
+
+
+def _count_days(pair: Pair) -> int:
+    one, other = (shown.record.day for shown in pair)
+    return 0 if one is None or other is None else (other - one).days
+
+
+def _format_sizes(row: PairRow, pair: Pair) -> tuple[str, str]:
+    one, other = (
+        _format_size(shown, ref, size, sd)
+        for shown, ref, size, sd in zip(
+            pair, (row.one, row.other), row.sizes_mm, row.sds_mm, strict=True
+        )
+    )
+    return one, other
+
+
+def _format_size(
+    shown: DisplayedCapture, ref: FruitletRef | None, diameter_mm: float | None, sd_mm: float | None
+) -> str:
+    if ref is None:
+        return "-"
+    size = "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{format_sd(sd_mm)}"
+    return f"{get_letter(shown, ref.fruitlet)} {size}"
+
+
+def _format_rate(growth: Growth | None) -> str:
+    return "" if growth is None else f"{growth.rate_mm_per_day:+.2f}"
+
+
+def _format_remark(row: PairRow, first_day: str, growth: Growth | None) -> str:
+    if row.one is not None and row.other is not None:
+        warning = None if growth is None else flag_growth(growth, NOISE[SizeSource.CAMERA])
+        if warning in IMPLAUSIBLE_VERBS:
+            return f"? {IMPLAUSIBLE_VERBS[warning]} too much"
+        if row.by_hand:
+            return "by hand"
+        return f"? {row.confidence:.0%} sure" if row.is_uncertain else ""
+    by_hand = ", by hand" if row.by_hand else ""
+    return f"{_format_absence(row, first_day)}{by_hand}"
+
+
+def _format_question(row: PairRow) -> str:
+    """Describe a missing fruitlet by the operator's answer, or else by the image."""
+    if row.answer is not None:
+        return f"{row.answer}, marked by hand"
+    empty = row.presences[1] is Presence.FALLEN
+    appearance = "its spot looks empty" if empty else "it may be hidden"
+    return f"missing: {appearance}"
+
+
+def _find_answer(
+    row: PairRow, tracks: Sequence[Track], answers: Mapping[FruitletRef, Answer]
+) -> Answer | None:
+    """Return the answer given for any earlier capture of the row's track."""
+    track = next(track for track in tracks if track.number == row.number)
+    refs = (ref for visit in track.visits.values() for ref in visit.refs)
+    return next((answers[ref] for ref in refs if ref in answers), None)
+
+
+def _format_absence(row: PairRow, first_day: str) -> str:
+    annotations = {
+        Presence.FALLEN: "fallen",
+        Presence.NOT_SEEN: "not seen",
+        None: "not seen before",
+    }
+    if row.one is None:
+        missing = annotations.get(row.presences[0], IN_ANOTHER_PHOTO)
+        return f"{missing} on {first_day}" if missing == annotations[Presence.NOT_SEEN] else missing
+    return annotations.get(row.presences[1], IN_ANOTHER_PHOTO)
+
+
+def collect_refs(annotations: Iterable[MatchAnnotation]) -> frozenset[FruitletRef]:
+    """Return the fruitlets that these annotations reference."""
+    return frozenset(
+        ref for annotation in annotations for ref in (annotation.one, annotation.other) if ref
+    )
+
+
+def format_side_effects(
+    before: Sequence[Track], after: Sequence[Track], pair: Pair, edited: frozenset[FruitletRef]
+) -> str:
+    """Describe the side effects of a match on fruitlets not in `edited`, if there are any."""
+    rows = build_pair_rows(before, pair), build_pair_rows(after, pair)
+    changes = list(_iter_pair_changes(*rows, pair, edited))
+    result_ids = {shown.record.result.id for shown in pair if shown.record.result is not None}
+    if _group_outside_pair(before, result_ids) != _group_outside_pair(after, result_ids):
+        changes.append(OTHER_DAYS_CHANGED)
+    return f"Also changed: {'; '.join(changes)}." if changes else ""
+
+
+def _iter_pair_changes(
+    before: Sequence[PairRow], after: Sequence[PairRow], pair: Pair, edited: frozenset[FruitletRef]
+) -> Iterator[str]:
+    known = {(row.one, row.other): row for row in before}
+    for row in after:
+        old = known.get((row.one, row.other))
+        shown = [ref for ref in (row.one, row.other) if ref is not None]
+        letters = [
+            get_letter(capture, ref.fruitlet)
+            for capture, ref in zip(pair, (row.one, row.other), strict=True)
+            if ref is not None
+        ]
+        named = f"{row.number} ({letters[0]})"
+        if old is None and len(shown) == 2 and not edited.issuperset(shown):
+            yield f"{named} is now matched with {letters[1]}"
+        elif old is None and not edited.issuperset(shown):
+            yield f"{named} no longer has a match"
+        elif old is not None and len(shown) == 1 and old.presences[1] is not row.presences[1]:
+            yield f"{named} {COUNTS_AS.get(row.presences[1], 'counts as seen now')}"
+
+
+def _group_outside_pair(
+    tracks: Sequence[Track], result_ids: set[str]
+) -> set[frozenset[FruitletRef]]:
+    """Return the grouping into tracks of the fruitlets in all other captures."""
+    return {
+        frozenset(
+            ref
+            for visit in track.visits.values()
+            for ref in visit.refs
+            if ref.reading not in result_ids
+        )
+        for track in tracks
+    } - {frozenset()}

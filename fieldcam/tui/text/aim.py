@@ -1,0 +1,152 @@
+"""The banner and cues of the Aim screen."""
+
+from dataclasses import dataclass
+
+from fieldcam.session.aiming import AutoCapture
+from fieldcam.tui.text.walk import Banner, Tone, build_done_banner, format_untagged_hint
+from fieldcam.types import BEST_RANGE_MM, FARTHEST_MM, NEAREST_MM, cluster_name
+from fieldcam.types.state import CameraState, Cue, WalkState, Zone
+
+BAR_RANGE_MM = (200.0, 700.0)
+"""The distances at the two ends of the range bar."""
+OUTSIDE, WORKING, BEST = ".", "=", "█"
+ENDS = ("near ", " far")
+
+
+@dataclass(frozen=True, slots=True)
+class CueLine:
+    """One condition for a good capture. `good` is None while it is unknown."""
+
+    name: str
+    found: str
+    good: bool | None
+
+
+def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) -> Banner:
+    """Return the banner with the next thing to do."""
+    if state.tag_id is None and not state.learning:
+        return build_done_banner(state)
+    if state.camera is CameraState.EXPOSING:
+        return Banner(
+            "TAKING", "dots", Tone.BUSY, f"Photographing {cluster_name(state.tag_id)}: hold still."
+        )
+    if state.camera is CameraState.LOST:
+        default = "The camera is not responding. Check its cable; it reconnects automatically."
+        message = state.camera_error or default
+        return Banner("CAMERA", "cross", Tone.BAD, message)
+    if state.route.without_tags:
+        return Banner("AIM", "none", Tone.PLAIN, format_untagged_hint(state.route))
+    if cue is None or cue.expected_tag != state.tag_id:
+        waiting = f"{cluster_name(state.tag_id).capitalize()}: no preview yet."
+        return Banner("WAIT", "dots", Tone.BUSY, waiting)
+    return _check_cue(cue) or Banner(
+        "READY", "tick", Tone.GOOD, _format_ready(state, cue, automatic)
+    )
+
+
+def build_cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
+    """Return the lines for tag, range, stillness and flash."""
+    if cue is None:
+        return tuple(CueLine(name, "", None) for name in ("tag", "range", "still", "flash"))
+    return (
+        _build_tag_line(cue),
+        CueLine("range", _format_range(cue), None if cue.zone is None else cue.zone is Zone.GOOD),
+        CueLine("still", _format_motion(cue), cue.still),
+        CueLine("flash", "ready" if cue.flash_ready else "charging", cue.flash_ready),
+    )
+
+
+def format_range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
+    """Return a marker line for the tag's range, and a bar of the working and best ranges."""
+    length = max(1, width - sum(map(len, ENDS)))
+    lowest, highest = BAR_RANGE_MM
+    centers = [lowest + (n + 0.5) * (highest - lowest) / length for n in range(length)]
+    bar = "".join(_get_bar_glyph(center_mm) for center_mm in centers)
+    if range_mm is None:
+        return "", ENDS[0] + bar + ENDS[1]
+    fraction = (range_mm - lowest) / (highest - lowest)
+    column = len(ENDS[0]) + min(length - 1, max(0, int(fraction * length)))
+    return " " * column + "▼", ENDS[0] + bar + ENDS[1]
+
+
+def format_automatic(state: WalkState, automatic: AutoCapture) -> str:
+    """Describe whether automatic capture applies here."""
+    if not automatic.on:
+        return "Automatic off: press Space."
+    if state.tag_id is None:
+        return "Automatic ON, but not for new tags: Space."
+    if not automatic.is_eligible(state):
+        return "Automatic ON, but already taken: Space."
+    return "Automatic ON: fires when all is good."
+
+
+def _check_cue(cue: Cue) -> Banner | None:
+    """Return a banner for the most important unmet condition, if there is one."""
+    if cue.problem:
+        return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Space takes the photo.")
+    if cue.expected_tag is None:
+        return _check_new_tag(cue) or _check_position(cue)
+    if not cue.visible_tags:
+        return Banner("NO TAG", "query", Tone.ASK, f"Bring tag {cue.expected_tag} into view.")
+    if cue.expected_tag not in cue.visible_tags:
+        seen = ", ".join(str(tag_id) for tag_id in cue.visible_tags)
+        return Banner(
+            "WRONG", "cross", Tone.BAD, f"Tag {seen} is in view; expected {cue.expected_tag}."
+        )
+    if not cue.in_view:
+        return Banner("WRONG", "cross", Tone.BAD, f"Tag {cue.expected_tag} is in view twice.")
+    return _check_position(cue)
+
+
+def _check_new_tag(cue: Cue) -> Banner | None:
+    """Return a banner for a tag problem when a new cluster is being added."""
+    if not cue.visible_tags:
+        return Banner("NO TAG", "query", Tone.ASK, "Bring a tag into view to add it to the route.")
+    if not cue.in_view:
+        return Banner("WHICH", "query", Tone.ASK, "Several tags are in view. Show only one.")
+    return None
+
+
+def _check_position(cue: Cue) -> Banner | None:
+    if cue.zone is None:
+        message = "The range is unknown. Is the camera calibrated? Space takes the photo."
+        return Banner("RANGE", "query", Tone.ASK, message)
+    if cue.zone is Zone.NEAR:
+        return Banner("NEAR", "cross", Tone.ASK, f"{_format_range(cue)}: move back a little.")
+    if cue.zone is Zone.FAR:
+        return Banner("FAR", "cross", Tone.ASK, f"{_format_range(cue)}: move closer.")
+    if not cue.still:
+        return Banner("HOLD", "query", Tone.ASK, "Hold still.")
+    if not cue.flash_ready:
+        return Banner("FLASH", "dots", Tone.BUSY, "The flash is charging.")
+    return None
+
+
+def _format_ready(state: WalkState, cue: Cue, automatic: AutoCapture) -> str:
+    if state.tag_id is None:
+        return f"Tag {cue.visible_tags[0]}: Space takes the photo and adds it to the route."
+    if automatic.on and automatic.is_eligible(state):
+        return f"Tag {state.tag_id}: hold still, it fires automatically."
+    return f"Tag {state.tag_id}: Space takes the photo."
+
+
+def _build_tag_line(cue: Cue) -> CueLine:
+    due = "" if cue.expected_tag is None else f", want {cue.expected_tag}"
+    if cue.problem:
+        return CueLine("tag", f"not read{due}", None)
+    seen = " ".join(str(tag_id) for tag_id in cue.visible_tags) or "none"
+    return CueLine("tag", f"read {seen}{due}", cue.in_view)
+
+
+def _format_range(cue: Cue) -> str:
+    return "" if cue.range_mm is None else f"{cue.range_mm:.0f} mm"
+
+
+def _format_motion(cue: Cue) -> str:
+    return "" if cue.moved_mm is None else f"moved {cue.moved_mm:.0f} mm"
+
+
+def _get_bar_glyph(center_mm: float) -> str:
+    if not NEAREST_MM <= center_mm <= FARTHEST_MM:
+        return OUTSIDE
+    return BEST if BEST_RANGE_MM[0] <= center_mm <= BEST_RANGE_MM[1] else WORKING

@@ -1,0 +1,176 @@
+"""The lines of the Set-up screen."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+from statistics import mean
+
+from fieldcam._util.text import format_count
+from fieldcam.session.setup import SetupState, TreeInfo
+from fieldcam.types import (
+    TAG_SIZE_MM,
+    BlockSummary,
+    DayCorrection,
+    Setting,
+    SprayRecord,
+    VisitSummary,
+)
+
+LABEL_WIDTH = 28
+"""The width of the label column."""
+UNKNOWN = "unknown"
+WITH_TAGS = "yes"
+WITHOUT_TAGS = "no: any clusters, forecast from sizes alone"
+
+
+class Subject(StrEnum):
+    """A line of the screen, whose value is its label."""
+
+    OPERATOR = "Operator"
+    BLOCK = "Block"
+    FACTS = "Orchard, variety, season"
+    TAGGED = "Clusters are tagged"
+    TAGS = "Tag size, mm"
+    TREES = "Trees"
+    BLOOM = "Bloom clusters per tree"
+    TARGET = "Target apples per tree"
+    TRUNK = "Trunk girth"
+    DENSITY = "Apples per cm\N{SUPERSCRIPT TWO} TCSA"
+    PRICE = "Price per apple"
+    SPRAYS = "Sprays"
+    VISITS = "Visit dates"
+    ROUTE = "Route"
+
+
+@dataclass(frozen=True, slots=True)
+class Line:
+    """One line, which is disabled until it can be edited."""
+
+    subject: Subject
+    text: str
+    enabled: bool
+
+
+def build_lines(state: SetupState) -> tuple[Line, ...]:
+    """Return all lines from top to bottom."""
+    values = {
+        Subject.OPERATOR: state.operator or UNKNOWN,
+        Subject.BLOCK: UNKNOWN if state.block is None else state.block.name,
+        Subject.FACTS: UNKNOWN if state.block is None else format_block_details(state.block),
+        Subject.TAGGED: WITHOUT_TAGS if state.get_setting(Setting.WITHOUT_TAGS) else WITH_TAGS,
+        Subject.TAGS: _format_tag_size(state),
+        Subject.TREES: str(len(state.trees)) if state.trees else UNKNOWN,
+        Subject.BLOOM: _format_bloom(state),
+        Subject.TARGET: _format_number(state.get_setting(Setting.TARGET_FRUIT_PER_TREE)),
+        Subject.TRUNK: _format_trunk(state),
+        Subject.DENSITY: _format_density(state),
+        Subject.PRICE: _format_number(state.get_setting(Setting.PRICE_PER_FRUIT)),
+        Subject.SPRAYS: _format_sprays(state),
+        Subject.VISITS: _format_visits(state),
+        Subject.ROUTE: _format_route(state),
+    }
+    return tuple(
+        Line(
+            subject,
+            f" {subject:<{LABEL_WIDTH}}{value}",
+            _is_enabled(state, subject),
+        )
+        for subject, value in values.items()
+    )
+
+
+def format_block_details(block: BlockSummary) -> str:
+    """Format a block's orchard, variety and season."""
+    season = str(block.season) if block.season else ""
+    return ", ".join(filter(None, [block.orchard, block.variety, season])) or UNKNOWN
+
+
+def format_visit(visit: VisitSummary, correction: DayCorrection | None = None) -> str:
+    """Format a visit, with its original date, author and reason if it was corrected."""
+    line = f"{visit.day}  {format_count(visit.captures, 'picture')}"
+    if correction is None:
+        return line
+    who, reason = (
+        correction.who and f" ({correction.who})",
+        correction.why and f": {correction.why}",
+    )
+    return f"{line}   was {correction.given}{who}{reason}"
+
+
+def format_spray(spray: SprayRecord) -> str:
+    """Format a spray's date, product and rate."""
+    return f"{spray.sprayed_on}  {spray.product}  {spray.rate}".rstrip()
+
+
+def format_tree_bloom(tree: TreeInfo) -> str:
+    """Format a tree's bloom count."""
+    return f"tree {tree.label}: {_format_number(tree.bloom_clusters)}"
+
+
+def format_tree_girth(tree: TreeInfo) -> str:
+    """Format a tree's trunk girth."""
+    return f"tree {tree.label}: {_format_girth(tree.girth_mm)}"
+
+
+def _format_density(state: SetupState) -> str:
+    density = state.get_setting(Setting.TARGET_FRUIT_PER_CM2)
+    if density is None or state.get_setting(Setting.TARGET_FRUIT_PER_TREE) is None:
+        return _format_number(density)
+    return f"{_format_number(density)}, unused: the target per tree applies"
+
+
+def _format_girth(girth_mm: float | None) -> str:
+    return UNKNOWN if girth_mm is None else f"{girth_mm / 10:.1f} cm"
+
+
+def _format_number(value: float | None) -> str:
+    return UNKNOWN if value is None else f"{value:g}"
+
+
+def _format_bloom(state: SetupState) -> str:
+    common = state.get_setting(Setting.BLOOM_CLUSTERS_PER_TREE)
+    individual = sum(tree.bloom_clusters not in (None, common) for tree in state.trees)
+    return (
+        f"{_format_number(common)}   {individual} counted individually"
+        if individual
+        else _format_number(common)
+    )
+
+
+def _format_trunk(state: SetupState) -> str:
+    girths = [tree.girth_mm for tree in state.trees if tree.girth_mm is not None]
+    if not girths:
+        return _format_girth(state.get_setting(Setting.TRUNK_GIRTH_MM))
+    return f"{_format_girth(mean(girths))}, mean of {format_count(len(girths), 'tree')}"
+
+
+def _format_sprays(state: SetupState) -> str:
+    if not state.sprays:
+        return "none"
+    return f"{len(state.sprays)}, last {format_spray(state.sprays[-1])}"
+
+
+def _format_tag_size(state: SetupState) -> str:
+    """Format the tag size, which is the default unless it was set."""
+    size_mm = state.get_setting(Setting.TAG_SIZE_MM)
+    return f"{TAG_SIZE_MM:g} (default)" if size_mm is None else f"{size_mm:g}"
+
+
+def _is_enabled(state: SetupState, subject: Subject) -> bool:
+    """Return whether a line can be edited, which needs a block or, for dates, a visit."""
+    if subject is Subject.VISITS:
+        return bool(state.visits)
+    return state.block is not None or subject in (Subject.OPERATOR, Subject.BLOCK)
+
+
+def _format_visits(state: SetupState) -> str:
+    if not state.visits:
+        return "none"
+    corrected = f", {len(state.corrections)} corrected" if state.corrections else ""
+    return f"{len(state.visits)}, last {state.visits[-1].day}{corrected}"
+
+
+def _format_route(state: SetupState) -> str:
+    clusters = 0 if state.block is None else state.block.clusters
+    if state.planned:
+        return f"planned, {format_count(clusters, 'tag')}"
+    return f"learned by walking, {format_count(clusters, 'tag')} so far"

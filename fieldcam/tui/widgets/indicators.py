@@ -1,0 +1,120 @@
+"""Indicator widgets: the verdict banner, the quality lights and the aiming cues."""
+
+from collections.abc import Iterable
+
+from rich.text import Text
+from textual.app import ComposeResult
+from textual.containers import Horizontal, Vertical
+
+from fieldcam.tui.text.aim import CueLine, build_cue_lines, format_range_bar
+from fieldcam.tui.text.glyphs import HEIGHT, render_large, render_shape
+from fieldcam.tui.text.walk import LIGHTS, Banner, get_lights
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.types.state import Cue, DisplayedCapture
+
+SCALES = ((2, 2), (2, 1), (1, 1))
+"""The candidate scales for the headline and for the shape and count, largest first."""
+GAP = "   "
+LIGHT_LABELS = {True: "good", False: "BAD", None: "-"}
+CUE_COLORS = {True: "success", False: "error", None: "foreground"}
+
+
+class BannerView(Vertical):
+    """A banner in large letters, with its shape and count below if the height allows."""
+
+    _banner: Banner | None = None
+    _count = ""
+
+    def compose(self) -> ComposeResult:
+        yield PlainText(id="word")
+        yield PlainText(id="sentence")
+
+    def show(self, banner: Banner, count: str) -> None:
+        """Display a banner. `count` is the fruitlet count, such as 5/6, or empty."""
+        self.set_classes(f"-{banner.tone}")
+        self._banner, self._count = banner, count
+        self._draw(banner)
+        self.query_one("#sentence", PlainText).update(banner.message)
+
+    def on_resize(self) -> None:
+        if self._banner is not None:
+            self._draw(self._banner)
+
+    def _draw(self, banner: Banner) -> None:
+        headline = self.query_one("#word", PlainText)
+        if headline.content_size.height > 2 * HEIGHT:
+            lines = [
+                *self._choose_fitting(render_large(banner.headline, scale) for scale, _ in SCALES),
+                "",
+                *self._choose_fitting(
+                    self._draw_shape_and_count(banner, other) for _, other in SCALES
+                ),
+            ]
+        else:
+            lines = self._choose_fitting(
+                _join_columns(
+                    render_large(banner.headline, scale), self._draw_shape_and_count(banner, other)
+                )
+                for scale, other in SCALES
+            )
+        headline.update("\n".join(lines))
+
+    def _choose_fitting(self, drawn: Iterable[list[str]]) -> list[str]:
+        """Return the first rendering that fits the width, or else the last."""
+        lines: list[str] = []
+        for lines in drawn:
+            if len(lines[0]) <= self.content_size.width:
+                break
+        return lines
+
+    def _draw_shape_and_count(self, banner: Banner, scale: int) -> list[str]:
+        drawn = render_shape(banner.shape, scale)
+        return _join_columns(drawn, render_large(self._count, scale)) if self._count else drawn
+
+
+def _join_columns(left: list[str], right: list[str]) -> list[str]:
+    return [GAP.join(row) for row in zip(left, right, strict=True)]
+
+
+class LightsView(Horizontal):
+    """Quality lights for tag, sharpness, light and depth, each with text as well as color."""
+
+    def compose(self) -> ComposeResult:
+        for name in LIGHTS:
+            yield PlainText(f"{name} -", id=f"light-{name}")
+
+    def show(self, shown: DisplayedCapture | None) -> None:
+        """Display the lights for a capture."""
+        for name, good in get_lights(shown).items():
+            lamp = self.query_one(f"#light-{name}", PlainText)
+            lamp.update(f"{name} {LIGHT_LABELS[good]}")
+            lamp.set_class(good is True, "-good")
+            lamp.set_class(good is False, "-bad")
+
+
+class CuesView(PlainText):
+    """The tag, range, stillness and flash cues of a preview."""
+
+    def show(self, cue: Cue | None) -> None:
+        """Display a cue."""
+        self.update(Text("\n").join(map(self._format_cue, build_cue_lines(cue))))
+
+    def _format_cue(self, line: CueLine) -> Text:
+        color = self.app.theme_variables[CUE_COLORS[line.good]]
+        return Text(f"{line.name:6} {line.found:22} ").append(
+            LIGHT_LABELS[line.good], f"bold {color}"
+        )
+
+
+class RangeView(PlainText):
+    """A range bar, with a marker if the range is known."""
+
+    _range_mm: float | None = None
+
+    def show(self, range_mm: float | None) -> None:
+        """Display a range."""
+        self._range_mm = range_mm
+        self.update("\n".join(format_range_bar(range_mm, self.content_size.width)))
+
+    def on_resize(self) -> None:
+        self.show(self._range_mm)

@@ -1,0 +1,45 @@
+"""The capture view for terminals with pixel graphics, which needs the `pictures` extra."""
+
+from collections.abc import Callable
+from functools import partial
+
+from PIL import Image
+from textual.app import ComposeResult
+from textual_image.widget import SixelImage, TGPImage
+
+from fieldcam.tui.appearance import ImageStyle
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sketch import Painted, burn_in_labels
+
+LABEL_SCALE = 2
+"""The pixels per label dot, which makes a digit about one cell high."""
+
+
+class PixelCaptureView(CaptureView):
+    """A view drawn by textual-image, which scales the image to its cells."""
+
+    CELL_PX = (8, 16)
+    """At most the cell size of common terminals, so that no time is spent on unseen pixels."""
+
+    def __init__(self, image_style: ImageStyle) -> None:
+        super().__init__()
+        self._image = SixelImage() if image_style is ImageStyle.SIXEL else TGPImage()
+
+    def compose(self) -> ComposeResult:
+        yield PlainText(id="words")
+        yield self._image
+
+    def prepare(self, content: Painted | str) -> Callable[[], None]:
+        """Draw the labels into the image, or prepare the error text."""
+        if isinstance(content, str):
+            return partial(self._show_content, None, content)
+        return partial(
+            self._show_content, Image.fromarray(burn_in_labels(content, LABEL_SCALE)), ""
+        )
+
+    def _show_content(self, image: Image.Image | None, text: str) -> None:
+        label = self.query_one("#words", PlainText)
+        label.display = bool(text)
+        label.update(text)
+        self._image.image = image

@@ -1,0 +1,158 @@
+"""Widgets that list a cluster's sizes, for one capture or day by day."""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from rich.text import Text
+from textual.app import ComposeResult
+from textual.containers import VerticalScroll
+from textual.events import Resize
+from textual.geometry import Size
+from textual.reactive import reactive
+
+from fieldcam._util.text import format_sd
+from fieldcam.dataset.history import ClusterDay
+from fieldcam.tui.text.glyphs import BLOCK
+from fieldcam.tui.text.history import format_days
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.types import FruitletSummary, MarkKind, ResultSummary
+
+MAX_MM = 25.0
+"""The diameter of a full bar."""
+BAR_COLORS = ("foreground", "secondary")
+"""Alternating colors without meaning, because adjacent full blocks touch."""
+SELECTED_COLOR = "primary"
+THIN = "="
+MARK_LABELS = {MarkKind.KING: "king", MarkKind.HIDDEN: "hidden"}
+MIN_BAR, MARGIN = 6, 3
+
+
+class SizesView(PlainText):
+    """A list of the target cluster's diameters with bars, of which one is selected."""
+
+    def __init__(self, id: str | None = None) -> None:
+        super().__init__(id=id)
+        self._heading = ""
+        self._result: ResultSummary | None = None
+        self._more: Mapping[int, str] = {}
+        self._below: tuple[str, ...] = ()
+        self._row = 0
+
+    @property
+    def chosen(self) -> int | None:
+        """The ID of the selected fruitlet."""
+        target = self._target
+        return target[min(self._row, len(target) - 1)].id if target else None
+
+    def show(
+        self,
+        heading: str,
+        result: ResultSummary | None,
+        more: Mapping[int, str] | None = None,
+        below: Iterable[str] = (),
+    ) -> None:
+        """Display a result. `more` is appended to sizes by fruitlet ID, and `below` follows them."""
+        self._heading, self._result = heading, result
+        self._more, self._below = more or {}, tuple(below)
+        self._redraw()
+
+    def choose(self, by: int) -> None:
+        """Move the selection up or down."""
+        if self._target:
+            self._row = (min(self._row, len(self._target) - 1) + by) % len(self._target)
+            self._redraw()
+
+    def pick(self, fruitlet: int) -> None:
+        """Select the fruitlet with this ID."""
+        ids = [seen.id for seen in self._target]
+        if fruitlet in ids:
+            self._row = ids.index(fruitlet)
+            self._redraw()
+
+    def on_resize(self) -> None:
+        self._redraw()
+
+    @property
+    def _target(self) -> tuple[FruitletSummary, ...]:
+        return () if self._result is None else self._result.target
+
+    def _redraw(self) -> None:
+        if self._result is None or not (self._target or self._result.by_hand_mm or self._below):
+            self.update("")
+            return
+        lines = [Text(self._heading, "bold")]
+        for row, seen in enumerate(self._target):
+            color = SELECTED_COLOR if seen.id == self.chosen else BAR_COLORS[row % 2]
+            lines.append(self._build_line(seen, self.app.theme_variables[color]))
+        lines += [
+            Text(f"   +  {_format_size(size_mm)}  by hand") for size_mm in self._result.by_hand_mm
+        ]
+        lines += map(Text, self._below)
+        self.update(Text("\n").join(lines))
+
+    def _build_line(self, seen: FruitletSummary, color: str) -> Text:
+        text = self._format_fitting(seen)
+        if not _is_sized(seen):
+            return Text(text, "" if seen.living else "strike")
+        room = max(len(self._format_fitting(each)) for each in self._target if _is_sized(each))
+        longest = self.size.width - MARGIN - room
+        if seen.diameter_mm is None or longest < MIN_BAR:
+            return Text(text)
+        # Without color, the full blocks of adjacent rows would merge.
+        glyph = THIN if self.app.no_color else BLOCK
+        bar = glyph * max(1, round(min(1.0, seen.diameter_mm / MAX_MM) * longest))
+        return Text(text.ljust(room + 1)).append(bar, color)
+
+    def _format_fitting(self, seen: FruitletSummary) -> str:
+        """Format a line without its bar, dropping the standard deviation if it does not fit."""
+        entry = self._format_entry(seen, seen.sd_mm)
+        return entry if len(entry) < self.size.width else self._format_entry(seen, None)
+
+    def _format_entry(self, seen: FruitletSummary, sd_mm: float | None) -> str:
+        mark = ">" if seen.id == self.chosen else " "
+        letter = "" if self._result is None else self._result.letter(seen.id)
+        if not seen.living:
+            what = "fallen" if MarkKind.FALLEN in seen.marks else "struck out"
+        else:
+            what = _format_size(seen.diameter_mm, sd_mm) + self._format_extras(seen)
+        return f"{mark}{letter:>3}  {what}"
+
+    def _format_extras(self, seen: FruitletSummary) -> str:
+        """Format the marks and extra text after a size."""
+        labels = [label for kind, label in MARK_LABELS.items() if kind in seen.marks]
+        more = [self._more[seen.id]] if seen.id in self._more else []
+        return "".join(f" {label}" for label in [*labels, *more])
+
+
+def _is_sized(seen: FruitletSummary) -> bool:
+    return seen.living and seen.diameter_mm is not None
+
+
+def _format_size(diameter_mm: float | None, sd_mm: float | None = None) -> str:
+    if diameter_mm is None:
+        return "seen, no size"
+    return f"{diameter_mm:5.2f} mm{format_sd(sd_mm)}"
+
+
+class ScrollPanel(VerticalScroll, can_focus=False):
+    """A scrolling panel that never takes the focus, so that the screen keeps the arrow keys."""
+
+    room = reactive(Size())
+    """The visible size in columns and rows."""
+
+    def on_resize(self, event: Resize) -> None:
+        self.room = event.size
+
+
+class DaysView(ScrollPanel):
+    """A cluster's sizes by day, scrolled to the last day."""
+
+    def __init__(self) -> None:
+        super().__init__(id="days")
+
+    def compose(self) -> ComposeResult:
+        yield PlainText(id="day-lines")
+
+    def show(self, days: Sequence[ClusterDay]) -> None:
+        """Display these days."""
+        self.query_one("#day-lines", PlainText).update("\n".join(format_days(days)))
+        self.scroll_end(animate=False)

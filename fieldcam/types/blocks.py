@@ -1,0 +1,269 @@
+"""Blocks, visits and routes, with the decisions and settings recorded for them."""
+
+from dataclasses import dataclass
+from datetime import date
+from enum import StrEnum
+from statistics import median
+
+EntryId = str
+"""The UUID of a database row."""
+PAUSE_S = 300.0
+"""A longer gap between two accepted clusters is a pause, or the app was closed."""
+
+
+class Action(StrEnum):
+    """The operator's decision on a capture."""
+
+    ACCEPT = "accept"
+    RETAKE = "retake"
+    DISCARD = "discard"
+
+    @property
+    def label(self) -> str:
+        """The decision as shown to the operator."""
+        labels = {Action.ACCEPT: "accepted", Action.RETAKE: "marked for retake"}
+        return labels.get(self, "discarded")
+
+
+class Answer(StrEnum):
+    """The reason why a cluster has fewer fruitlets than on the last visit."""
+
+    FALLEN = "fallen"
+    HIDDEN = "hidden"
+
+
+class MarkKind(StrEnum):
+    """An observation by the operator that the camera cannot make."""
+
+    FALLEN = "fallen"
+    HIDDEN = "hidden"
+    KING = "king"
+    NOT_A_FRUITLET = "not_a_fruitlet"
+    ADDED_BY_HAND = "added_by_hand"
+
+    @property
+    def label(self) -> str:
+        """The name of the mark as shown to the operator."""
+        return "struck out" if self is MarkKind.NOT_A_FRUITLET else self.replace("_", " ")
+
+
+class Setting(StrEnum):
+    """A numeric setting for a block or one of its trees."""
+
+    TARGET_FRUIT_PER_TREE = "target_fruit_per_tree"
+    """The target crop load in fruit/tree."""
+    BLOOM_CLUSTERS_PER_TREE = "bloom_clusters_per_tree"
+    """The bloom count in flower clusters per tree."""
+    TRUNK_GIRTH_MM = "trunk_girth_mm"
+    """The trunk circumference at the height where it is measured every year."""
+    TARGET_FRUIT_PER_CM2 = "target_fruit_per_cm2"
+    """The target crop load in fruit per cm2 of trunk cross-sectional area (TCSA)."""
+    PRICE_PER_FRUIT = "price_per_fruit"
+    """The price of one apple at harvest, in the grower's currency."""
+    TAG_SIZE_MM = "tag_size_mm"
+    """The side length of the black square on the block's tags."""
+    WITHOUT_TAGS = "without_tags"
+    """1 if the block has no tags, so that each walk samples different clusters."""
+
+
+class DataKind(StrEnum):
+    """The kind of data in a data folder."""
+
+    FIELD = "field"
+    SIMULATED = "simulated"
+
+
+@dataclass(frozen=True, slots=True)
+class BlockSummary:
+    """A block with its numbers of trees, clusters and visits."""
+
+    id: EntryId
+    name: str
+    orchard: str
+    variety: str
+    season: int
+    trees: int
+    clusters: int
+    visits: int
+
+
+@dataclass(frozen=True, slots=True)
+class VisitSummary:
+    """A visit to a block with its capture counts."""
+
+    id: EntryId
+    day: date
+    captures: int
+    accepted: int
+    """The number of clusters with an accepted capture."""
+
+
+@dataclass(frozen=True, slots=True)
+class DayCorrection:
+    """A correction of a visit's date."""
+
+    given: date
+    """The date before the correction."""
+    who: str
+    """The operator's name, or empty if nobody was signed in."""
+    why: str
+
+
+@dataclass(frozen=True, slots=True)
+class SprayRecord:
+    """A thinning spray application."""
+
+    sprayed_on: date
+    product: str = ""
+    """The product name, or empty if it was not recorded."""
+    rate: str = ""
+    id: EntryId = ""
+    """The row ID, or empty if the spray is not stored."""
+
+
+class ClusterState(StrEnum):
+    """The progress of a cluster on the current visit."""
+
+    TODO = "todo"
+    WAITING = "waiting"
+    """Saved but not yet analyzed."""
+    UNDECIDED = "undecided"
+    """Analyzed and waiting for the operator's decision."""
+    RETAKE = "retake"
+    """A retake is needed: the operator chose it, or the verdict is RETAKE and there is no decision.
+    """
+    ACCEPTED = "accepted"
+    SKIPPED = "skipped"
+
+
+OPEN_STATES = (ClusterState.TODO, ClusterState.RETAKE)
+"""The states in which a cluster still needs a capture."""
+
+
+TAKEN_STATES = (ClusterState.WAITING, ClusterState.UNDECIDED, ClusterState.ACCEPTED)
+"""The states in which a cluster has a usable capture."""
+
+
+SETTLED_STATES = (ClusterState.ACCEPTED, ClusterState.SKIPPED)
+"""The states in which no further action is needed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Stop:
+    """A cluster on the route."""
+
+    tag_id: int
+    tree: EntryId | None
+    tree_label: str
+    """The tree's label, or empty if the tree is unknown."""
+    state: ClusterState
+    captures: tuple[EntryId, ...]
+    """This visit's captures, except discarded ones. The last one determines the state."""
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """The position of a cluster on the route, counted from 1."""
+
+    tree: int
+    trees: int
+    cluster: int
+    """The position within the tree."""
+    clusters: int
+
+
+@dataclass(frozen=True, slots=True)
+class WalkRoute:
+    """The clusters of a block in walking order, with their state on one visit."""
+
+    block: EntryId
+    visit: EntryId
+    stops: tuple[Stop, ...]
+    planned: bool = False
+    """Whether the order was planned in advance rather than learned by walking."""
+    without_tags: bool = False
+    """Whether the block is untagged. The stops are then the clusters captured so far."""
+
+    @property
+    def taken(self) -> int:
+        """The number of clusters with a capture that needs no retake."""
+        return sum(stop.state in TAKEN_STATES for stop in self.stops)
+
+    @property
+    def skipped(self) -> int:
+        """The number of clusters skipped on this visit."""
+        return sum(stop.state is ClusterState.SKIPPED for stop in self.stops)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether every cluster was accepted or skipped."""
+        return all(stop.state in SETTLED_STATES for stop in self.stops)
+
+    def find_stop(self, tag_id: int) -> Stop | None:
+        """Return the stop for a tag, or None if the tag is not on the route."""
+        return next((stop for stop in self.stops if stop.tag_id == tag_id), None)
+
+    def next_tag(self, after: int | None = None) -> int | None:
+        """Return the next tag that needs a capture, wrapping around, or None if all are done."""
+        tags = [stop.tag_id for stop in self.stops]
+        start = tags.index(after) + 1 if after in tags else 0
+        ordered = self.stops[start:] + self.stops[:start]
+        return next((stop.tag_id for stop in ordered if stop.state in OPEN_STATES), None)
+
+    def progress(self, tag_id: int) -> Progress | None:
+        """Return a tag's position (tree 4 of 10, cluster 3 of 7), or None if it is off route."""
+        here = self.find_stop(tag_id)
+        if here is None:
+            return None
+        trees = list(dict.fromkeys(stop.tree for stop in self.stops))
+        same = [stop.tag_id for stop in self.stops if stop.tree == here.tree]
+        return Progress(trees.index(here.tree) + 1, len(trees), same.index(tag_id) + 1, len(same))
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedStop:
+    """A cluster on a planned route."""
+
+    tree: str
+    """The tree's label."""
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedRoute:
+    """The clusters in walking order, with a note for each assumption made while parsing."""
+
+    stops: tuple[PlannedStop, ...]
+    notes: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterTime:
+    """The time spent on one accepted cluster."""
+
+    tag_id: int
+    at_cluster_s: float | None
+    """The time from the first capture to acceptance, or None if the timestamps are inconsistent."""
+    since_last_s: float | None
+    """The time since the previous acceptance, including walking. None for the first cluster."""
+
+
+@dataclass(frozen=True, slots=True)
+class VisitTimes:
+    """The cluster times of a visit, in order of acceptance."""
+
+    clusters: tuple[ClusterTime, ...]
+    duration_s: float | None = None
+    """The time from the first capture to the last acceptance, excluding pauses."""
+
+    @property
+    def median_s(self) -> float | None:
+        """The median time per cluster, including walking and excluding pauses."""
+        times = (c.since_last_s for c in self.clusters)
+        known = [time_s for time_s in times if time_s is not None and not is_pause(time_s)]
+        return median(known) if known else None
+
+
+def is_pause(time_s: float) -> bool:
+    """Return whether an interval is too long to be work on one cluster."""
+    return time_s > PAUSE_S

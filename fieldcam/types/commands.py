@@ -1,0 +1,238 @@
+"""Commands that a screen sends to a walk. Their outcomes arrive later as events."""
+
+from dataclasses import dataclass
+from typing import Protocol
+
+from fieldcam.types import Answer, EntryId, FruitletRef, MatchAnnotation
+
+
+@dataclass(frozen=True, slots=True)
+class StartPreview:
+    """Send a preview once or twice per second until stopped."""
+
+
+@dataclass(frozen=True, slots=True)
+class StopPreview:
+    """Stop sending previews."""
+
+
+@dataclass(frozen=True, slots=True)
+class Shoot:
+    """Capture the current cluster, as the camera's shutter button does."""
+
+
+@dataclass(frozen=True, slots=True)
+class SecondView:
+    """Capture the same cluster from another angle, keeping the previous capture."""
+
+
+@dataclass(frozen=True, slots=True)
+class Refresh:
+    """Publish the state again because another process wrote to the store."""
+
+
+@dataclass(frozen=True, slots=True)
+class RestartAnalysis:
+    """Restart a stopped worker and analyze the pending captures."""
+
+
+@dataclass(frozen=True, slots=True)
+class StartSync:
+    """Sync to all known remotes in the background."""
+
+    target: str = ""
+    """A new remote. If it is given, only that remote is synced."""
+
+
+@dataclass(frozen=True, slots=True)
+class Accept:
+    """Accept the capture and move to the next cluster."""
+
+
+@dataclass(frozen=True, slots=True)
+class Retake:
+    """Reject the capture so that the cluster can be captured again."""
+
+
+@dataclass(frozen=True, slots=True)
+class AnswerQuestion:
+    """Answer a CONFIRM question or, if there is none, mark a fruitlet that no capture shows."""
+
+    answer: Answer
+
+
+@dataclass(frozen=True, slots=True)
+class CorrectTag:
+    """Set the capture's tag and analyze it again with that cluster's expectation."""
+
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class SwitchTarget:
+    """Select the next cluster in the capture as the tagged one."""
+
+
+@dataclass(frozen=True, slots=True)
+class Strike:
+    """Mark a detection as not a fruitlet."""
+
+    fruitlet: int
+
+
+CaptureCommand = Accept | Retake | AnswerQuestion | CorrectTag | SwitchTarget | Strike
+"""Commands that apply to the displayed capture."""
+
+
+@dataclass(frozen=True, slots=True)
+class AcceptCapture:
+    """Accept a capture from any visit, wherever the operator currently is."""
+
+    capture: EntryId
+
+
+@dataclass(frozen=True, slots=True)
+class ExplainMissing:
+    """Record why a fruitlet is missing from a capture of any visit.
+
+    The capture is accepted once its last missing fruitlet is explained.
+    """
+
+    capture: EntryId
+    place: FruitletRef | None
+    """The fruitlet in an earlier result, or None if it has no depth there."""
+    answer: Answer
+
+
+@dataclass(frozen=True, slots=True)
+class MarkKing:
+    """Mark a fruitlet in any capture as the king fruit, replacing an earlier choice."""
+
+    capture: EntryId
+    fruitlet: int
+
+
+@dataclass(frozen=True, slots=True)
+class AddByHand:
+    """Add a hand-measured fruitlet that the analysis missed."""
+
+    capture: EntryId
+    diameter_mm: float
+
+
+@dataclass(frozen=True, slots=True)
+class NameFruit:
+    """Name a fruitlet and optionally record its caliper diameter for that day.
+
+    If the name is empty, the fruitlet keeps its name or gets the cluster's next free number.
+    """
+
+    capture: EntryId
+    fruitlet: int
+    fruit: str
+    diameter_mm: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class MatchFruit:
+    """Match a fruitlet in one capture to a fruitlet in another."""
+
+    annotation: MatchAnnotation
+
+
+@dataclass(frozen=True, slots=True)
+class WriteNote:
+    """Add a note to the capture, or to the visit if there is no capture."""
+
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class SkipCluster:
+    """Skip this cluster on this visit."""
+
+    reason: str = ""
+    """The reason, or empty if none was given."""
+
+
+@dataclass(frozen=True, slots=True)
+class GoTo:
+    """Move to another cluster."""
+
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """Move to the next or previous cluster on the route, whatever its state."""
+
+    by: int
+
+
+@dataclass(frozen=True, slots=True)
+class NextTree:
+    """Move to the next tree's first open cluster, or start learning a new tree."""
+
+
+@dataclass(frozen=True, slots=True)
+class UndoLast:
+    """Undo the most recent stored command."""
+
+
+@dataclass(frozen=True, slots=True)
+class UndoMatch:
+    """Undo the last manual match for this cluster."""
+
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class UndoFruit:
+    """Undo the last name, size or king mark among this cluster's fruitlets."""
+
+    tag_id: int
+
+
+WriteCommand = (
+    CaptureCommand
+    | AcceptCapture
+    | ExplainMissing
+    | MarkKing
+    | AddByHand
+    | NameFruit
+    | MatchFruit
+    | WriteNote
+    | SkipCluster
+    | GoTo
+    | Step
+    | NextTree
+    | UndoLast
+    | UndoMatch
+    | UndoFruit
+)
+"""Commands whose only effect is to write database rows."""
+Command = (
+    StartPreview
+    | StopPreview
+    | Shoot
+    | SecondView
+    | Refresh
+    | RestartAnalysis
+    | StartSync
+    | WriteCommand
+)
+
+
+class Walk(Protocol):
+    """The command interface of a walk, implemented by `LiveWalk`."""
+
+    def submit(self, command: Command) -> None:
+        """Queue a command and return immediately. The listener receives the outcome."""
+        ...
+
+    @property
+    def is_responsive(self) -> bool:
+        """Whether all threads are alive and the worker responds or is shown as stopped."""
+        ...
+
+    def close(self) -> None: ...

@@ -1,0 +1,211 @@
+"""Events that a live walk sends to its listener from background threads."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import date
+from enum import Enum, auto
+
+from fieldcam.errors import FieldcamError
+from fieldcam.types import ImageU8, SavedCapture, Verdict
+from fieldcam.types.state import Cue, WalkState
+
+
+class Alternative(Enum):
+    """An alternative to a refused command. Screens supply the wording and the keys."""
+
+    ANSWER_OR_RETAKE = auto()
+    MARK_UNSEEN = auto()
+    """Only fruitlets that no capture shows can be marked fallen or hidden."""
+    COMPARE_DAYS = auto()
+    """Explain each missing fruitlet on the Two days screen."""
+    SET_TAG_OR_RETAKE = auto()
+    RETAKE_OR_SET_TAG = auto()
+    UNDO_ANSWER = auto()
+    UNDO_DECISION = auto()
+    ASSIGN_TREES = auto()
+    """Plan a route that assigns each tag to a tree."""
+
+
+@dataclass(frozen=True, slots=True)
+class DateChange:
+    """The date changed during a visit."""
+
+    visit_date: date
+    now: date
+
+
+@dataclass(frozen=True, slots=True)
+class CameraReady:
+    """The camera was opened."""
+
+    missed: str = ""
+    """The reason why a previously requested capture was missed, or empty."""
+    notes: tuple[str, ...] = ()
+    """Warnings reported by the camera."""
+
+
+@dataclass(frozen=True, slots=True)
+class CameraFailed:
+    """A capture failed."""
+
+    error: FieldcamError
+    lost: bool = True
+    """Whether the camera must be reopened. Otherwise only this capture was lost."""
+
+
+@dataclass(frozen=True, slots=True)
+class Saved:
+    """A capture was durably saved."""
+
+    capture: SavedCapture
+    tag_id: int | None
+    duration_ms: float
+    """The time from having the pair in memory until it was durable."""
+
+
+@dataclass(frozen=True, slots=True)
+class StorageFailed:
+    """A write failed. A capture is saved only if a `Saved` event was sent for it."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
+class CorruptionFound:
+    """Previously stored data is corrupted."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class PositionLost:
+    """Further captures will have no GPS position."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class VerdictReady:
+    """A saved capture was analyzed."""
+
+    capture: SavedCapture
+    tag_id: int | None
+    verdict: Verdict
+    duration_ms: float
+    """The time from saving to the result."""
+
+
+@dataclass(frozen=True, slots=True)
+class AnalysisFailed:
+    """The analysis of a saved capture failed. The capture is kept."""
+
+    capture: SavedCapture
+    tag_id: int | None
+    error: FieldcamError
+
+
+class SyncOutcome(Enum):
+    """How a sync to one remote ended."""
+
+    SENT = auto()
+    NO_NEW_PHOTOS = auto()
+    FAILED = auto()
+    CANCELED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class SyncResult:
+    """The result of a sync to one remote."""
+
+    target: str
+    outcome: SyncOutcome
+    photos: int = 0
+    """The number of photos sent, if the outcome is SENT."""
+    error: str = ""
+    """What went wrong and what to do, if the outcome is FAILED."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncEnded:
+    """A sync started in the app has ended, with one result for each remote."""
+
+    results: tuple[SyncResult, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class TaskFailed:
+    """A background task raised an unexpected exception; the walk continues."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
+class WalkCrashed:
+    """A thread that the walk needs has ended; the listener must end the program."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
+class Done:
+    """A command was executed."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class Refused:
+    """A command was refused."""
+
+    message: str
+    alternative: Alternative | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ConfirmationRequested:
+    """A command runs only if the operator confirms it."""
+
+    message: str
+    confirm: Callable[[], None]
+
+
+@dataclass(frozen=True, slots=True)
+class DateConfirmationRequested:
+    """A capture is waiting for the operator to decide whether a new visit begins."""
+
+    day: DateChange
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Previewed:
+    """A preview frame taken while the operator aims."""
+
+    image: ImageU8
+    """(h, w) grayscale or (h, w, 3) RGB, a few hundred pixels wide."""
+    cue: Cue
+
+
+@dataclass(frozen=True, slots=True)
+class Changed:
+    """The walk's new state, sent after the events that caused it."""
+
+    state: WalkState
+
+
+ShutterEvent = CameraReady | CameraFailed | Saved | StorageFailed | WalkCrashed
+LiveEvent = (
+    ShutterEvent
+    | CorruptionFound
+    | PositionLost
+    | VerdictReady
+    | AnalysisFailed
+    | SyncEnded
+    | TaskFailed
+    | Done
+    | Refused
+    | ConfirmationRequested
+    | DateConfirmationRequested
+    | Previewed
+    | Changed
+)
+Listener = Callable[[LiveEvent], None]

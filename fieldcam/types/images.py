@@ -1,0 +1,294 @@
+"""Stereo images, the rectified camera model, and regions and masks within an image.
+
+Images are RGB uint8 arrays of shape (H, W, 3), with pixel centers at integer coordinates. The
+camera frame is that of the rectified left camera: x right, y down, z forward, in millimeters.
+`range_mm` is z. Disparity is positive: the right-image column is the left-image column minus the
+disparity.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from datetime import datetime
+from enum import StrEnum
+from pathlib import Path
+from typing import Any, Self, TypeVar
+
+import numpy as np
+import numpy.typing as npt
+
+ImageU8 = npt.NDArray[np.uint8]
+"""(H, W, 3) uint8 RGB, or (H, W) uint8 for one channel."""
+BoolMask = npt.NDArray[np.bool_]
+"""(h, w) bool."""
+FloatMap = npt.NDArray[np.float32]
+"""(H, W) float32; NaN where unknown."""
+Points = npt.NDArray[np.float32]
+"""(N, 3) float32 in the camera frame, mm."""
+Floats = npt.NDArray[np.floating[Any]]
+_Lengths = TypeVar("_Lengths", float, Floats)
+
+
+class PixelFormat(StrEnum):
+    """The pixel format of a raw image."""
+
+    RGB8 = "rgb8"
+    MONO8 = "mono8"
+    BAYER_RG8 = "bayer_rg8"
+    BAYER_GB8 = "bayer_gb8"
+    BAYER_GR8 = "bayer_gr8"
+    BAYER_BG8 = "bayer_bg8"
+
+
+REPLAY_SERIALS = ("replay-left", "replay-right")
+"""Placeholders for a replayed recording, whose cameras are unknown."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class RawPair:
+    """One synchronized exposure of both cameras, unprocessed."""
+
+    left: ImageU8
+    """(H, W, 3) for RGB8, otherwise (H, W)."""
+    right: ImageU8
+    pixel_format: PixelFormat
+    taken_at: datetime
+    """Host time of the exposure, timezone-aware."""
+    left_timestamp_ns: int
+    """The left camera's own timestamp, or 0 if it has no clock."""
+    right_timestamp_ns: int
+    left_serial: str
+    right_serial: str
+    trigger_ordinal: int
+    """The trigger count since the rig was opened, shared by both cameras."""
+    simulated: bool = False
+
+    @property
+    def serials(self) -> tuple[str, str] | None:
+        """The serial numbers of the left and right camera, or None if they are unknown."""
+        serials = self.left_serial, self.right_serial
+        return serials if all(serials) and serials != REPLAY_SERIALS else None
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class StereoPair:
+    """A rectified pair, in which corresponding points lie on the same row."""
+
+    left: ImageU8
+    right: ImageU8
+    torn: tuple[str, ...] = ()
+    """The sides, `left` or `right`, whose stored image is incomplete."""
+    other_camera: bool = False
+    """Whether the cameras' serial numbers differ from those in the calibration file."""
+
+    @property
+    def size_px(self) -> tuple[int, int]:
+        """The image width and height."""
+        return self.left.shape[1], self.left.shape[0]
+
+
+@dataclass(frozen=True, slots=True)
+class Calibration:
+    """A rectified stereo camera with one focal length and one principal point.
+
+    Both rectified cameras share `cx_px`, so disparity is zero at infinity.
+    """
+
+    width_px: int
+    height_px: int
+    focal_px: float
+    cx_px: float
+    cy_px: float
+    baseline_mm: float
+
+    @property
+    def size_px(self) -> tuple[int, int]:
+        """The image width and height."""
+        return self.width_px, self.height_px
+
+    def range_mm(self, disparity_px: _Lengths) -> _Lengths:
+        """Convert a disparity, or an array of them, to depth z."""
+        return self.focal_px * self.baseline_mm / disparity_px
+
+    def disparity_px(self, range_mm: _Lengths) -> _Lengths:
+        """Convert a depth z, or an array of them, to disparity."""
+        return self.focal_px * self.baseline_mm / range_mm
+
+    def px_per_mm(self, range_mm: float) -> float:
+        """Return the image scale at depth z."""
+        return self.focal_px / range_mm
+
+    def project(self, points_mm: Floats) -> Floats:
+        """Project (..., 3) points to (..., 2) x, y in the rectified left image."""
+        x, y, z = (points_mm[..., axis] for axis in range(3))
+        columns, rows = x / z * self.focal_px + self.cx_px, y / z * self.focal_px + self.cy_px
+        return np.stack([columns, rows], axis=-1)
+
+    def back_project(self, positions_px: Floats, range_mm: Floats) -> Floats:
+        """Back-project (..., 2) image x, y at (...) depths z to (..., 3) points."""
+        x = (positions_px[..., 0] - self.cx_px) * range_mm / self.focal_px
+        y = (positions_px[..., 1] - self.cy_px) * range_mm / self.focal_px
+        return np.stack([x, y, range_mm], axis=-1)
+
+
+@dataclass(frozen=True, slots=True)
+class SavedCapture:
+    """A raw pair that is durably stored on disk."""
+
+    key: str
+    """The UUID assigned when the capture was saved."""
+    left: Path
+    right: Path
+    record: Path
+    """The database that holds the capture's metadata."""
+    calibration: Path | None = None
+    """The calibration file of an imported capture. None selects that of the current camera."""
+
+
+@dataclass(frozen=True, slots=True)
+class Region:
+    """A rectangle of whole pixels. `x1` and `y1` are exclusive."""
+
+    x0: int
+    y0: int
+    x1: int
+    y1: int
+
+    @classmethod
+    def whole(cls, width_px: int, height_px: int) -> Self:
+        """Return the region that covers an entire image."""
+        return cls(0, 0, width_px, height_px)
+
+    @property
+    def width(self) -> int:
+        """The width in pixels."""
+        return self.x1 - self.x0
+
+    @property
+    def height(self) -> int:
+        """The height in pixels."""
+        return self.y1 - self.y0
+
+    @property
+    def slices(self) -> tuple[slice, slice]:
+        """Row and column slices for indexing an array."""
+        return slice(self.y0, self.y1), slice(self.x0, self.x1)
+
+    def slices_in(self, outer: Region) -> tuple[slice, slice]:
+        """Return row and column slices into an array covering the enclosing region `outer`."""
+        return (
+            slice(self.y0 - outer.y0, self.y1 - outer.y0),
+            slice(self.x0 - outer.x0, self.x1 - outer.x0),
+        )
+
+    def intersect(self, other: Region) -> Region:
+        """Return the intersection, which has zero width or height if it is empty."""
+        x0, y0 = max(self.x0, other.x0), max(self.y0, other.y0)
+        x1, y1 = min(self.x1, other.x1), min(self.y1, other.y1)
+        return Region(x0, y0, max(x0, x1), max(y0, y1))
+
+    def expand(self, margin_px: int) -> Region:
+        """Return the region with a margin on all sides, which may extend beyond the image."""
+        return Region(
+            self.x0 - margin_px, self.y0 - margin_px, self.x1 + margin_px, self.y1 + margin_px
+        )
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Mask:
+    """The pixels of one instance, as a small window of the image."""
+
+    x0: int
+    y0: int
+    window: BoolMask
+    """(h, w) bool; window[0, 0] is image pixel (x0, y0)."""
+
+    @property
+    def region(self) -> Region:
+        """The window's region in the image."""
+        height, width = self.window.shape
+        return Region(self.x0, self.y0, self.x0 + width, self.y0 + height)
+
+    @property
+    def area_px(self) -> int:
+        """The number of foreground pixels."""
+        return int(self.window.sum())
+
+    @property
+    def center_px(self) -> tuple[float, float]:
+        """The mean x and y of the foreground pixels. The mask must not be empty."""
+        rows, columns = np.nonzero(self.window)
+        return float(columns.mean() + self.x0), float(rows.mean() + self.y0)
+
+    @property
+    def tight(self) -> Mask:
+        """The mask cropped to its bounding box, or unchanged if it is empty."""
+        rows = np.flatnonzero(self.window.any(axis=1))
+        columns = np.flatnonzero(self.window.any(axis=0))
+        if rows.size == 0:
+            return self
+        y0, y1, x0, x1 = int(rows[0]), int(rows[-1]) + 1, int(columns[0]), int(columns[-1]) + 1
+        return Mask(self.x0 + x0, self.y0 + y0, self.window[y0:y1, x0:x1])
+
+    def crop_to(self, region: Region) -> BoolMask:
+        """Return the mask within a region as a (region.height, region.width) array."""
+        shown = np.zeros((region.height, region.width), np.bool_)
+        shared = region.intersect(self.region)
+        shown[shared.slices_in(region)] = self.window[shared.slices_in(self.region)]
+        return shown
+
+    def count_overlap_px(self, other: Mask) -> int:
+        """Count the pixels that two masks of the same image have in common."""
+        shared = self.region.intersect(other.region)
+        if not (shared.width and shared.height):
+            return 0
+        own = self.window[shared.slices_in(self.region)]
+        return int((own & other.window[shared.slices_in(other.region)]).sum())
+
+    def iou(self, other: Mask) -> float:
+        """Return the intersection over union of two masks, or 0 if both are empty."""
+        shared = self.count_overlap_px(other)
+        return shared / (self.area_px + other.area_px - shared) if shared else 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class Ellipse:
+    """An ellipse in image pixels."""
+
+    center_px: tuple[float, float]
+    major_px: float
+    """The full length of the major axis."""
+    minor_px: float
+    angle_rad: float
+    """The angle of the major axis from the image's x axis, with y pointing down."""
+
+    @property
+    def area_px(self) -> float:
+        """The area of the ellipse."""
+        return math.pi / 4 * self.major_px * self.minor_px
+
+    def points_px(self, count: int) -> Floats:
+        """Return (count, 2) x, y points around the ellipse, starting on the major axis."""
+        angle = np.linspace(0, 2 * math.pi, count, endpoint=False)
+        along, across = self.major_px / 2 * np.cos(angle), self.minor_px / 2 * np.sin(angle)
+        cosine, sine = math.cos(self.angle_rad), math.sin(self.angle_rad)
+        x = self.center_px[0] + along * cosine - across * sine
+        y = self.center_px[1] + along * sine + across * cosine
+        return np.stack([x, y], axis=1)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class DisparityWindow:
+    """The disparity in the searched part of the left image."""
+
+    region: Region
+    disparity_px: FloatMap
+    """(region.height, region.width); NaN where unknown."""
+
+    def crop_to(self, wanted: Region) -> FloatMap:
+        """Return the (wanted.height, wanted.width) disparity, with NaN outside the window."""
+        found = np.full((wanted.height, wanted.width), np.nan, np.float32)
+        shared = wanted.intersect(self.region)
+        found[shared.slices_in(wanted)] = self.disparity_px[shared.slices_in(self.region)]
+        return found

@@ -1,0 +1,58 @@
+"""Plausible ranges for numbers that are entered by hand.
+
+A value outside its range is possible, but more likely a typo or the wrong unit. The app asks
+for confirmation and the command line prints a warning.
+"""
+
+from dataclasses import dataclass
+
+from fieldcam.types.blocks import Setting
+
+
+@dataclass(frozen=True, slots=True)
+class PlausibleRange:
+    """The usual values of a quantity, including both limits."""
+
+    label: str
+    low: float
+    high: float
+    unit: str
+    hint: str = ""
+    """The most likely mistake and how to avoid it."""
+    scale: float = 1.0
+    """The factor from the stored value to `unit`, in which the limits are given."""
+
+    def format_warning(self, value: float) -> str | None:
+        """Return a warning for a value in its stored unit, or None if it is plausible."""
+        shown = value * self.scale
+        if self.low <= shown <= self.high:
+            return None
+        usual = f"the usual range of {self.low:g} to {self.high:g}"
+        return f"{self.label} {shown:g} {self.unit} is outside {usual}. {self.hint}".rstrip()
+
+
+FRUITLET_DIAMETER_MM = PlausibleRange("Fruitlet diameter", 3, 35, "mm")
+BOARD_SQUARE_MM = PlausibleRange("Square size", 5, 100, "mm", "Measure one square, in mm.")
+SETTING_RANGES = {
+    Setting.TAG_SIZE_MM: PlausibleRange(
+        "Tag size", 15, 60, "mm", "Measure the whole black square, in mm."
+    ),
+    # A bearing tree is at least 2 cm thick; smaller girths are usually diameters.
+    Setting.TRUNK_GIRTH_MM: PlausibleRange(
+        "Trunk girth", 7, 100, "cm", "Check the unit, and write a diameter as d 4 cm.", scale=0.1
+    ),
+    Setting.BLOOM_CLUSTERS_PER_TREE: PlausibleRange(
+        "Bloom count", 15, 1000, "clusters/tree", "Count all clusters of one tree."
+    ),
+    Setting.TARGET_FRUIT_PER_TREE: PlausibleRange("Target", 15, 600, "fruit/tree"),
+    Setting.TARGET_FRUIT_PER_CM2: PlausibleRange(
+        "Target", 2, 12, "fruit/cm\N{SUPERSCRIPT TWO} TCSA"
+    ),
+}
+"""The price has no range, because its currency is unknown."""
+
+
+def format_setting_warning(setting: Setting, value: float | None) -> str | None:
+    """Return a warning for an implausible setting, or None if it is plausible or unknown."""
+    plausible = SETTING_RANGES.get(setting)
+    return None if plausible is None or value is None else plausible.format_warning(value)

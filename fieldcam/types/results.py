@@ -1,0 +1,254 @@
+"""The analysis result of one stereo pair, and its verdict."""
+
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from fieldcam.types.images import Calibration, DisparityWindow, Ellipse, FloatMap, Mask, Points
+
+RESULT_SCHEMA_VERSION = 1
+"""Increment this whenever the serialized format of `AnalysisResult` changes."""
+TAG_SIZE_MM = 27.95
+"""The side of the black square of the authors' tag36h11 tags. It is the default for a block."""
+HIGHEST_TAG_ID = 586
+"""The highest ID in the tag36h11 family."""
+FIRST_UNTAGGED_ID = 10_000
+"""The first ID of untagged clusters, which are never revisited.
+
+The last four digits are a counter, and the leading digits identify the laptop.
+"""
+
+
+class Status(StrEnum):
+    """What the operator should do with a capture."""
+
+    ACCEPT = "accept"
+    CONFIRM = "confirm"
+    RETAKE = "retake"
+
+
+class ReasonCode(StrEnum):
+    """Why a verdict is not a plain ACCEPT."""
+
+    NO_TAG = "no_tag"
+    WRONG_TAG = "wrong_tag"
+    SEVERAL_TAGS = "several_tags"
+    NO_FRUITLETS = "no_fruitlets"
+    FEWER_THAN_BEFORE = "fewer_than_before"
+    MORE_THAN_BEFORE = "more_than_before"
+    TOO_DARK = "too_dark"
+    OVEREXPOSED = "overexposed"
+    BLURRED = "blurred"
+    CUT_BY_BORDER = "cut_by_border"
+    TOO_NEAR = "too_near"
+    TOO_FAR = "too_far"
+    TOO_COARSE = "too_coarse"
+    NO_DEPTH = "no_depth"
+    SWAPPED_CAMERAS = "swapped_eyes"
+    MISPAIRED = "mispaired"
+    TORN = "torn"
+    CALIBRATION_DRIFT = "calibration_drift"
+    OTHER_CAMERA = "other_camera"
+    UNCERTAIN_FRUIT = "unsure_fruit"
+    OTHER_CLUSTER = "other_cluster"
+
+
+@dataclass(frozen=True, slots=True)
+class Reason:
+    """One reason for a verdict, with its message for the operator."""
+
+    code: ReasonCode
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """What to do with a capture, and why."""
+
+    status: Status
+    reasons: tuple[Reason, ...] = ()
+
+
+def is_untagged(tag_id: int) -> bool:
+    """Return whether a cluster ID belongs to an untagged cluster."""
+    return tag_id >= FIRST_UNTAGGED_ID
+
+
+def cluster_number(tag_id: int) -> int:
+    """Return the number shown to users: the tag ID, or an untagged cluster's counter."""
+    return tag_id % FIRST_UNTAGGED_ID
+
+
+def cluster_name(tag_id: int | None) -> str:
+    """Return a name such as "tag 17", "cluster 3" (untagged) or, for None, "a new tag"."""
+    if tag_id is None:
+        return "a new tag"
+    return f"{'cluster' if is_untagged(tag_id) else 'tag'} {cluster_number(tag_id)}"
+
+
+NEAREST_MM, FARTHEST_MM = 300.0, 600.0
+"""The working range for the tag's distance, as shown to the operator."""
+
+BEST_RANGE_MM = (360.0, 516.0)
+"""The authors' camera distance of 438 ± 78 mm."""
+
+
+@dataclass(frozen=True, slots=True)
+class TagPose:
+    """One AprilTag (tag36h11) in the rectified left image."""
+
+    id: int
+    center_px: tuple[float, float]
+    corners_px: tuple[tuple[float, float], ...]
+    """The four corners in the detector's order (counterclockwise from lower left)."""
+    translation_mm: tuple[float, float, float] | None
+    """The tag's center in the camera frame, or None without a calibration."""
+    rotation: tuple[tuple[float, float, float], ...] | None
+    """Rows of the rotation from tag to camera frame."""
+    decision_margin: float
+
+    @property
+    def range_mm(self) -> float | None:
+        """The depth of the tag's center, or None without a calibration."""
+        return None if self.translation_mm is None else self.translation_mm[2]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Instance:
+    """One fruitlet detected by the segmentation network."""
+
+    box_px: tuple[float, float, float, float]
+    """x0, y0, x1, y1 of the visible part."""
+    score: float
+    visible: Mask
+    visible_logits: FloatMap
+    """(h, w) logits over `visible.region`. Positive values are fruitlet."""
+    whole_logits: FloatMap | None
+    """(h, w) amodal logits over `visible.region`, including the occluded part.
+
+    None if the network predicts only the visible part.
+    """
+    seen_fraction: float | None = None
+    """The predicted visible fraction from 0 to 1, or None if the network does not predict it."""
+    width_sd: float | None = None
+    """The relative standard deviation of the amodal mask's width, or None if it is not predicted.
+    """
+
+
+class Flag(StrEnum):
+    """The reason why a detected fruitlet was not sized."""
+
+    HIDDEN = "hidden"
+    NO_DEPTH = "no_depth"
+    BAD_OUTLINE = "bad_outline"
+    CUT_BY_BORDER = "cut_by_border"
+    OUTLIER = "outlier"
+
+    @property
+    def label(self) -> str:
+        """The flag as shown to the operator."""
+        return self.replace("_", " ")
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Fruitlet:
+    """One fruitlet of one capture."""
+
+    id: int
+    in_target: bool
+    diameter_mm: float | None
+    """The equatorial diameter, or None if the fruitlet was not sized."""
+    center_px: tuple[float, float]
+    """The center of the fitted outline, or of the mask if there is no outline."""
+    box_px: tuple[float, float, float, float]
+    score: float
+    disparity_px: float | None
+    range_mm: float | None
+    """Depth of the visible surface's median point."""
+    visible_fraction: float
+    """The visible area divided by the area of the whole outline."""
+    flags: tuple[Flag, ...]
+    mask: Mask
+    outline: Ellipse | None
+    cluster: int | None
+    """Index of the fruitlet's cluster in this capture; None when unassigned."""
+    centroid_mm: tuple[float, float, float] | None
+    cloud_mm: Points
+    """(N, 3) visible surface, downsampled to a 1 mm grid. Empty if there is no depth."""
+    sd_mm: float | None = None
+    """The standard deviation of the diameter, or None if it is unavailable."""
+
+
+class Method(StrEnum):
+    """The method that computes a diameter from a mask and its disparity."""
+
+    DEFAULT = "default"
+    PAPER = "paper"
+
+
+class Matcher(StrEnum):
+    """The stereo matching algorithm."""
+
+    RAFT = "raft"
+    SGBM = "sgbm"
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The analysis options that the operator can choose."""
+
+    method: Method = Method.DEFAULT
+    stereo: Matcher = Matcher.RAFT
+    whole_image: bool = False
+    tag_size_mm: float = TAG_SIZE_MM
+
+
+@dataclass(frozen=True, slots=True)
+class Expectation:
+    """What was known about a cluster before the capture."""
+
+    tag_id: int | None = None
+    fruitlets: int | None = None
+    """The number of living fruitlets on the last visit."""
+
+    @property
+    def untagged(self) -> bool:
+        """Whether the target is the cluster at the image center rather than a tagged one."""
+        return self.tag_id is not None and is_untagged(self.tag_id)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class AnalysisResult:
+    """The analysis result of one stereo pair of a cluster.
+
+    It holds everything that later steps need, so that stored pairs need not be analyzed again.
+    """
+
+    tag: TagPose | None
+    tags_seen: tuple[int, ...]
+    fruitlets: tuple[Fruitlet, ...]
+    verdict: Verdict
+    window: DisparityWindow | None
+    calibration: Calibration
+    settings: Settings
+    expectation: Expectation
+    faint_px: tuple[tuple[float, float], ...] = ()
+    """The centers (x, y) of detections that scored below the threshold."""
+    unsure_px: tuple[tuple[float, float], ...] = ()
+    """The centers (x, y) of possible target fruitlets that were not detected or not sized."""
+    tag_size_error: float | None = None
+    """The relative error of the triangulated tag side, (measured - printed) / printed.
+
+    None if only one camera saw the tag or an early version produced the result.
+    """
+    timing_ms: dict[str, float] = field(default_factory=dict)
+    models: dict[str, str] = field(default_factory=dict)
+    """SHA-256 of each network's file, by its role."""
+    software_version: str = ""
+    processor: str = ""
+    """The CPU class that ran the networks. Rounding differs slightly between classes."""
+    schema_version: int = RESULT_SCHEMA_VERSION
+
+    @property
+    def target(self) -> tuple[Fruitlet, ...]:
+        """The fruitlets of the tagged cluster."""
+        return tuple(f for f in self.fruitlets if f.in_target)

@@ -1,0 +1,330 @@
+"""Snapshots of a walk, the aiming preview and the analysis worker, as screens show them."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from datetime import date
+from enum import StrEnum
+from math import dist
+from pathlib import Path
+
+from fieldcam.types import (
+    FARTHEST_MM,
+    NEAREST_MM,
+    AnalysisResult,
+    Calibration,
+    CaptureRecord,
+    ClusterMark,
+    EntryId,
+    FruitletSummary,
+    GpsStatus,
+    Progress,
+    Settings,
+    Status,
+    TagPose,
+    WalkRoute,
+)
+
+MAX_MOVED_MM = 8.0
+"""The limit between two previews half a second apart. The flash freezes much faster motion."""
+
+
+class AnalysisState(StrEnum):
+    """The state of the analysis worker."""
+
+    STARTING = "starting"
+    """The first process is loading the networks."""
+    READY = "ready"
+    BUSY = "busy"
+    """A pair is being analyzed."""
+    RESTARTING = "restarting"
+    """A process died, and its replacement is loading the networks."""
+    STOPPED = "stopped"
+    """The worker was closed or failed too often."""
+
+
+@dataclass(frozen=True, slots=True)
+class WorkerConfig:
+    """The worker configuration that applies to all pairs."""
+
+    camera: Calibration | Path | None
+    """The calibration of already rectified pairs, or a calibration file or folder.
+
+    None if every capture has its own calibration, which always takes precedence.
+    """
+    settings: Settings = field(default_factory=Settings)
+    data: Path | None = None
+    """The data folder, which may hold custom networks. None selects the bundled ones."""
+    models: Path | None = None
+    """A folder of networks that takes precedence over all others."""
+
+
+@dataclass(frozen=True, slots=True)
+class AnalysisStatus:
+    """A snapshot of the analysis worker's status."""
+
+    state: AnalysisState = AnalysisState.STARTING
+    pending: int = 0
+    """The number of pairs that are queued or being analyzed."""
+    restarts: int = 0
+    """The number of restarts since the app started."""
+    last_error: str = ""
+    """The worker's most recent error message."""
+
+
+@dataclass(frozen=True, slots=True)
+class WorkerLimits:
+    """Timeouts and retry limits for the analysis worker."""
+
+    pair_s: float = 10.0
+    """How long one pair may take before the process is killed."""
+    first_pair_s: float = 60.0
+    """The timeout for the warm-up and the first pair, which are slow with a cold disk cache."""
+    ping_every_s: float = 5.0
+    """The interval between health checks of an idle process."""
+    close_s: float = 1.0
+    """How long `close` waits before killing the process."""
+    tries: int = 2
+    """A pair that crashes the process this many times is not retried automatically."""
+    restarts: int = 5
+    span_s: float = 60.0
+    """The worker stops after more than `restarts` restarts within this time."""
+
+
+class CameraState(StrEnum):
+    """The camera's readiness to capture."""
+
+    OPENING = "opening"
+    READY = "ready"
+    EXPOSING = "exposing"
+    LOST = "lost"
+    """The next capture tries to reopen the camera."""
+
+
+class Stage(StrEnum):
+    """The analysis progress of a saved capture."""
+
+    ANALYZING = "analysing"
+    ANALYZED = "read"
+    FAILED = "failed"
+    """The analysis failed. The capture is kept."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class DisplayedCapture:
+    """The cluster's latest capture, on which the operator decides."""
+
+    record: CaptureRecord
+    left: Path
+    """The raw image as PGM or PPM, or an imported PNG or JPEG."""
+    right: Path
+    result: AnalysisResult | None
+    reanalyzing: bool = False
+    """Whether the capture is being analyzed again, regardless of the earlier outcome."""
+
+    @property
+    def id(self) -> EntryId:
+        """The capture's ID."""
+        return self.record.id
+
+    @property
+    def stage(self) -> Stage:
+        """The analysis stage. A failed capture that is being retried counts as analyzing."""
+        if self.result is not None:
+            return Stage.ANALYZED
+        failed = self.record.failure and not self.reanalyzing
+        return Stage.FAILED if failed else Stage.ANALYZING
+
+    @property
+    def status(self) -> Status | None:
+        """The status of the original verdict, or None if there is no result."""
+        return None if self.result is None else self.result.verdict.status
+
+    @property
+    def target(self) -> tuple[FruitletSummary, ...]:
+        """The fruitlets of the target cluster, with corrections and marks applied."""
+        return () if self.record.result is None else self.record.result.target
+
+    @property
+    def living(self) -> int | None:
+        """The number of living fruitlets in the target cluster."""
+        return None if self.record.result is None else self.record.result.living
+
+    @property
+    def wrong_tag(self) -> int | None:
+        """The detected tag if it differs from the expected one and was not corrected."""
+        read = None if self.record.result is None else self.record.result.tag_read
+        return None if self.record.corrected or read in (None, self.record.tag_id) else read
+
+
+@dataclass(frozen=True, slots=True)
+class WalkSummary:
+    """The totals of one visit."""
+
+    taken: int
+    """The number of clusters captured."""
+    retaken: int
+    """The number of captures retaken."""
+    skipped: int
+    """The number of clusters skipped."""
+    fallen: int
+    """The number of fruitlets that the operator marked as fallen and that no capture shows."""
+    hidden: int
+    overridden_tags: tuple[int, ...]
+    """The tags of captures accepted against the verdict or without a verdict."""
+    visited_before: bool
+    """Whether there is an earlier visit to compare with."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncProgress:
+    """The progress of a sync started by the operator."""
+
+    running: bool = False
+    done: int = 0
+    """The number of captures sent so far."""
+    total: int = 0
+    target: str = ""
+    error: str = ""
+    """The error message if a remote was unreachable or refused the sync."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class WalkState:
+    """The state of a walk through one block on one day."""
+
+    block: str
+    day: date
+    simulated: bool
+    tag_id: int | None
+    """The current cluster. None if all clusters are done or a new one is to be learned."""
+    next_tag: int | None
+    """The cluster after the current one."""
+    progress: Progress | None
+    previous_count: int | None
+    """The number of living fruitlets in this cluster on the last visit."""
+    shown: DisplayedCapture | None
+    route: WalkRoute
+    folder: Path = Path()
+    """The data folder, for screens that query earlier visits."""
+    tree: str = ""
+    """The label of the current tree, or empty if it is unknown."""
+    learning: bool = False
+    """Whether the next capture's tag is added to this tree's route."""
+    marks: tuple[ClusterMark, ...] = ()
+    """Marks for fruitlets of this cluster that none of today's captures shows."""
+    warnings: tuple[str, ...] = ()
+    """Warnings about the capture's tag."""
+    seconds_per_cluster: float | None = None
+    free_bytes: int = 0
+    waiting: int = 0
+    """The number of this visit's captures that are waiting for analysis."""
+    failed: int = 0
+    """The number of captures whose analysis failed. The operator can retry them."""
+    camera: CameraState = CameraState.READY
+    camera_error: str = ""
+    """The camera's error message if the connection is lost."""
+    completion_hint: str = ""
+    """A hint about what to do, other than ending the walk, once all clusters are done."""
+    summary: WalkSummary | None = None
+    """The totals, once no cluster is left."""
+    delay_notice: str = ""
+    """An explanation shown while waiting for a slow camera."""
+    camera_notes: tuple[str, ...] = ()
+    """Nonfatal warnings from opening the camera."""
+    uncalibrated: str = ""
+    """The reason why captures are saved but not analyzed. Empty if they are analyzed."""
+    gps: GpsStatus | None = None
+    """The GPS status, or None if there is no receiver."""
+    analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
+    sync: SyncProgress = field(default_factory=SyncProgress)
+
+    @property
+    def missing(self) -> int:
+        """The number of fruitlets to mark as fallen or hidden before accepting the capture."""
+        return 0 if self.shown is None else count_missing(self.shown.record, self.previous_count)
+
+    @property
+    def marked_count(self) -> int:
+        """The number of missing fruitlets that are already marked."""
+        return sum(mark.count for mark in self.marks)
+
+
+def count_missing(record: CaptureRecord, before: int | None) -> int:
+    """Return how many fruitlets must be marked fallen or hidden before accepting a capture.
+
+    Unlike the verdict, this follows the operator's corrections. It is zero if the count
+    on the last visit (`before`) is unknown, or the capture is decided or to be retaken.
+    """
+    result, decided = record.result, record.action is not None
+    if before is None or result is None or decided or result.status is Status.RETAKE:
+        return 0
+    return max(0, before - result.living)
+
+
+class Zone(StrEnum):
+    """The tag's distance relative to the working range."""
+
+    NEAR = "near"
+    GOOD = "good"
+    FAR = "far"
+
+
+@dataclass(frozen=True, slots=True)
+class Cue:
+    """Aiming feedback from one preview frame."""
+
+    expected_tag: int | None
+    """The current cluster's tag, or None if a new tag is to be learned."""
+    visible_tags: tuple[int, ...] = ()
+    """All tags in view."""
+    position_mm: tuple[float, float, float] | None = None
+    """The expected tag's center in the camera frame. None unless it is visible exactly once."""
+    moved_mm: float | None = None
+    """The movement since the previous preview. None if either lacks the tag or its range."""
+    flash_ready: bool = False
+    problem: str = ""
+    """The reason why tags could not be detected, or empty."""
+
+    @property
+    def range_mm(self) -> float | None:
+        """The distance to the expected tag, or None if it is unknown."""
+        return None if self.position_mm is None else self.position_mm[2]
+
+    @property
+    def in_view(self) -> bool:
+        """Whether the expected tag is visible once or, if none is expected, any single tag."""
+        return (
+            len(self.visible_tags) == 1
+            if self.expected_tag is None
+            else self.visible_tags.count(self.expected_tag) == 1
+        )
+
+    @property
+    def zone(self) -> Zone | None:
+        """The expected tag's distance zone, or None if its range is unknown."""
+        if self.range_mm is None:
+            return None
+        if self.range_mm < NEAREST_MM:
+            return Zone.NEAR
+        return Zone.FAR if self.range_mm > FARTHEST_MM else Zone.GOOD
+
+    @property
+    def still(self) -> bool | None:
+        """Whether the camera is steady, or None if the movement is unknown."""
+        return None if self.moved_mm is None else self.moved_mm <= MAX_MOVED_MM
+
+    @property
+    def ready(self) -> bool:
+        """Whether the tag is in range, the camera is steady and the flash is ready."""
+        return self.zone is Zone.GOOD and self.still is True and self.flash_ready
+
+
+def compute_cue(
+    due: int | None, tags: Sequence[TagPose], before: Cue | None, flash_ready: bool
+) -> Cue:
+    """Compute the aiming cue from the visible tags and the previous cue, `before`."""
+    poses = [tag for tag in tags if due in (None, tag.id)]
+    position_mm = poses[0].translation_mm if len(poses) == 1 else None
+    last_mm = before.position_mm if before is not None and before.expected_tag == due else None
+    moved_mm = None if last_mm is None or position_mm is None else dist(last_mm, position_mm)
+    return Cue(due, tuple(sorted(tag.id for tag in tags)), position_mm, moved_mm, flash_ready)

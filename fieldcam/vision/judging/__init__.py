@@ -1,1 +1,0 @@
-"""From what a pair shows to its verdict: measures, evidence, findings, reasons."""

@@ -1,0 +1,369 @@
+"""Locating, verifying and adding the segmentation and stereo networks.
+
+The bundled networks are inside the package. `fieldcam models add` copies custom networks to
+DATA/models, where they take precedence.
+"""
+
+import json
+import math
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass, fields
+from enum import StrEnum
+from hashlib import file_digest
+from pathlib import Path
+from types import MappingProxyType
+from typing import Any
+
+from fieldcam._util.processes import FAST_INT8_CPU_CLASSES, detect_cpu_class
+from fieldcam.errors import InputError, ModelError
+from fieldcam.io.atomic import write_durably
+
+MANIFEST_NAME = "manifest.json"
+MANIFEST_SCHEMA = 1
+BUNDLED_FOLDER = Path(__file__).parents[1] / "models_onnx"
+PRECISION_VARIABLE = "FIELDCAM_PRECISION"
+BUNDLED_NETWORKS_NOTICE = (
+    "The bundled networks were trained on daylight photos with synthetic masks and flash."
+)
+CUSTOM_NETWORKS_NOTICE = "Sizes come from custom networks."
+
+
+class NetworkRole(StrEnum):
+    """The task that a network performs."""
+
+    SEGMENTATION = "segmentation"
+    STEREO = "stereo"
+
+
+class Precision(StrEnum):
+    """The numeric precision of the bundled networks."""
+
+    FLOAT32 = "float32"
+    INT8 = "int8"
+
+    @property
+    def folder(self) -> Path:
+        """The folder of the bundled networks with this precision."""
+        return BUNDLED_FOLDER if self is Precision.FLOAT32 else BUNDLED_FOLDER / self
+
+
+class Origin(StrEnum):
+    """Whether a network is bundled or custom."""
+
+    SHIPPED = "shipped"
+    USER = "user"
+
+
+@dataclass(frozen=True, slots=True)
+class ModelFile:
+    """One network's entry in a manifest."""
+
+    role: NetworkRole
+    path: Path
+    sha256: str
+    """The file's SHA-256 in lowercase hexadecimal."""
+    origin: Origin
+    metadata: Mapping[str, Any]
+    """The whole manifest entry, including the training setup, seeds, data and measured accuracy."""
+
+
+@dataclass(frozen=True, slots=True)
+class Uncertainty:
+    """The error model of a diameter, fitted to true errors by `export.tune_uncertainty`.
+
+    The components are independent. The outline's standard deviation alone is too small, because the
+    errors of its points are correlated and the depth has an error too.
+    """
+
+    of_outline: float = 2.53
+    """The factor on the outline's standard deviation."""
+    of_width: float = 0.0
+    """The factor on the network's predicted width error, if there is one."""
+    least_mm: float = 0.0
+    of_diameter: float = 0.0051
+
+    def sd_mm(self, diameter_mm: float, outline_sd_mm: float, width_sd: float | None) -> float:
+        """Return a diameter's standard deviation. `width_sd` is relative to the diameter."""
+        parts = (
+            self.of_outline * outline_sd_mm,
+            self.of_width * (width_sd or 0.0) * diameter_mm,
+            self.least_mm,
+            self.of_diameter * diameter_mm,
+        )
+        return math.hypot(*parts)
+
+
+@dataclass(frozen=True, slots=True)
+class SegmentationModel(ModelFile):
+    """A Mask R-CNN graph."""
+
+    score_threshold: float
+    """Instances with a lower score are not reported."""
+    scale: float
+    """Input pixels per image pixel."""
+    edge_bias_px: float
+    max_width_sd: float
+    uncertainty: Uncertainty
+
+
+@dataclass(frozen=True, slots=True)
+class StereoModel(ModelFile):
+    """A RAFT-Stereo graph for one crop of the pair."""
+
+    search_px: float
+    """The residual disparity must lie within plus or minus this, in input pixels."""
+    multiple: int
+    """Height and width of the input must be multiples of this."""
+    scale: float
+    """Input pixels per image pixel that the network was trained for."""
+    offset_px: int = 0
+    """The offset added to all disparities, because the network was not trained on negative ones."""
+
+
+@dataclass(frozen=True, slots=True)
+class Models:
+    """The networks of one installation."""
+
+    segmentation: SegmentationModel
+    stereo: StereoModel
+
+    @property
+    def files(self) -> tuple[SegmentationModel, StereoModel]:
+        """Both model files."""
+        return self.segmentation, self.stereo
+
+    @property
+    def hashes(self) -> dict[str, str]:
+        """The SHA-256 of each network by role, as stored in results."""
+        return {str(model.role): model.sha256 for model in self.files}
+
+    @property
+    def notice(self) -> str:
+        """The notice about these networks that screens and reports show."""
+        shipped = any(model.origin is Origin.SHIPPED for model in self.files)
+        return BUNDLED_NETWORKS_NOTICE if shipped else CUSTOM_NETWORKS_NOTICE
+
+
+def models_folder(data: Path) -> Path:
+    """Return the folder of custom networks."""
+    return data / "models"
+
+
+def select_precision() -> Precision:
+    """Return the precision set in the environment, or else the fastest one on this CPU."""
+    if (named := os.environ.get(PRECISION_VARIABLE, "")) in tuple(Precision):
+        return Precision(named)
+    return Precision.INT8 if detect_cpu_class() in FAST_INT8_CPU_CLASSES else Precision.FLOAT32
+
+
+def find_models(
+    data: Path | None = None, shipped: Path | None = None, named: Path | None = None
+) -> Models:
+    """Find the networks, preferring the `named` folder, then custom, then bundled ones."""
+    entries = {} if named is None else _load_model_folder(named)
+    if data is not None and (models_folder(data) / MANIFEST_NAME).exists():
+        entries = _load_entries(models_folder(data), Origin.USER) | entries
+    if len(entries) < len(NetworkRole):
+        entries = _load_entries(shipped or select_precision().folder, Origin.SHIPPED) | entries
+    for role in NetworkRole:
+        if role not in entries:
+            raise ModelError(
+                f"No {role} network is installed.",
+                "Reinstall fieldcam, or run `fieldcam models add`.",
+            )
+    return Models(
+        _parse_segmentation(entries[NetworkRole.SEGMENTATION]),
+        _parse_stereo(entries[NetworkRole.STEREO]),
+    )
+
+
+def verify_model(model: ModelFile) -> None:
+    """Raise ModelError unless the file's SHA-256 matches its manifest."""
+    if _hash_file(model.path) != model.sha256:
+        raise ModelError(
+            f"The SHA-256 of {model.path} does not match the {model.role} network in its manifest.",
+            "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
+        )
+
+
+def add_model(
+    role: NetworkRole, source: Path, data: Path, shipped: Path | None = None
+) -> SegmentationModel | StereoModel:
+    """Copy a custom network to DATA/models, where it overrides the bundled one.
+
+    Its parameters (score_threshold, or search_px, multiple and scale) are read from the sidecar
+    `<source>.json` that the export tools write. Without a sidecar, they are copied from the network
+    that it replaces.
+    """
+    added, content = describe_model(role, source, data, shipped), _read(source)
+    folder = models_folder(data)
+    write_durably(added.path, content)
+    manifest = _read_manifest(folder) if (folder / MANIFEST_NAME).exists() else {}
+    manifest |= {"schema": MANIFEST_SCHEMA, str(role): dict(added.metadata)}
+    write_durably(folder / MANIFEST_NAME, json.dumps(manifest, indent=2).encode() + b"\n")
+    return added
+
+
+def describe_model(
+    role: NetworkRole, source: Path, data: Path, shipped: Path | None = None
+) -> SegmentationModel | StereoModel:
+    """Return the entry that `add_model` would create, without writing anything."""
+    if not _read(source):
+        raise InputError(f"{source} is empty.", "Specify an ONNX file.")
+    digest = _hash_file(source)
+    target = models_folder(data) / f"{role}-{digest[:12]}.onnx"
+    metadata = _read_sidecar(source) or _inherit_settings(role, data, shipped)
+    metadata |= {"file": target.name, "sha256": digest, "added_from": source.name}
+    model = ModelFile(role, target, digest, Origin.USER, MappingProxyType(metadata))
+    return _parse_segmentation(model) if role is NetworkRole.SEGMENTATION else _parse_stereo(model)
+
+
+def _inherit_settings(role: NetworkRole, data: Path, shipped: Path | None) -> dict[str, Any]:
+    replaced = find_models(data, shipped)
+    if role is NetworkRole.SEGMENTATION:
+        return {"score_threshold": replaced.segmentation.score_threshold}
+    stereo = replaced.stereo
+    return {"search_px": stereo.search_px, "multiple": stereo.multiple, "scale": stereo.scale}
+
+
+def get_sidecar_path(source: Path) -> Path:
+    """Return the path of the JSON sidecar that holds a network's parameters."""
+    return source.with_name(f"{source.name}.json")
+
+
+def _read_sidecar(source: Path) -> dict[str, Any] | None:
+    path = get_sidecar_path(source)
+    if not path.exists():
+        return None
+    try:
+        metadata = json.loads(path.read_bytes())
+    except (OSError, ValueError) as error:
+        raise InputError(f"Cannot read {path} as JSON: {error}.") from error
+    if not isinstance(metadata, dict):
+        raise InputError(f"{path} must contain one JSON object.")
+    return metadata
+
+
+def _load_model_folder(folder: Path) -> dict[NetworkRole, ModelFile]:
+    shipped = folder in [precision.folder for precision in Precision]
+    origin = Origin.SHIPPED if shipped else Origin.USER
+    found = _load_entries(folder, origin) if (folder / MANIFEST_NAME).is_file() else {}
+    if not found:
+        raise InputError(
+            f"{folder} contains no networks: a model folder needs a {MANIFEST_NAME} that"
+            " lists them.",
+            "`fieldcam --data NEW models add` creates one in NEW/models.",
+        )
+    return found
+
+
+def _load_entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
+    manifest = _read_manifest(folder)
+    return {
+        role: _parse_entry(folder, role, manifest[role], origin)
+        for role in NetworkRole
+        if role in manifest
+    }
+
+
+def _parse_entry(folder: Path, role: NetworkRole, metadata: object, origin: Origin) -> ModelFile:
+    if not isinstance(metadata, dict):
+        raise ModelError(f"The manifest in {folder} has no valid entry for {role}.")
+    name, digest = metadata.get("file"), metadata.get("sha256")
+    if not isinstance(name, str) or not isinstance(digest, str) or Path(name).name != name:
+        raise ModelError(f"The manifest in {folder} lacks the name or hash of the {role} file.")
+    return ModelFile(role, folder / name, digest.lower(), origin, MappingProxyType(metadata))
+
+
+def _read_manifest(folder: Path) -> dict[str, Any]:
+    path = folder / MANIFEST_NAME
+    try:
+        manifest = json.loads(path.read_bytes())
+    except OSError as error:
+        raise ModelError(
+            f"Cannot read the model manifest {path}: {error.strerror}.",
+            "Reinstall fieldcam.",
+        ) from error
+    except ValueError as error:
+        raise ModelError(
+            f"The model manifest {path} is corrupted: {error}.",
+            "Reinstall fieldcam or, for custom networks, remove that folder and add them again.",
+        ) from error
+    if not isinstance(manifest, dict) or manifest.get("schema") != MANIFEST_SCHEMA:
+        raise ModelError(f"The model manifest {path} has an unsupported version.")
+    return manifest
+
+
+def _parse_segmentation(model: ModelFile) -> SegmentationModel:
+    threshold = _get_positive(model, "score_threshold")
+    if threshold >= 1:
+        raise ModelError(f"The {model.role} network's score_threshold must be below 1.")
+    return SegmentationModel(
+        model.role, model.path, model.sha256, model.origin, model.metadata,
+        score_threshold=threshold,
+        scale=_get_positive(model, "scale") if "scale" in model.metadata else 1.0,
+        edge_bias_px=_require_finite(model, "edge_bias_px", model.metadata.get("edge_bias_px", 0.0)),
+        max_width_sd=_get_positive(model, "max_width_sd") if "max_width_sd" in model.metadata else math.inf,
+        uncertainty=_parse_uncertainty(model),
+    )  # fmt: skip
+
+
+def _parse_uncertainty(model: ModelFile) -> Uncertainty:
+    parts, known = (
+        model.metadata.get("uncertainty", {}),
+        [each.name for each in fields(Uncertainty)],
+    )
+    if not isinstance(parts, dict) or parts.keys() - known:
+        raise ModelError(
+            f"The {model.role} network's uncertainty may only contain {', '.join(known)}."
+        )
+    return Uncertainty(
+        **{name: _require_finite(model, name, value) for name, value in parts.items()}
+    )
+
+
+def _parse_stereo(model: ModelFile) -> StereoModel:
+    return StereoModel(
+        model.role, model.path, model.sha256, model.origin, model.metadata,
+        search_px=_get_positive(model, "search_px"),
+        multiple=_get_integer(model, "multiple"),
+        scale=_get_positive(model, "scale"),
+        offset_px=_get_integer(model, "offset_px") if model.metadata.get("offset_px") else 0,
+    )  # fmt: skip
+
+
+def _get_integer(model: ModelFile, name: str) -> int:
+    if not (value := _get_positive(model, name)).is_integer():
+        raise ModelError(f"The {model.role} network's {name} must be a whole number.")
+    return int(value)
+
+
+def _get_positive(model: ModelFile, name: str) -> float:
+    if (value := _require_finite(model, name, model.metadata.get(name))) <= 0:
+        raise ModelError(f"The {model.role} network's {name} must be above zero.")
+    return value
+
+
+def _require_finite(model: ModelFile, name: str, value: object) -> float:
+    if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
+        raise ModelError(f"The manifest has no valid {name} for the {model.role} network.")
+    return float(value)
+
+
+def _hash_file(path: Path) -> str:
+    try:
+        with path.open("rb") as stream:
+            return file_digest(stream, "sha256").hexdigest()
+    except OSError as error:
+        raise ModelError(
+            f"Cannot read the model file {path}: {error.strerror}.",
+            "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
+        ) from error
+
+
+def _read(source: Path) -> bytes:
+    try:
+        return source.read_bytes()
+    except OSError as error:
+        raise InputError(f"Cannot read {source}: {error.strerror}.") from error

@@ -1,0 +1,301 @@
+"""Fruitlet diameters from masks and disparity (paper Section III-F).
+
+A fruitlet is assumed to be slightly prolate, so the minor axis of its silhouette is its equatorial
+diameter from any direction. The default method fits only unoccluded edges, with subpixel accuracy.
+A fruitlet that cannot be measured reliably gets a flag instead of a size. The paper's formula,
+baseline * minor / disparity, is also available.
+
+The silhouette is where the viewing cone touches the fruitlet. For a sphere of radius R at distance
+D, the cone's half-angle a satisfies sin a = R / D, and its radius on an image plane perpendicular
+to the line of sight is r = f tan a. Hence R = D sin(atan(r / f)). This gives three corrections that
+the paper omits.
+
+First, D is the distance to the center, not to the visible surface. At s radii from the silhouette's
+center, the surface is R sqrt(1 - s^2) closer. Each visible pixel gives an estimate of the center's
+depth, and their median is robust to partial occlusion.
+
+Second, the tangent circle lies in front of the center, which sin(atan) accounts for.
+
+Third, away from the principal point the image plane is oblique to the line of sight. Lengths are
+stretched by 1 / cos^2 radially and 1 / cos tangentially. The ellipse is corrected for this before
+its minor axis is measured.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Self
+
+import cv2
+import numpy as np
+import numpy.typing as npt
+
+from fieldcam.types import BoolMask, Calibration, Ellipse, Flag, Floats, Instance
+from fieldcam.vision.ellipse import EllipseFit, FitParameters, fit_ellipse, to_ellipse
+from fieldcam.vision.model_registry import Uncertainty
+from fieldcam.vision.outline import (
+    Observation,
+    Outline,
+    find_occluded_arc,
+    find_true_edge,
+    trace_pixel_outline,
+    trace_zero_contour,
+)
+
+RIM = 0.85
+"""Beyond this fraction of the radius, the surface is too steep for stereo matching."""
+MIN_PIXELS = 20
+"""The minimum number of pixels with depth needed for a size."""
+MAX_PIXELS = 1500
+"""Subsampling a surface to this many pixels does not change its medians."""
+NO_POINTS: Floats = np.zeros((0, 2))
+
+
+@dataclass(frozen=True, slots=True)
+class Corrections:
+    """The steps of the default method, each of which can be disabled for an ablation study."""
+
+    subpixel: bool = True
+    """Use the zero contour of the logits instead of pixel centers."""
+    own_edge: bool = True
+    """Use only unoccluded edges instead of the whole visible outline."""
+    robust: bool = True
+    """Use the reweighted fit with priors instead of OpenCV's fitEllipse."""
+    center_depth: bool = True
+    """Use the depth of the fruitlet's center instead of the median disparity."""
+    perspective: bool = True
+    """Correct for the tangent cone and the oblique line of sight."""
+
+
+@dataclass(frozen=True, slots=True)
+class SizingParameters:
+    """The thresholds that decide whether a detected fruitlet is sized."""
+
+    fit: FitParameters = field(default_factory=FitParameters)
+    uncertainty: Uncertainty = field(default_factory=Uncertainty)
+    edge_bias_px: float = 0.0
+    """The mean distance by which the network's zero contour lies outside the true edge."""
+    min_score: float = 0.9
+    """The minimum score for sizing. Weaker detections are often parts of two overlapping fruitlets.
+    """
+    max_sd_mm: float = 0.5
+    """A diameter with a larger standard deviation is not reported."""
+    max_sd_fraction: float = 0.12
+    min_coverage: float = 0.35
+    min_visible_fraction: float = 0.35
+    max_residual_px: float = 1.0
+    max_residual_fraction: float = 0.03
+    min_axis_ratio: float = 0.65
+    max_depth_spread_mm: float = 6.0
+    min_diameter_mm: float = 2.0
+    max_diameter_mm: float = 45.0
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Surface:
+    """The raw disparity of one fruitlet's reliable pixels."""
+
+    points_px: Floats
+    """(N, 2) x, y in the image."""
+    disparity_px: npt.NDArray[np.float32]
+    """(N,)."""
+
+    @classmethod
+    def from_observation(cls, observed: Observation) -> Self:
+        """Sample the pixels that are known to lie on the fruitlet."""
+        mask = observed.instance.visible
+        values = observed.window.crop_to(mask.region)
+        rows, columns = np.nonzero(observed.known & np.isfinite(values))
+        step = len(rows) // MAX_PIXELS + 1
+        rows, columns = rows[::step], columns[::step]
+        points = np.stack([columns + mask.x0, rows + mask.y0], axis=1).astype(np.float64)
+        return cls(points, values[rows, columns])
+
+    @property
+    def median_px(self) -> float | None:
+        """The median disparity, or None if there are too few pixels."""
+        enough = len(self.disparity_px) >= MIN_PIXELS
+        return float(np.median(self.disparity_px)) if enough else None
+
+
+def compute_diameter(
+    fit: EllipseFit, surface: Surface, calibration: Calibration, corrections: Corrections
+) -> tuple[float, float]:
+    """Return the equatorial diameter and the robust spread of the depth estimates, in mm."""
+    focal = calibration.focal_px
+    ray, short_px = fit.center_px, fit.ellipse.minor_px
+    oblique = 1.0
+    if corrections.perspective:
+        offset = (np.array(ray) - (calibration.cx_px, calibration.cy_px)) / focal
+        oblique = float(np.sqrt(1 + offset @ offset))
+        short_px = to_ellipse(ray, _correct_obliqueness(fit.shape, offset)).minor_px
+    s = fit.radius_at(surface.points_px)
+    used = s < RIM if (s < RIM).sum() >= MIN_PIXELS else np.ones(len(s), dtype=np.bool_)
+    depth = calibration.range_mm(surface.disparity_px[used])
+    ahead = np.sqrt(np.maximum(1 - s[used] ** 2, 0.0)) if corrections.center_depth else 0.0
+    radius = 0.0
+    for _ in range(4):
+        # Distances are along the line of sight, and so is the surface's bulge.
+        center = np.median(depth * oblique + radius * ahead)
+        radius = _radius(float(center), short_px / 2 / focal, corrections.perspective)
+    residual = depth * oblique + radius * ahead - center
+    return 2 * radius, float(1.4826 * np.median(np.abs(residual)))
+
+
+def _radius(distance_mm: float, tangent: float, perspective: bool) -> float:
+    return distance_mm * (tangent / np.sqrt(1 + tangent**2) if perspective else tangent)
+
+
+def _correct_obliqueness(shape: Floats, offset: Floats) -> Floats:
+    """Transform an ellipse matrix to the plane perpendicular to its line of sight.
+
+    `offset` is the (2,) distance of the center from the principal point, divided by the focal
+    length. Locally, the image maps to that plane by J = cos (1 - (1 - cos) e e^T), where e points
+    toward the principal point.
+    """
+    distance = float(np.linalg.norm(offset))
+    if distance < 1e-9:
+        return shape
+    cosine = 1 / np.sqrt(1 + distance**2)
+    toward = offset / distance
+    stretch = (np.eye(2) + (1 / cosine - 1) * np.outer(toward, toward)) / cosine
+    # The ellipse is |L J^-1 q| = 1. The symmetric root of its square has the same axes.
+    turned = shape @ stretch
+    values, axes = np.linalg.eigh(turned.T @ turned)
+    return np.asarray(axes @ np.diag(np.sqrt(values)) @ axes.T, dtype=np.float64)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class SizedOutline:
+    """The sizing result for one fruitlet."""
+
+    diameter_mm: float | None
+    sd_mm: float | None
+    """The standard deviation of the diameter, or None if it could not be estimated."""
+    outline: Ellipse | None
+    disparity_px: float | None
+    """The median disparity of the visible surface."""
+    visible_fraction: float
+    flags: tuple[Flag, ...]
+
+
+def size_fruitlet(
+    observed: Observation,
+    parameters: SizingParameters | None = None,
+    corrections: Corrections | None = None,
+) -> SizedOutline:
+    """Size a fruitlet with the default method."""
+    parameters, corrections = parameters or SizingParameters(), corrections or Corrections()
+    surface = Surface.from_observation(observed)
+    median = surface.median_px
+    fit = _fit_outline(observed, parameters, corrections)
+    problems = [Flag.CUT_BY_BORDER] if observed.is_cut else []
+    problems += [Flag.NO_DEPTH] if median is None else []
+    if fit is None:
+        return SizedOutline(None, None, None, median, 1.0, (*problems, Flag.BAD_OUTLINE))
+    ellipse = fit.ellipse
+    visible = _visible_fraction(observed.instance, ellipse.area_px)
+    problems += _outline_flags(fit, visible, observed.instance.score, parameters)
+    diameter = sd = None
+    if median is not None:
+        calibration = observed.calibration
+        diameter, spread = compute_diameter(fit, surface, calibration, corrections)
+        outline_sd = fit.minor_sd_px * calibration.baseline_mm / median
+        sd = parameters.uncertainty.sd_mm(diameter, outline_sd, observed.instance.width_sd)
+        problems += _value_flags(diameter, sd, spread, parameters)
+    flags = tuple(dict.fromkeys(problems))
+    return SizedOutline(None if flags else diameter, sd, ellipse, median, visible, flags)
+
+
+def _visible_fraction(instance: Instance, outline_area_px: float) -> float:
+    """Return the smaller of the predicted visible fraction and mask area / outline area.
+
+    The area ratio alone misses occluders that leave no dent in the outline.
+    """
+    of_outline = instance.visible.area_px / outline_area_px
+    seen = 1.0 if instance.seen_fraction is None else instance.seen_fraction
+    return float(np.clip(min(of_outline, seen), 0.0, 1.0))
+
+
+def size_by_paper(observed: Observation) -> SizedOutline:
+    """Size a fruitlet as in the paper: fitEllipse, then baseline * minor / median disparity."""
+    points = trace_pixel_outline(observed.instance.visible)
+    surface = Surface.from_observation(observed)
+    median = surface.median_px
+    if len(points) < 5:
+        return SizedOutline(None, None, None, median, 1.0, (Flag.BAD_OUTLINE,))
+    ellipse = _opencv_ellipse(points)
+    if median is None:
+        return SizedOutline(None, None, ellipse, None, 1.0, (Flag.NO_DEPTH,))
+    diameter = observed.calibration.baseline_mm * ellipse.minor_px / median
+    return SizedOutline(diameter, None, ellipse, median, 1.0, ())
+
+
+def _fit_outline(
+    observed: Observation, parameters: SizingParameters, corrections: Corrections
+) -> EllipseFit | None:
+    instance = observed.instance
+    mask = instance.visible
+    outline = trace_zero_contour(instance.visible_logits, mask.x0, mask.y0)
+    occluded = NO_POINTS
+    is_edge = np.ones(len(outline.points_px), dtype=np.bool_)
+    if corrections.own_edge:
+        is_edge = find_true_edge(outline, instance, observed.occluders)
+        if instance.whole_logits is not None:
+            silhouette = trace_zero_contour(instance.whole_logits, mask.x0, mask.y0)
+            occluded = find_occluded_arc(outline, silhouette)
+    points = outline.points_px - parameters.edge_bias_px * outline.outward
+    if not corrections.subpixel:
+        points = trace_pixel_outline(mask)
+        is_edge = _label_from_nearest(points, outline, is_edge)
+    if corrections.robust:
+        return fit_ellipse(points[is_edge], occluded, parameters.fit)
+    return _fit_with_opencv(points[is_edge])
+
+
+def _label_from_nearest(points: Floats, outline: Outline, is_edge: BoolMask) -> BoolMask:
+    """Give each point the `is_edge` value of its nearest outline point."""
+    if len(points) == 0 or len(is_edge) == 0:
+        return np.zeros(len(points), dtype=np.bool_)
+    gaps = ((points[:, None] - outline.points_px[None]) ** 2).sum(axis=2)
+    return np.asarray(is_edge[gaps.argmin(axis=1)], dtype=np.bool_)
+
+
+def _fit_with_opencv(points: Floats) -> EllipseFit | None:
+    if len(points) < 6:
+        return None
+    ellipse = _opencv_ellipse(points)
+    if ellipse.minor_px < 1.0:
+        return None
+    along = np.array([np.cos(ellipse.angle_rad), np.sin(ellipse.angle_rad)])
+    across = np.array([-along[1], along[0]])
+    shape = 2 / ellipse.major_px * np.outer(along, along)
+    shape += 2 / ellipse.minor_px * np.outer(across, across)
+    return EllipseFit(ellipse.center_px, shape, 0.0, 0.0, 1.0)
+
+
+def _opencv_ellipse(points: Floats) -> Ellipse:
+    (x, y), (width, height), degrees = cv2.fitEllipse(points.astype(np.float32))
+    angle = np.deg2rad(degrees if width >= height else degrees + 90.0)
+    return Ellipse((float(x), float(y)), max(width, height), min(width, height), float(angle))
+
+
+def _outline_flags(
+    fit: EllipseFit, visible: float, score: float, parameters: SizingParameters
+) -> Iterator[Flag]:
+    if fit.coverage < parameters.min_coverage or visible < parameters.min_visible_fraction:
+        yield Flag.HIDDEN
+    minor = fit.ellipse.minor_px
+    rough = max(parameters.max_residual_px, parameters.max_residual_fraction * minor)
+    flat = minor < parameters.min_axis_ratio * fit.ellipse.major_px
+    if fit.residual_px > rough or flat or score < parameters.min_score:
+        yield Flag.BAD_OUTLINE
+
+
+def _value_flags(
+    diameter_mm: float, sd_mm: float, spread_mm: float, parameters: SizingParameters
+) -> Iterator[Flag]:
+    if sd_mm > min(parameters.max_sd_mm, parameters.max_sd_fraction * diameter_mm):
+        yield Flag.HIDDEN
+    plausible = parameters.min_diameter_mm <= diameter_mm <= parameters.max_diameter_mm
+    if spread_mm > parameters.max_depth_spread_mm or not plausible:
+        yield Flag.OUTLIER

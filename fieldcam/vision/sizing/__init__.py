@@ -1,1 +1,0 @@
-"""From a fruitlet's mask and disparity to its diameter, and how sure that is."""

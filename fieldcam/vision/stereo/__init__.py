@@ -1,1 +1,0 @@
-"""Disparity of a rectified pair, by a network or by SGBM."""

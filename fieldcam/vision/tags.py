@@ -1,0 +1,363 @@
+"""AprilTag (tag36h11) detection, subpixel corner refinement and pose estimation.
+
+The library's edge refinement is disabled because it lost 3 of 47 tags in photographs. Without it,
+the detector fits lines to whole-pixel edges, so each side of an upright tag can be off by half a
+pixel, or up to 1% of its range. This module therefore refines the corners of tags that are as large
+as those in the working range.
+"""
+
+import math
+import threading
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import lru_cache
+from typing import Protocol
+
+import cv2
+import numpy as np
+from pupil_apriltags import Detection, Detector
+
+from fieldcam._util.color import as_gray
+from fieldcam.calibration.boards import count_markers
+from fieldcam.types import TAG_SIZE_MM, Calibration, FloatMap, Floats, ImageU8, Region, TagPose
+
+REACH_PX = 3.0
+"""The search distance on either side of a coarse edge."""
+MIN_TAG_SIDE_PX = 16 * REACH_PX
+"""In smaller tags, the search would cover more than half of the border, which is 1/8 of the side.
+"""
+STEP_PX = 0.25
+PASSES = 2
+"""The second pass uses a centered window, which removes the bias of the first."""
+MARGIN = 0.12
+"""The fraction skipped at each end of an edge, where the adjacent edges distort the gradient."""
+FAMILY = "tag36h11"
+HALF_PIXEL = 0.5
+"""The library puts the first pixel's center at (0.5, 0.5), and fieldcam at (0, 0)."""
+LOWEST_DECISION_MARGIN = 4.0
+"""In gray levels. Real tags exceed it down to a contrast of 10 gray levels."""
+MIN_IMAGE_SIDE_PX = 10
+"""A tag is ten cells wide. The library's C code crashes on images of one or two pixels."""
+OTHER_APRILTAG_FAMILIES = ("tag25h9", "tagStandard41h12", "tagCircle21h7")
+"""These gave no false positives in 50 orchard photos. tag16h5 is omitted because leaves trigger it.
+"""
+IGNORED_FAMILIES = ("tag36h11", "tag16h5", "ArUco 4x4")
+"""The supported family, and those with so few cells that leaves trigger them."""
+ARUCO_SCALE = 0.5
+"""The scale for ArUco detection. A tag in range is still 40 px wide, and detection is 4x faster."""
+MIN_ARUCO_SIDE_PX = 25
+"""The minimum side in the downscaled image. Smaller detections are usually false."""
+CELLS = 8
+"""The number of cells along the black square's side, including the border."""
+MIN_CROP_PX = 32
+
+
+def is_refinable(corners_px: Floats) -> bool:
+    """Return whether a tag with these (4, 2) corners is large enough to refine."""
+    sides_px = np.linalg.norm(corners_px - np.roll(corners_px, 1, axis=0), axis=1)
+    return bool(sides_px.min() >= MIN_TAG_SIDE_PX)
+
+
+def refine_corners(gray: ImageU8, corners_px: Floats) -> Floats:
+    """Refine (4, 2) corners by intersecting subpixel edge lines in an (H, W) image.
+
+    The corners are returned unchanged if the tag is small or its edges cannot be traced, such as at
+    the image border.
+    """
+    if not is_refinable(corners_px):
+        return corners_px
+    patch, origin = _crop_around(gray, corners_px)
+    refined = corners_px - origin
+    for _ in range(PASSES):
+        lines = [_fit_edge(patch, refined[i], refined[(i + 1) % 4]) for i in range(4)]
+        crossings = np.array([np.cross(lines[i - 1], lines[i]) for i in range(4)])
+        if not (np.isfinite(crossings).all() and (crossings[:, 2] != 0).all()):
+            return corners_px
+        refined = crossings[:, :2] / crossings[:, 2:]
+    moved_px = np.linalg.norm(refined + origin - corners_px, axis=1)
+    return refined + origin if moved_px.max() < REACH_PX else corners_px
+
+
+def _crop_around(gray: ImageU8, corners_px: Floats) -> tuple[FloatMap, Floats]:
+    """Return a float32 crop around the tag, and the crop's origin."""
+    reach = int(2 * REACH_PX) + 1
+    x0, y0 = np.maximum(np.floor(corners_px.min(axis=0)).astype(int) - reach, 0)
+    x1, y1 = np.ceil(corners_px.max(axis=0)).astype(int) + reach
+    return gray[y0:y1, x0:x1].astype(np.float32), np.array([x0, y0], np.float64)
+
+
+def _fit_edge(patch: FloatMap, start: Floats, end: Floats) -> Floats:
+    """Fit a (3,) homogeneous line to a black-to-white edge, or return NaN if there is none."""
+    length_px = float(np.linalg.norm(end - start))
+    along = (end - start) / length_px
+    outward = np.array([-along[1], along[0]])
+    fractions = np.linspace(MARGIN, 1 - MARGIN, max(8, int(length_px)))
+    offsets_px = np.arange(-REACH_PX, REACH_PX + STEP_PX, STEP_PX)
+    bases = start + fractions[:, None] * (end - start)
+    points = bases[:, None, :] + offsets_px[:, None] * outward
+    rise = np.diff(_sample(patch, points), axis=1).clip(min=0)
+    strength = rise.sum(axis=1)
+    with np.errstate(invalid="ignore"):
+        edge_px = (rise * (offsets_px[:-1] + STEP_PX / 2)).sum(axis=1) / strength
+    return _fit_line(bases + edge_px[:, None] * outward, strength)
+
+
+def _sample(patch: FloatMap, points: Floats) -> Floats:
+    columns, rows = (np.ascontiguousarray(points[..., i], np.float32) for i in range(2))
+    sampled = cv2.remap(patch, columns, rows, cv2.INTER_LINEAR)
+    return np.asarray(sampled, np.float64)
+
+
+def _fit_line(points: Floats, strength: Floats) -> Floats:
+    """Fit a line to the strong edge points, discarding the worst 20%."""
+    clear = strength > np.median(strength) / 2
+    if clear.sum() < 4:
+        return np.full(3, np.nan)
+    line = _total_least_squares(points[clear])
+    distances = np.abs(points[clear] @ line[:2] + line[2])
+    return _total_least_squares(points[clear][distances <= np.quantile(distances, 0.8)])
+
+
+def _total_least_squares(points: Floats) -> Floats:
+    center = points.mean(axis=0)
+    normal = np.linalg.svd(points - center, full_matrices=False)[2][1]
+    return np.array([normal[0], normal[1], -normal @ center])
+
+
+class _SafeDetector(Detector):
+    """A detector that frees its C resources in a safe order.
+
+    The library frees the tag family first, although destroying the detector still reads it.
+    """
+
+    def __del__(self) -> None:
+        if self.tag_detector_ptr is None:
+            return
+        self.libc.apriltag_detector_destroy.restype = None
+        self.libc.apriltag_detector_destroy(self.tag_detector_ptr)
+        self.tag_detector_ptr = None
+        while self.tag_families:
+            name, family = self.tag_families.popitem()
+            destroy = getattr(self.libc, f"{name}_destroy")
+            destroy.restype = None
+            destroy(family)
+
+
+class SharedDetector:
+    """A thread-safe detector. The C code processes one image at a time."""
+
+    def __init__(self, families: str, decimation: float = 1.0) -> None:
+        """Create a detector for space-separated `families` that searches at 1 / `decimation`.
+
+        Decoding and corner positions use the full-resolution image.
+        """
+        self._lock = threading.Lock()
+        # The library occasionally crashes with more threads, because its worker pool starts before
+        # its mutexes are initialized (AprilRobotics/apriltag issue 339).
+        self._detector = _SafeDetector(
+            families=families, nthreads=1, quad_decimate=decimation, refine_edges=0
+        )
+
+    def detect(self, gray: ImageU8) -> list[Detection]:
+        """Return all candidates in an (H, W) image, with the library's (4, 2) corners."""
+        with self._lock:
+            return self._detector.detect(gray)
+
+
+@lru_cache
+def _shared_detector(decimation: float) -> SharedDetector:
+    return SharedDetector(FAMILY, decimation)
+
+
+def _detect_multiscale(gray: ImageU8) -> list[Detection]:
+    """Detect at half resolution, which is five times faster, unless a tag is too small."""
+    for decimation in (2.0, 1.0):
+        found = [
+            detection
+            for detection in _shared_detector(decimation).detect(gray)
+            if detection.decision_margin >= LOWEST_DECISION_MARGIN
+        ]
+        if found and all(is_refinable(detection.corners) for detection in found):
+            break
+    return found
+
+
+def detect_tags(
+    image: ImageU8,
+    calibration: Calibration | None = None,
+    tag_size_mm: float = TAG_SIZE_MM,
+) -> tuple[TagPose, ...]:
+    """Detect all tags in an (H, W, 3) or (H, W) image, including duplicates.
+
+    Without a calibration, the tags have no pose.
+    """
+    if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
+        return ()
+    gray = np.ascontiguousarray(as_gray(image))
+    return tuple(
+        _make_tag_pose(detection, gray, calibration, tag_size_mm)
+        for detection in _detect_multiscale(gray)
+    )
+
+
+def choose_tag(
+    tags: Iterable[TagPose], expected_id: int | None, size_px: tuple[int, int]
+) -> TagPose | None:
+    """Return the expected tag, or else the one nearest the image center.
+
+    `size_px` is the image's width and height.
+    """
+    center = np.array([(side - 1) / 2 for side in size_px])
+
+    def rank(tag: TagPose) -> tuple[bool, float]:
+        distance_px = np.linalg.norm(np.array(tag.center_px) - center)
+        return tag.id != expected_id, float(distance_px)
+
+    return min(tags, key=rank, default=None)
+
+
+def _make_tag_pose(
+    detection: Detection, gray: ImageU8, calibration: Calibration | None, tag_size_mm: float
+) -> TagPose:
+    corners = refine_corners(gray, detection.corners - HALF_PIXEL)
+    center = _intersect_diagonals(corners)
+    pose = None if calibration is None else _solve_pose(corners, calibration, tag_size_mm)
+    translation, rotation = pose or (None, None)
+    return TagPose(
+        id=int(detection.tag_id),
+        center_px=(float(center[0]), float(center[1])),
+        corners_px=tuple((float(x), float(y)) for x, y in corners),
+        translation_mm=translation,
+        rotation=rotation,
+        decision_margin=float(detection.decision_margin),
+    )
+
+
+def _intersect_diagonals(corners: Floats) -> Floats:
+    """Return the (2,) intersection of the diagonals, which is the tag's projected center."""
+    first, second = corners[2] - corners[0], corners[3] - corners[1]
+    fraction = np.linalg.solve(np.column_stack((first, -second)), corners[1] - corners[0])[0]
+    return np.asarray(corners[0] + fraction * first)
+
+
+Pose = tuple[tuple[float, float, float], tuple[tuple[float, float, float], ...]]
+
+
+def _solve_pose(corners: Floats, calibration: Calibration, tag_size_mm: float) -> Pose | None:
+    """Return the translation in mm and the rotation of the better of a square's two poses.
+
+    The tag frame is x right, y down and z away from the viewer. It matches the camera frame for an
+    upright tag seen head-on.
+    """
+    half = tag_size_mm / 2
+    square_mm = np.array([(-half, half, 0), (half, half, 0), (half, -half, 0), (-half, -half, 0)])
+    focal = calibration.focal_px
+    camera_matrix = np.array(
+        [(focal, 0, calibration.cx_px), (0, focal, calibration.cy_px), (0, 0, 1)]
+    )
+    count, rotations, translations, _errors = cv2.solvePnPGeneric(
+        square_mm, corners, camera_matrix, None, flags=cv2.SOLVEPNP_IPPE_SQUARE
+    )
+    if not count:
+        return None
+    x, y, z = (float(value) for value in np.ravel(translations[0]))
+    rotation = np.asarray(cv2.Rodrigues(rotations[0])[0], np.float64)
+    if not (np.isfinite([x, y, z]).all() and np.isfinite(rotation).all() and z > 0):
+        return None
+    rows = tuple((float(row[0]), float(row[1]), float(row[2])) for row in rotation)
+    return (x, y, z), rows
+
+
+def detect_other_family(image: ImageU8) -> str:
+    """Identify an unsupported tag in an (H, W, 3) or (H, W) image.
+
+    Returns:
+        The family, such as `tag25h9` or `ArUco 6x6`, or an empty string if there is none.
+    """
+    if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
+        return ""
+    whole = np.ascontiguousarray(as_gray(image))
+    clear = [
+        detection.tag_family.decode()
+        for detection in _other_family_detector().detect(whole)
+        if detection.decision_margin >= LOWEST_DECISION_MARGIN
+    ]
+    return clear[0] if clear else _detect_aruco_family(whole)
+
+
+def _detect_aruco_family(gray: ImageU8) -> str:
+    small = cv2.resize(gray, None, fx=ARUCO_SCALE, fy=ARUCO_SCALE, interpolation=cv2.INTER_AREA)
+    counts = count_markers(np.asarray(small, np.uint8), MIN_ARUCO_SIDE_PX)
+    seen = {name: count for name, count in counts.items() if count and name not in IGNORED_FAMILIES}
+    return max(seen, key=lambda name: seen[name], default="")
+
+
+@lru_cache(maxsize=1)
+def _other_family_detector() -> SharedDetector:
+    return SharedDetector(" ".join(OTHER_APRILTAG_FAMILIES))
+
+
+def render_tag_cells(tag_id: int) -> ImageU8:
+    """Return an upright tag's (8, 8) pattern, with 0 for black and 255 for white."""
+    family = cv2.aruco.getPredefinedDictionary(cv2.aruco.DICT_APRILTAG_36h11)
+    # OpenCV draws the family upside down.
+    return np.rot90(np.asarray(cv2.aruco.generateImageMarker(family, tag_id, CELLS), np.uint8), 2)
+
+
+class TagReader(Protocol):
+    """A function that detects the tags in an image."""
+
+    def __call__(
+        self,
+        image: ImageU8,
+        calibration: Calibration | None = None,
+        tag_size_mm: float = TAG_SIZE_MM,
+    ) -> tuple[TagPose, ...]: ...
+
+
+def find_in_right(
+    read_tags: TagReader, right: ImageU8, tag: TagPose | None, calibration: Calibration
+) -> TagPose | None:
+    """Find a left-image tag in the (H, W, 3) right image, without computing its pose.
+
+    The expected region is searched first, and then the whole image.
+    """
+    if tag is None:
+        return None
+    everywhere = Region.whole(right.shape[1], right.shape[0])
+    for region in (predict_right_region(tag, calibration, everywhere), everywhere):
+        if region is None:
+            continue
+        found = read_tags(np.ascontiguousarray(right[region.slices]), None)
+        same = [_to_image_coordinates(t, region) for t in found if t.id == tag.id]
+        if same:
+            return choose_tag(same, tag.id, (everywhere.width, everywhere.height))
+    return None
+
+
+def predict_right_region(tag: TagPose, calibration: Calibration, image: Region) -> Region | None:
+    """Return the tag's expected region in the right image, with a margin of one tag width."""
+    if tag.range_mm is None:
+        return None
+    columns = [x for x, _ in tag.corners_px]
+    rows = [y for _, y in tag.corners_px]
+    margin = max(max(columns) - min(columns), max(rows) - min(rows))
+    shift = calibration.disparity_px(tag.range_mm)
+    region = Region(
+        math.floor(min(columns) - shift - margin),
+        math.floor(min(rows) - margin),
+        math.ceil(max(columns) - shift + margin),
+        math.ceil(max(rows) + margin),
+    ).intersect(image)
+    large_enough = min(region.width, region.height) >= MIN_CROP_PX
+    return region if large_enough else None
+
+
+def _to_image_coordinates(tag: TagPose, region: Region) -> TagPose:
+    """Convert a tag detected in a crop to whole-image coordinates."""
+    x, y = tag.center_px
+    return replace(
+        tag,
+        center_px=(x + region.x0, y + region.y0),
+        corners_px=tuple((cx + region.x0, cy + region.y0) for cx, cy in tag.corners_px),
+    )

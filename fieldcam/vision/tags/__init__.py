@@ -1,1 +1,0 @@
-"""AprilTags in a picture: found, placed in space, found again in the right eye."""

@@ -1,0 +1,501 @@
+"""The verdict on a capture: ACCEPT, CONFIRM or RETAKE, with its reasons.
+
+Thresholds come from photographs and from good pairs degraded in image space (see `python -m
+export.tune_verdict`). They never come from the simulator's faults, which are used to evaluate the
+verdict.
+
+A retake cannot fix calibration drift, but drift makes all sizes unreliable. A small drift therefore
+gives CONFIRM, and a large one stops the walk with RETAKE.
+
+A missed fruitlet leaves traces: a faint detection, a detection that could not be sized, or a
+fruitlet outside every cluster. A few are normal. Many of them suggest out-of-distribution fruit and
+a count that looks plausible but is wrong.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from statistics import median
+
+import numpy as np
+
+from fieldcam._util.text import format_count
+from fieldcam.calibration.drift import (
+    DRIFT_SIZE,
+    TagMatch,
+    compute_excess_size_error,
+    remove_size_bias,
+    row_disagreement_px,
+    tag_disparity_px,
+)
+from fieldcam.types import (
+    FARTHEST_MM,
+    NEAREST_MM,
+    Calibration,
+    Flag,
+    Fruitlet,
+    Reason,
+    ReasonCode,
+    Region,
+    Status,
+    TagPose,
+    Verdict,
+)
+from fieldcam.vision.clustering import tag_distance_mm
+from fieldcam.vision.quality import Evidence, PatchMatches, Quality
+
+Finding = tuple[Status, Reason]
+MIN_PX_PER_MM = 2.7
+"""The paper's camera resolves 2.9 px/mm at the far end of its range.
+
+At 1.8, rendered pairs have size errors of 1 mm and lose 20% of the fruitlets.
+"""
+PointPx = tuple[float, float]
+"""An x, y position in image pixels."""
+REACH_MM = 45.0
+"""The maximum distance of a missed fruitlet from the center of the target's fruitlets."""
+DEPTH_REACH_MM = 35.0
+MAX_UNCERTAIN_RATIO = 0.5
+"""The number of uncertain spots per target fruitlet above which the operator is asked."""
+AROUND_PX = 4
+MIN_DISTANCE_RATIO = 1.25
+"""In 48 rendered tuning pairs, the next cluster was at least 1.29 times as far from the tag."""
+DRIFT_ROWS_PX, BAD_DRIFT_ROWS_PX = 1.2, 2.0
+BAD_DRIFT_SIZE = 0.03
+"""The size error above which, like `BAD_DRIFT_ROWS_PX`, a result is unreliable.
+
+Above `DRIFT_ROWS_PX` or `DRIFT_SIZE`, it only needs confirmation.
+"""
+MOVED_SIZE = 0.015
+"""Together with a row offset, this size error means that the rig moved between the two images."""
+MISPAIRED_ROWS_PX = 8.0
+"""A quarter of a degree. A mount that shifted more than this would have come off."""
+MISPAIRED_SIZE = 0.08
+MIN_MATCHES = 6
+MIN_FOUND = 0.4
+"""If a smaller fraction of patches is matched, the two images show different scenes."""
+SWAPPED_FRACTION = 0.7
+MISPAIRED_SPREAD_PX = 4.0
+DRIFT_TEXT = "The cameras have shifted: recalibrate with `fieldcam calibrate`."
+MIN_FRUIT_BRIGHTNESS = 50.0
+MIN_WHITE_LEVEL = 50.0
+"""Applies if no fruitlet was detected."""
+MIN_RIGHT_WHITE_RATIO = 0.5
+MAX_CLIPPED = 0.1
+MAX_CLIPPED_AROUND = 0.3
+"""Applies if no fruitlet was detected."""
+MAX_TAG_BLUR_PX = 2.1
+MAX_EDGE_BLUR_PX = 2.2
+MIN_DEPTH = 0.4
+BORDER_MM = 5.0
+"""A fruitlet closer to the border may have neighbors outside the image."""
+TAG_BORDER_MM, EMPTY_TAG_BORDER_MM = 20.0, 45.0
+"""The tag center's minimum distance from the border. The second applies if no fruitlet was sized.
+"""
+CLUSTER_MM = 65.0
+"""The maximum distance of a fruitlet from its tag's center."""
+
+
+def retake(code: ReasonCode, text: str) -> Finding:
+    """Return a finding that requires a new capture."""
+    return Status.RETAKE, Reason(code, text)
+
+
+def confirm(code: ReasonCode, text: str) -> Finding:
+    """Return a finding that the operator must confirm."""
+    return Status.CONFIRM, Reason(code, text)
+
+
+NO_DEPTH = retake(ReasonCode.NO_DEPTH, "No depth was measured: wipe both lenses and retake.")
+
+
+def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
+    """Check that an object, named by `subject`, is at a range where sizing works."""
+    if range_mm < NEAREST_MM:
+        yield retake(
+            ReasonCode.TOO_NEAR, f"The {subject} is {range_mm / 10:.0f} cm away: step back."
+        )
+    if range_mm > FARTHEST_MM:
+        yield retake(
+            ReasonCode.TOO_FAR, f"The {subject} is {range_mm / 10:.0f} cm away: move closer."
+        )
+    elif calibration.focal_px < MIN_PX_PER_MM * range_mm:
+        resolution = calibration.px_per_mm(range_mm)
+        text = f"Low resolution: {resolution:.1f} px/mm, need {MIN_PX_PER_MM}."
+        yield retake(ReasonCode.TOO_COARSE, f"{text} Move closer or turn binning off.")
+
+
+def judge_missed_fruit(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Iterator[Finding]:
+    """Ask the operator to count if too much of the target cluster may be unmeasured."""
+    if len(unsure_px) > MAX_UNCERTAIN_RATIO * len(evidence.target):
+        places = format_count(len(unsure_px), "place")
+        where = "in the cluster" if evidence.tag is None else "near the tag"
+        text = f"{places} {where} may be unmeasured fruit: check the count."
+        yield confirm(ReasonCode.UNCERTAIN_FRUIT, text)
+
+
+def judge_cluster(evidence: Evidence) -> Iterator[Finding]:
+    """Ask the operator if another cluster is about as close to the tag as the target."""
+    distances_mm = _cluster_distances_mm(evidence)
+    measured = {f.cluster for f in evidence.target}
+    own = min((d for k, d in distances_mm.items() if k in measured), default=np.inf)
+    other = min((d for k, d in distances_mm.items() if k not in measured), default=np.inf)
+    if other < MIN_DISTANCE_RATIO * own < np.inf:
+        text = "Another cluster is about as close to the tag. Was the right one measured?"
+        yield confirm(ReasonCode.OTHER_CLUSTER, text)
+
+
+def _cluster_distances_mm(evidence: Evidence) -> dict[int, float]:
+    """Return each cluster's distance from the tag, by cluster index."""
+    if evidence.tag is None or evidence.tag.translation_mm is None:
+        return {}
+    members: defaultdict[int, list[tuple[float, float, float]]] = defaultdict(list)
+    for fruitlet in evidence.fruitlets:
+        if fruitlet.cluster is not None and fruitlet.centroid_mm is not None:
+            members[fruitlet.cluster].append(fruitlet.centroid_mm)
+    tag_mm = np.array(evidence.tag.translation_mm)
+    return {k: tag_distance_mm(np.array(places), tag_mm) for k, places in members.items()}
+
+
+def find_uncertain_spots(evidence: Evidence) -> tuple[PointPx, ...]:
+    """Return the (x, y) centers, in pixels, of possibly unmeasured fruit of the target cluster."""
+    target = evidence.target
+    if not target:
+        return ()
+    faint = [p for p in evidence.faint_px if _is_near_target(p, _range_at(evidence, p), evidence)]
+    unsized = [f.center_px for f in _find_unsized(target)]
+    others = (f for f in evidence.fruitlets if not f.in_target)
+    apart = [f.center_px for f in others if _is_near_target(f.center_px, f.range_mm, evidence)]
+    return (*faint, *unsized, *apart)
+
+
+def lacks_only_depth(fruitlet: Fruitlet) -> bool:
+    """Return whether a fruitlet has a good outline but no depth, unlike a distant leaf."""
+    return Flag.NO_DEPTH in fruitlet.flags and Flag.BAD_OUTLINE not in fruitlet.flags
+
+
+def _find_unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
+    """Return the suspicious unsized fruitlets. Occluded ones count only if most are unsized."""
+    without = [f for f in target if f.diameter_mm is None]
+    if len(without) > MAX_UNCERTAIN_RATIO * len(target):
+        return without
+    return [f for f in without if Flag.BAD_OUTLINE in f.flags]
+
+
+def _range_at(evidence: Evidence, position: PointPx) -> float | None:
+    """Return the median range around an image position, or None if it is unknown."""
+    column, row = round(position[0]), round(position[1])
+    near = evidence.window.crop_to(Region(column, row, column + 1, row + 1).expand(AROUND_PX))
+    known = near[np.isfinite(near)]
+    return evidence.calibration.range_mm(float(np.median(known))) if known.size else None
+
+
+def _is_near_target(position: PointPx, range_mm: float | None, evidence: Evidence) -> bool:
+    """Return whether an object at an image position could belong to the target cluster."""
+    target = evidence.target
+    center = np.median([f.center_px for f in target], axis=0)
+    cluster_mm = _cluster_range_mm(target, evidence.tag)
+    if cluster_mm is None:
+        return True
+    gap_px = float(np.hypot(*(np.array(position) - center)))
+    if gap_px > REACH_MM * evidence.calibration.px_per_mm(cluster_mm):
+        return False
+    return range_mm is None or abs(range_mm - cluster_mm) < DEPTH_REACH_MM
+
+
+def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose | None) -> float | None:
+    ranges = [f.range_mm for f in target if f.range_mm is not None]
+    if ranges:
+        return float(np.median(ranges))
+    return None if tag is None else tag.range_mm
+
+
+SWAPPED = retake(
+    ReasonCode.SWAPPED_CAMERAS,
+    "Left and right are swapped: check the cables and the names (USB camera: camera.toml).",
+)
+MISPAIRED = retake(ReasonCode.MISPAIRED, "The left and right images are out of sync: retake.")
+
+
+def judge_stereo(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
+    """Check that the images are in order, synchronized and consistent with the calibration.
+
+    If the images are `degraded`, they are too poor for patch matching.
+    """
+    if evidence.tag is not None and evidence.right_tag is not None:
+        match = (evidence.tag, evidence.right_tag)
+        if tag_disparity_px(match) < 0:
+            yield SWAPPED
+        elif _is_in_range(evidence.tag):
+            # Light bleed and blur alone can shift the tag's corners.
+            found = _judge_stereo_by_tag(evidence, match)
+            yield from (f for f in found if f[1].code is ReasonCode.MISPAIRED or not degraded)
+    elif not degraded:
+        yield from _judge_stereo_by_patches(evidence)
+
+
+def _is_in_range(tag: TagPose) -> bool:
+    """Return whether the tag is in the range where its corners are accurate enough."""
+    return tag.range_mm is not None and NEAREST_MM <= tag.range_mm <= FARTHEST_MM
+
+
+def _judge_stereo_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
+    rows_px = row_disagreement_px(match)
+    error = evidence.tag_size_error
+    size = compute_excess_size_error(error)
+    resized = error is None or abs(remove_size_bias(error)) > MOVED_SIZE
+    moved = resized or evidence.quality.matches.has_vertical_parallax
+    far_off = rows_px > MISPAIRED_ROWS_PX or size > MISPAIRED_SIZE
+    card = ""
+    if rows_px <= DRIFT_ROWS_PX and error is not None:
+        card = _format_tag_size_hint(error, evidence.tag_size_mm)
+    if far_off or (rows_px > DRIFT_ROWS_PX and moved):
+        yield retake(ReasonCode.MISPAIRED, card + MISPAIRED[1].text)
+    elif rows_px > BAD_DRIFT_ROWS_PX or size > BAD_DRIFT_SIZE:
+        yield retake(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
+    elif rows_px > DRIFT_ROWS_PX or size > DRIFT_SIZE:
+        yield confirm(ReasonCode.CALIBRATION_DRIFT, card + DRIFT_TEXT)
+
+
+def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
+    """Suggest that the printed tag may have a different size than the configured one."""
+    measured_mm = printed_mm * (1 + remove_size_bias(size_error))
+    return (
+        f"The tag measures {measured_mm:.1f} mm but is set to {printed_mm:g} mm. If its"
+        " printed size differs, correct it in Set-up. Otherwise: "
+    )
+
+
+def _judge_stereo_by_patches(evidence: Evidence) -> Iterator[Finding]:
+    matches = evidence.quality.matches
+    if (out_of_order := judge_pairing(matches)) is not None:
+        yield out_of_order
+    elif (
+        matches.searched < MIN_MATCHES or matches.rows_px is None or matches.rows_spread_px is None
+    ):
+        return
+    elif abs(matches.rows_px) > MISPAIRED_ROWS_PX or matches.rows_spread_px > MISPAIRED_SPREAD_PX:
+        yield MISPAIRED
+    elif abs(matches.rows_px) > BAD_DRIFT_ROWS_PX:
+        nearer = matches.has_vertical_parallax
+        yield MISPAIRED if nearer else retake(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
+    elif abs(matches.rows_px) > DRIFT_ROWS_PX:
+        yield confirm(ReasonCode.CALIBRATION_DRIFT, DRIFT_TEXT)
+
+
+def judge_pairing(matches: PatchMatches) -> Finding | None:
+    """Check an unrectified pair for swapped or unsynchronized images.
+
+    Returns:
+        `SWAPPED`, `MISPAIRED`, or None if the pair is fine or has too little texture.
+    """
+    if matches.searched < MIN_MATCHES:
+        return None
+    if matches.matched_fraction < MIN_FOUND:
+        return MISPAIRED
+    return SWAPPED if matches.swapped_fraction > SWAPPED_FRACTION else None
+
+
+OTHER_CAMERA = confirm(
+    ReasonCode.OTHER_CAMERA, "The calibration is for another camera: run `fieldcam calibrate`."
+)
+
+
+def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
+    """Compute the verdict on a capture, with every reason that applies.
+
+    No finding hides another. The exception is the stereo alignment, which cannot be measured in a
+    badly exposed or blurred image; such an image is a RETAKE in any case.
+
+    Args:
+        evidence: The measurements of one stereo pair.
+        unsure_px: Possibly unmeasured fruit, as returned by `find_uncertain_spots`.
+
+    Returns:
+        The most severe status. Causes are listed before their consequences, so the fruitlet count
+        comes last.
+    """
+    torn, light = list(_judge_completeness(evidence)), list(_judge_image_quality(evidence.quality))
+    findings = [*torn, *light, *judge_stereo(evidence, degraded=bool(light))]
+    if evidence.other_camera:
+        findings.append(OTHER_CAMERA)
+    if evidence.expectation.untagged:
+        findings += _judge_untagged(evidence)
+    else:
+        findings += [*_judge_tag(evidence, degraded=bool(torn or light)), *_judge_fruit(evidence)]
+    findings += [*judge_cluster(evidence), *judge_missed_fruit(evidence, unsure_px)]
+    if evidence.target:
+        findings += judge_count(len(evidence.target), evidence.expectation.fruitlets)
+    return combine_findings(findings)
+
+
+def combine_findings(findings: Iterable[Finding]) -> Verdict:
+    """Combine findings into a verdict that has the most severe status and all reasons."""
+    found = tuple(findings)
+    statuses = {status for status, _ in found}
+    worst = (s for s in (Status.RETAKE, Status.CONFIRM) if s in statuses)
+    return Verdict(next(worst, Status.ACCEPT), tuple(reason for _, reason in found))
+
+
+def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
+    if evidence.torn:
+        subject = f"The {evidence.torn[0]} image is"
+        if len(evidence.torn) > 1:
+            subject = "Both images are"
+        yield retake(ReasonCode.TORN, f"{subject} incomplete (corrupted file): retake the photo.")
+
+
+def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
+    if _is_too_dark(quality):
+        what = "picture" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
+        yield retake(
+            ReasonCode.TOO_DARK,
+            f"The {'photo' if what == 'picture' else what} is too dark: move closer or check"
+            " the flash.",
+        )
+    elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
+        yield retake(ReasonCode.TOO_DARK, "The right image is too dark: check its lens and flash.")
+    if quality.clipped_fraction > _get_clipping_limit(quality):
+        yield retake(ReasonCode.OVEREXPOSED, "The photo is overexposed: lower the exposure.")
+    if _is_blurred(quality):
+        yield retake(ReasonCode.BLURRED, "The photo is blurred: hold still and wipe the lens.")
+
+
+def _is_too_dark(quality: Quality) -> bool:
+    if quality.fruit_brightness is not None:
+        return quality.fruit_brightness < MIN_FRUIT_BRIGHTNESS
+    return quality.white_level < MIN_WHITE_LEVEL
+
+
+def _get_clipping_limit(quality: Quality) -> float:
+    return MAX_CLIPPED_AROUND if quality.fruit_brightness is None else MAX_CLIPPED
+
+
+def _is_blurred(quality: Quality) -> bool:
+    if quality.tag_blur_px is not None:
+        return quality.tag_blur_px > MAX_TAG_BLUR_PX
+    return quality.edge_blur_px is not None and quality.edge_blur_px > MAX_EDGE_BLUR_PX
+
+
+def _judge_tag(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
+    """Check the tag. `degraded` means that the image is too poor to detect one."""
+    tag, expected = evidence.tag, evidence.expectation.tag_id
+    if tag is None:
+        yield retake(ReasonCode.NO_TAG, _explain_missing_tag(evidence, degraded))
+        return
+    if expected is not None and tag.id != expected:
+        yield retake(
+            ReasonCode.WRONG_TAG, f"Found tag {tag.id} but expected {expected}: go to that one."
+        )
+    ids = [t.id for t in evidence.tags_seen]
+    if ids.count(tag.id) > 1 or (expected is None and len(set(ids)) > 1):
+        yield confirm(
+            ReasonCode.SEVERAL_TAGS, f"Several tags are in view. Is tag {tag.id} the right one?"
+        )
+    if tag.range_mm is not None:
+        yield from judge_range("tag", tag.range_mm, evidence.calibration)
+
+
+def _explain_missing_tag(evidence: Evidence, degraded: bool) -> str:
+    """Return a message that names the likely reason why no tag was detected."""
+    if degraded:
+        return "No tag could be detected in it."
+    if evidence.other_family:
+        return f"Found a {evidence.other_family} tag, but only tag36h11 works: print new tags."
+    return "No tag found: aim at it, turn it to the camera, clear leaves."
+
+
+def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
+    """Check that the tagged cluster is in the image and has depth."""
+    tag, target = evidence.tag, evidence.target
+    if tag is None:
+        return
+    if _is_at_border(evidence, tag):
+        yield retake(
+            ReasonCode.CUT_BY_BORDER, "The cluster is cut off at the edge: aim at its center."
+        )
+    elif not target:
+        yield _explain_empty_target(evidence, tag)
+    if target and _count_without_depth(evidence, tag) >= len(target):
+        yield NO_DEPTH
+
+
+def judge_count(found: int, before: int | None) -> Iterator[Finding]:
+    """Ask the operator about a fruitlet count that differs from the last visit's.
+
+    Args:
+        found: Fruitlets of the target cluster in this capture.
+        before: Fruitlets on the last visit, or None if unknown.
+    """
+    if before is None:
+        return
+    counts = f"{format_count(found, 'fruitlet')}, last visit {before}"
+    if found < before:
+        yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}: dropped, or hidden by a leaf?")
+    elif found > before:
+        yield confirm(
+            ReasonCode.MORE_THAN_BEFORE, f"{counts}: hidden then, or from another cluster?"
+        )
+
+
+def _judge_untagged(evidence: Evidence) -> Iterator[Finding]:
+    """Check that the central cluster is present, complete and in range."""
+    target = evidence.target
+    if not target:
+        lost = any(Flag.NO_DEPTH in f.flags for f in evidence.fruitlets)
+        text = "No fruitlets were found: aim at the center of a cluster."
+        yield NO_DEPTH if lost else retake(ReasonCode.NO_FRUITLETS, text)
+        return
+    ranges_mm = [f.range_mm for f in target if f.range_mm is not None]
+    if ranges_mm:
+        yield from judge_range("cluster", median(ranges_mm), evidence.calibration)
+    if any(Flag.CUT_BY_BORDER in f.flags for f in target):
+        text = "The cluster is cut off at the edge: aim at its center."
+        yield retake(ReasonCode.CUT_BY_BORDER, text)
+    elif all(f.diameter_mm is None for f in target):
+        yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized: try another angle.")
+
+
+def _explain_empty_target(evidence: Evidence, tag: TagPose) -> Finding:
+    near = any(_is_near_tag(evidence, f, tag) for f in evidence.fruitlets)
+    if near and evidence.quality.depth_fraction < MIN_DEPTH:
+        return NO_DEPTH
+    return retake(ReasonCode.NO_FRUITLETS, "No fruitlets were found: aim at the tag's cluster.")
+
+
+def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:
+    """Return whether the tagged cluster touches the border of either image."""
+    if tag.range_mm is None:
+        return False
+    px_per_mm = evidence.calibration.px_per_mm(tag.range_mm)
+    x, y = tag.center_px
+    sized = any(f.diameter_mm is not None for f in evidence.target)
+    tag_border_mm = TAG_BORDER_MM if sized else EMPTY_TAG_BORDER_MM
+    if _border_gap_px(evidence, tag, (x, y, x, y)) < tag_border_mm * px_per_mm:
+        return True
+    nearby = (f for f in evidence.fruitlets if f.in_target or _is_near_tag(evidence, f, tag))
+    return any(_border_gap_px(evidence, tag, f.box_px) < BORDER_MM * px_per_mm for f in nearby)
+
+
+def _count_without_depth(evidence: Evidence, tag: TagPose) -> int:
+    """Count the fruitlets near the tag that lack depth and so cannot be clustered."""
+    nearby = (f for f in evidence.fruitlets if f.in_target or _is_near_tag(evidence, f, tag))
+    return sum(map(lacks_only_depth, nearby))
+
+
+def _is_near_tag(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:
+    """Return whether a fruitlet could belong to the tag's cluster, ignoring its depth."""
+    if tag.range_mm is None:
+        return True
+    (u, v), (x, y) = fruitlet.center_px, tag.center_px
+    reach_px = CLUSTER_MM * evidence.calibration.px_per_mm(tag.range_mm)
+    return (u - x) ** 2 + (v - y) ** 2 < reach_px**2
+
+
+def _border_gap_px(
+    evidence: Evidence, tag: TagPose, box_px: tuple[float, float, float, float]
+) -> float:
+    """Return the distance from a box at the tag's range to the nearest border of either image."""
+    camera = evidence.calibration
+    shift = 0.0 if tag.range_mm is None else camera.disparity_px(tag.range_mm)
+    x0, y0, x1, y1 = box_px
+    return min(x0 - shift, y0, camera.width_px - 1 - x1, camera.height_px - 1 - y1)

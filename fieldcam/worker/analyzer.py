@@ -1,0 +1,167 @@
+"""The vision backend of the worker process, which the UI process never imports."""
+
+from __future__ import annotations
+
+import functools
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from fieldcam.calibration.rectification import (
+    CalibratedCamera,
+    demosaic_pair,
+    load_cached_camera,
+    load_calibrated_camera,
+)
+from fieldcam.errors import CalibrationError, ImageReadError
+from fieldcam.io.images import decode_image, find_incomplete_sides
+from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw
+from fieldcam.store.captures import CaptureContent, read_capture
+from fieldcam.store.queries.captures import read_tag_size_mm
+from fieldcam.types import (
+    AnalysisResult,
+    Calibration,
+    Expectation,
+    ImageU8,
+    SavedCapture,
+    Settings,
+    StereoPair,
+    TagPose,
+)
+from fieldcam.types.state import WorkerConfig
+from fieldcam.vision.model_registry import find_models, verify_model
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.tags import detect_tags
+
+_WARM_UP_CALIBRATION = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
+
+
+class VisionBackend:
+    """A backend that analyzes saved pairs, caching networks and rectification maps."""
+
+    def __init__(self, setup: WorkerConfig) -> None:
+        self._setup = setup
+
+    def warm_up(self) -> None:
+        """Load both networks by analyzing a small blank pair."""
+        gray = np.full(
+            (_WARM_UP_CALIBRATION.height_px, _WARM_UP_CALIBRATION.width_px, 3), 90, np.uint8
+        )
+        self._pipeline.analyze(
+            StereoPair(gray, gray), _WARM_UP_CALIBRATION, settings=self._setup.settings
+        )
+        _ = self.analyzer
+
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+        """Analyze a saved pair."""
+        return self.analyzer.analyze(saved, expectation)
+
+    def find_tags(
+        self, image: Path, downsample: int, calibration: Path | None = None
+    ) -> tuple[TagPose, ...]:
+        """Detect the tags in a preview, without correcting lens distortion."""
+        try:
+            content = image.read_bytes()
+        except OSError as error:
+            raise ImageReadError(f"Cannot read the preview: {error.strerror}.") from error
+        pixels = decode_raw(content, image.name)
+        size_px = pixels.shape[1] * downsample, pixels.shape[0] * downsample
+        camera = _resolve_calibration(calibration or self._setup.camera, size_px)
+        scaled = None if camera is None else _downsample_calibration(camera, downsample)
+        return detect_tags(pixels, scaled, self._setup.settings.tag_size_mm)
+
+    @functools.cached_property
+    def _pipeline(self) -> Pipeline:
+        models = find_models(self._setup.data, named=self._setup.models)
+        for model in models.files:
+            verify_model(model)
+        return Pipeline.from_models(models)
+
+    @functools.cached_property
+    def analyzer(self) -> CaptureAnalyzer:
+        """The analyzer, created on first use."""
+        return CaptureAnalyzer(self._pipeline, self._setup.camera, self._setup.settings)
+
+
+def _resolve_calibration(
+    camera: Calibration | Path | None, size_px: tuple[int, int]
+) -> Calibration | None:
+    return load_cached_camera(camera, size_px).calibration if isinstance(camera, Path) else camera
+
+
+def _downsample_calibration(camera: Calibration, factor: int) -> Calibration:
+    """Return the calibration of an image subsampled by `factor`, starting at pixel 0."""
+    return replace(
+        camera,
+        width_px=camera.width_px // factor,
+        height_px=camera.height_px // factor,
+        focal_px=camera.focal_px / factor,
+        cx_px=camera.cx_px / factor,
+        cy_px=camera.cy_px / factor,
+    )
+
+
+class CaptureAnalyzer:
+    """An analyzer that reloads each pair from disk, so that it sees what was saved."""
+
+    def __init__(
+        self, pipeline: Pipeline, camera: Calibration | Path | None, settings: Settings
+    ) -> None:
+        """Use `camera` for pairs that have no calibration of their own."""
+        self._pipeline = pipeline
+        self._camera = None if camera is None else load_calibrated_camera(camera)
+        self._settings = settings
+
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+        """Analyze a saved pair."""
+        tag_size_mm = read_tag_size_mm(saved.record, saved.key)
+        return self.analyze_content(
+            read_capture(saved), saved.calibration, tag_size_mm, expectation
+        )
+
+    def analyze_content(
+        self,
+        content: CaptureContent,
+        calibration: Path | None,
+        tag_size_mm: float | None,
+        expectation: Expectation,
+    ) -> AnalysisResult:
+        """Analyze a pair that was loaded from disk on this or another machine.
+
+        `calibration` is the pair's own calibration file, if any. `tag_size_mm` is the block's tag
+        size, if it is set.
+        """
+        raw, metadata = content.decode_pair(decode_stored), content.row
+        files = {
+            "left": (Path(metadata["left_file"]), raw.left),
+            "right": (Path(metadata["right_file"]), raw.right),
+        }
+        pair = replace(demosaic_pair(raw), torn=find_incomplete_sides(files))
+        camera = self._get_camera(calibration, pair.size_px)
+        pair = replace(pair, other_camera=camera.differs_from(raw.serials))
+        settings = self._get_settings(tag_size_mm)
+        return self._pipeline.analyze(
+            camera.rectify(pair), camera.calibration, expectation, settings
+        )
+
+    def _get_settings(self, tag_size_mm: float | None) -> Settings:
+        if tag_size_mm is None:
+            return self._settings
+        return replace(self._settings, tag_size_mm=tag_size_mm)
+
+    def _get_camera(self, calibration: Path | None, size_px: tuple[int, int]) -> CalibratedCamera:
+        if calibration is not None:
+            return load_cached_camera(calibration, size_px)
+        if self._camera is None:
+            raise CalibrationError(
+                "The photo has no calibration.",
+                "Calibrate the camera with `fieldcam calibrate`.",
+            )
+        return self._camera
+
+
+def decode_stored(content: bytes, name: str) -> ImageU8:
+    """Decode a stored raw or imported image to (H, W) or (H, W, 3)."""
+    decode = decode_raw if name.endswith(RAW_SUFFIXES) else decode_image
+    return decode(content, name)

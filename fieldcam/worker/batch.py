@@ -1,0 +1,323 @@
+"""Batch analysis of stored pairs in local processes or on a Dask cluster.
+
+Cluster workers need fieldcam installed but have no data folder, so they receive the networks and
+the complete pairs. Each process keeps its networks loaded between pairs.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import traceback
+from collections.abc import Callable, Iterator
+from concurrent.futures import CancelledError, Executor, Future
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import lru_cache
+from hashlib import sha256
+from multiprocessing import get_context
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from threading import Timer
+from typing import TYPE_CHECKING, Any, ParamSpec, Self, TypeVar
+
+from fieldcam import __version__
+from fieldcam._util.limits import CALIBRATION, read_untrusted
+from fieldcam._util.processes import exit_with_parent
+from fieldcam.errors import (
+    AnalysisError,
+    AnalysisTimeoutError,
+    FieldcamError,
+    MissingExtraError,
+    RemoteError,
+    RemoteUnreachableError,
+)
+from fieldcam.store.captures import CaptureContent, read_capture
+from fieldcam.store.objects import CALIBRATION_SUFFIX
+from fieldcam.store.queries.captures import read_tag_size_mm
+from fieldcam.types import AnalysisResult, Calibration, Expectation, SavedCapture, Settings
+from fieldcam.types.serialization import EncodedResult, dump_result, parse_result
+from fieldcam.types.state import WorkerConfig
+from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
+from fieldcam.worker.main import limit_resources
+from fieldcam.worker.process import describe_exit, open_log
+
+if TYPE_CHECKING:
+    from fieldcam.worker.analyzer import VisionBackend
+
+PAIR_TIMEOUT_S = 120.0
+"""The timeout per pair, including loading the networks."""
+TIMEOUT_EXIT_STATUS = 75
+"""The exit status of a cluster worker after a timeout."""
+_Given = ParamSpec("_Given")
+_Result = TypeVar("_Result")
+_NOISY_LOGGERS = ("distributed", "distributed.client", "tornado.application")
+"""Loggers that would print tracebacks into the progress bar if the scheduler is lost."""
+CONNECT_TIMEOUT_S = 15
+"""The timeout for the scheduler, and then for its first worker."""
+
+
+@dataclass(frozen=True, slots=True)
+class WorkerBundle:
+    """The configuration and networks that a remote worker needs for all pairs."""
+
+    camera: Calibration | None
+    """The calibration for pairs that have none of their own."""
+    settings: Settings
+    networks: tuple[tuple[str, bytes], ...]
+    """The name and content of each file in a model folder."""
+    version: str = __version__
+    """The sender's version. Results of different versions are not comparable."""
+
+    @classmethod
+    def from_config(cls, setup: WorkerConfig) -> Self:
+        """Bundle a configuration, raising ModelError if a network cannot be read."""
+        assert not isinstance(setup.camera, Path)  # Each pair brings its own calibration file.
+        models = find_models(setup.data, named=setup.models).files
+        entries = {
+            str(each.role): {**each.metadata, "file": f"{each.role}.onnx"} for each in models
+        }
+        manifest = json.dumps({"schema": MANIFEST_SCHEMA, **entries}).encode()
+        files = ((f"{each.role}.onnx", each.path.read_bytes()) for each in models)
+        return cls(setup.camera, setup.settings, ((MANIFEST_NAME, manifest), *files))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class PackedCapture:
+    """A saved pair with everything else needed to analyze it remotely."""
+
+    content: CaptureContent
+    calibration: bytes | None
+    """The content of the pair's own calibration file."""
+    tag_size_mm: float | None
+    """The block's tag size, if it is set."""
+
+    @classmethod
+    def from_saved(cls, saved: SavedCapture) -> Self:
+        """Load a pair, raising StorageError or CalibrationError if its files are missing."""
+        own = saved.calibration
+        calibration = None if own is None else read_untrusted(own, CALIBRATION)
+        return cls(read_capture(saved), calibration, read_tag_size_mm(saved.record, saved.key))
+
+
+def analyze_locally(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:
+    """Return a pair's serialized result, in a process with access to the data folder."""
+    return _serialize_result(lambda: _get_backend(setup).analyze(saved, expectation))
+
+
+def analyze_remotely(bundle: WorkerBundle, packed: PackedCapture, expectation: Expectation) -> str:
+    """Return a pair's serialized result, in a process on another machine."""
+    with _deadline():
+        return _serialize_result(lambda: _get_workspace(bundle).analyze(packed, expectation))
+
+
+@contextmanager
+def _deadline() -> Iterator[None]:
+    """Exit if a pair hangs. Dask has no task timeout but restarts dead workers."""
+    timer = Timer(PAIR_TIMEOUT_S, os._exit, [TIMEOUT_EXIT_STATUS])
+    timer.daemon = True
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
+
+
+def _serialize_result(analyze: Callable[[], AnalysisResult]) -> str:
+    try:
+        return dump_result(analyze())
+    except FieldcamError:
+        raise
+    except Exception as error:  # Other exception types may not survive the process boundary.
+        traceback.print_exc()
+        raise AnalysisError(f"The analysis failed: {type(error).__name__}: {error}.") from None
+
+
+@lru_cache(maxsize=1)
+def _get_backend(setup: WorkerConfig) -> VisionBackend:
+    # Imported lazily so that the sender does not load OpenCV and onnxruntime.
+    from fieldcam.worker.analyzer import VisionBackend
+
+    return VisionBackend(setup)
+
+
+@lru_cache(maxsize=1)
+def _get_workspace(bundle: WorkerBundle) -> _Workspace:
+    return _Workspace(bundle)
+
+
+class _Workspace:
+    """A bundle unpacked into a temporary folder that lives as long as the process."""
+
+    def __init__(self, bundle: WorkerBundle) -> None:
+        if bundle.version != __version__:
+            raise RemoteError(
+                f"A worker has fieldcam {__version__}, but this machine has {bundle.version}.",
+                "Install the same version on both.",
+            )
+        self._temp_dir = TemporaryDirectory(prefix="fieldcam-")
+        self._folder = Path(self._temp_dir.name)
+        for name, content in bundle.networks:
+            (self._folder / name).write_bytes(content)
+        self._analyzer = _get_backend(
+            WorkerConfig(bundle.camera, bundle.settings, models=self._folder)
+        ).analyzer
+
+    def analyze(self, packed: PackedCapture, expectation: Expectation) -> AnalysisResult:
+        calibration = (
+            None if packed.calibration is None else self._write_calibration(packed.calibration)
+        )
+        return self._analyzer.analyze_content(
+            packed.content, calibration, packed.tag_size_mm, expectation
+        )
+
+    def _write_calibration(self, content: bytes) -> Path:
+        """Write a calibration under its hash, so that its rectification maps are cached."""
+        path = self._folder / f"{sha256(content).hexdigest()}{CALIBRATION_SUFFIX}"
+        if not path.exists():
+            path.write_bytes(content)
+        return path
+
+
+@dataclass(frozen=True, slots=True)
+class Pool:
+    """An executor together with the functions that submit pairs to it."""
+
+    executor: Executor
+    size: int
+    """The number of pairs analyzed in parallel."""
+    task: Callable[..., str]
+    """The task function, called with `setup`, the output of `pack` and the expectation."""
+    setup: object
+    pack: Callable[[SavedCapture], object]
+    explain: Callable[[BaseException], FieldcamError]
+    """A function that converts an executor's exception to the pair's error."""
+
+    def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[str]:
+        """Submit a pair, raising StorageError if its files are missing."""
+        return self.executor.submit(self.task, self.setup, self.pack(saved), expectation)
+
+    def outcome(self, done: Future[str]) -> EncodedResult:
+        """Return a finished task's result, or raise its FieldcamError."""
+        if done.cancelled():
+            raise self.explain(CancelledError())
+        error = done.exception()
+        if error is None:
+            return parse_result(done.result())
+        raise error if isinstance(error, FieldcamError) else self.explain(error)
+
+
+def count_cores() -> int:
+    """Return the number of cores that this process may use."""
+    return len(os.sched_getaffinity(0))
+
+
+@contextmanager
+def local_pool(setup: WorkerConfig, size: int, log: Path) -> Iterator[Pool]:
+    """Run a pool of local processes whose output goes to `log`.
+
+    A pair that crashes its process does not affect other pairs.
+    """
+    with _PebbleExecutor(size, log) as executor:
+        yield Pool(
+            executor, size, analyze_locally, setup, lambda saved: saved, _explain_local_error
+        )
+
+
+class _PebbleExecutor(Executor):
+    """An executor around Pebble's pool, with a timeout for each task."""
+
+    def __init__(self, size: int, log: Path) -> None:
+        from pebble import ProcessPool
+
+        # Spawn, because a fork would inherit the locks of this process's threads.
+        self._pool = ProcessPool(
+            size,
+            initializer=_init_process,
+            initargs=(os.getpid(), log),
+            context=get_context("spawn"),
+        )
+
+    def submit(
+        self, fn: Callable[_Given, _Result], /, *args: _Given.args, **kwargs: _Given.kwargs
+    ) -> Future[_Result]:
+        return self._pool.schedule(fn, args, kwargs, timeout=PAIR_TIMEOUT_S)
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Abandon running tasks, which have not stored anything yet."""
+        self._pool.stop()
+        self._pool.join()
+
+
+def _init_process(parent_pid: int, log: Path) -> None:
+    """Tie a pool process to its parent, redirect its output and limit its resources."""
+    exit_with_parent(parent_pid)
+    with open_log(log) as output:
+        for descriptor in (1, 2):
+            os.dup2(output.fileno(), descriptor)
+    limit_resources()
+
+
+def _explain_local_error(error: BaseException) -> FieldcamError:
+    if isinstance(error, TimeoutError):
+        return AnalysisTimeoutError(
+            f"The analysis took longer than {PAIR_TIMEOUT_S:g} s and was stopped."
+        )
+    code: Any = getattr(error, "exitcode", None)
+    cause = type(error).__name__ if code is None else describe_exit(code)
+    return AnalysisError(f"The analysis crashed ({cause}).")
+
+
+@contextmanager
+def dask_pool(setup: WorkerConfig, address: str) -> Iterator[Pool]:
+    """Connect to a Dask cluster and yield it as a pool.
+
+    Raises:
+        RemoteUnreachableError: If the scheduler does not respond or has no workers.
+    """
+    try:
+        from distributed import Client
+    except ImportError as error:
+        raise MissingExtraError(
+            "Using a cluster requires the `cluster` extra.", "Install `fieldcam[cluster]`."
+        ) from error
+    for name in _NOISY_LOGGERS:
+        logging.getLogger(name).setLevel(logging.CRITICAL + 1)
+    try:
+        client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
+    except (OSError, ValueError) as error:
+        raise RemoteUnreachableError(
+            f"No Dask scheduler responds at {address}.", "Is it running?"
+        ) from error
+    with client:
+        try:
+            client.wait_for_workers(1, timeout=CONNECT_TIMEOUT_S)
+        except TimeoutError as error:
+            raise RemoteUnreachableError(
+                f"The scheduler at {address} has no workers.",
+                f"Start some with `dask worker {address} --nworkers auto`.",
+            ) from error
+        bundle = client.scatter(WorkerBundle.from_config(setup), broadcast=True)
+        size = sum(client.nthreads().values())
+        # Disable caching, because a cached result could be from different files.
+        executor = client.get_executor(pure=False)
+        yield Pool(
+            executor, size, analyze_remotely, bundle, PackedCapture.from_saved, _explain_dask_error
+        )
+
+
+def _explain_dask_error(error: BaseException) -> FieldcamError:
+    from distributed import KilledWorker
+
+    if isinstance(error, CancelledError):
+        return RemoteUnreachableError(
+            "The connection to the cluster was lost.",
+            "Finished results are saved. Run the same command again.",
+        )
+    if isinstance(error, KilledWorker):
+        return AnalysisError(
+            "The capture crashed every worker that tried it, or took longer than"
+            f" {PAIR_TIMEOUT_S:g} s."
+        )
+    return AnalysisError(f"The cluster could not analyze the capture: {type(error).__name__}.")

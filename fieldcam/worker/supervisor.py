@@ -1,0 +1,410 @@
+"""A supervisor that keeps one worker process alive and feeds it a queue of pairs.
+
+A background thread talks to the process, and callers get a future immediately. That thread starts
+the process, so the kernel kills the process when the thread ends.
+"""
+
+import threading
+from collections import Counter, deque
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from time import monotonic
+from typing import Generic, Self, TypeVar
+
+from fieldcam._util.processes import PYTHON
+from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
+from fieldcam.types import Expectation, SavedCapture
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
+from fieldcam.worker.process import INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT, Wakeup, WorkerProcess
+from fieldcam.worker.protocol import Analyze, FindTags, Ping, Tags, WarmUp
+
+Listener = Callable[[AnalysisStatus], None]
+Asked = TypeVar("Asked", Analyze, FindTags)
+Outcome = TypeVar("Outcome", EncodedResult, Tags)
+WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.worker.main")
+"""The worker's command line. Any command that speaks the same protocol can replace it."""
+DEFAULT_LIMITS = WorkerLimits()
+INTERNAL_ERROR = WorkerStoppedError(
+    "The analysis stopped because of an internal error.", PHOTO_SAVED_HINT
+)
+
+
+@dataclass(slots=True, eq=False)
+class Job(Generic[Asked, Outcome]):
+    """A request and the future for its outcome."""
+
+    request: Asked
+    future: Future[Outcome] = field(default_factory=Future)
+
+    def claim(self) -> bool:
+        """Mark the job as running, or return False if it was canceled."""
+        return self.future.running() or self.future.set_running_or_notify_cancel()
+
+    def settle(self, outcome: Outcome | FieldcamError) -> None:
+        """Complete the future with a result or an error, unless it was canceled."""
+        if not self.claim():
+            return
+        if isinstance(outcome, FieldcamError):
+            self.future.set_exception(outcome)
+        else:
+            self.future.set_result(outcome)
+
+
+PairJob = Job[Analyze, EncodedResult]
+PreviewJob = Job[FindTags, Tags]
+
+
+class WorkQueue:
+    """A queue of saved pairs and the latest preview, with the worker's status.
+
+    All methods are thread-safe. Futures and the listener are invoked outside the lock.
+    """
+
+    def __init__(self, wakeup: Wakeup, listener: Listener, tries: int) -> None:
+        self._wakeup, self._listener, self._tries = wakeup, listener, tries
+        self._lock = threading.Lock()
+        self._waiting: deque[PairJob] = deque()
+        self._current: PairJob | None = None
+        self._preview: PreviewJob | None = None
+        self._crashes: Counter[str] = Counter()
+        self._status = self._reported = AnalysisStatus()
+
+    @property
+    def status(self) -> AnalysisStatus:
+        """The worker's current status."""
+        with self._lock:
+            return self._status
+
+    def submit(self, pair: PairJob, urgent: bool, again: bool) -> None:
+        """Queue a pair, or fail it immediately if it cannot run."""
+        with self._lock:
+            if again:
+                del self._crashes[_key(pair)]
+            refusal = self._get_rejection(pair)
+            if refusal is None:
+                self._enqueue(pair, urgent)
+                self._wakeup.wake()
+        if refusal is not None:
+            pair.settle(refusal)
+
+    def submit_preview(self, preview: PreviewJob) -> None:
+        """Queue a preview in place of the previous one, or fail it if the worker is stopped."""
+        with self._lock:
+            stopped, superseded = self._get_stopped_error(), self._preview
+            if stopped is None:
+                self._preview = preview
+                self._wakeup.wake()
+        if stopped is not None:
+            preview.settle(stopped)
+        elif superseded is not None:
+            superseded.future.cancel()
+
+    def take(self) -> PairJob | None:
+        """Make the next pair that was not canceled the current one, and return it."""
+        with self._lock:
+            while self._waiting and self._current is None:
+                pair = self._waiting.popleft()
+                self._current = pair if pair.claim() else None
+            self._update_pending()
+            return self._current
+
+    def take_preview(self) -> PreviewJob | None:
+        """Remove and return the pending preview."""
+        with self._lock:
+            taken, self._preview = self._preview, None
+        return taken
+
+    def complete(self, outcome: EncodedResult | FieldcamError) -> None:
+        """Complete the current pair."""
+        with self._lock:
+            pair, self._current = self._current, None
+            self._update_pending()
+        if pair is not None:
+            pair.settle(outcome)
+
+    def record_crash(self, error: AnalysisError) -> None:
+        """Count a crash against the current pair, and retry or fail it."""
+        with self._lock:
+            pair = self._current
+            if pair is None:
+                return
+            self._crashes[_key(pair)] += 1
+            exhausted = self._crashes[_key(pair)] >= self._tries
+            if not exhausted and not isinstance(error, AnalysisTimeoutError):
+                self._current = None
+                self._enqueue(pair, first=True)
+                return
+        self.complete(error)
+
+    def set_state(self, state: AnalysisState) -> None:
+        """Change the state and notify the listener."""
+        with self._lock:
+            restarts = self._status.restarts + (state is AnalysisState.RESTARTING)
+            self._status = replace(self._status, state=state, restarts=restarts)
+        self._notify()
+
+    def record_error(self, message: str) -> None:
+        """Record an error, which is reported with the next state change."""
+        with self._lock:
+            self._status = replace(self._status, last_error=message)
+
+    def open(self) -> None:
+        """Accept jobs again, with the crash counts reset."""
+        with self._lock:
+            self._crashes.clear()
+        self.set_state(AnalysisState.STARTING)
+
+    def shut(self, reason: WorkerStoppedError) -> None:
+        """Stop accepting jobs and fail all pending ones."""
+        with self._lock:
+            pairs = [*filter(None, [self._current]), *self._waiting]
+            preview, self._preview = self._preview, None
+            self._waiting.clear()
+            self._current = None
+            self._update_pending()
+            self._status = replace(
+                self._status, state=AnalysisState.STOPPED, last_error=reason.message
+            )
+        for pair in pairs:
+            pair.settle(reason)
+        if preview is not None:
+            preview.settle(reason)
+        self._notify()
+
+    def _notify(self) -> None:
+        with self._lock:
+            changed = self._status if self._status != self._reported else None
+            self._reported = self._status
+        if changed is not None:
+            self._listener(changed)
+
+    def _enqueue(self, pair: PairJob, first: bool) -> None:
+        (self._waiting.appendleft if first else self._waiting.append)(pair)
+        self._update_pending()
+
+    def _update_pending(self) -> None:
+        pending = len(self._waiting) + (self._current is not None)
+        self._status = replace(self._status, pending=pending)
+
+    def _get_rejection(self, pair: PairJob) -> AnalysisError | None:
+        if self._crashes[_key(pair)] >= self._tries:
+            again = AnalysisError(
+                "This photo crashed the analysis before and is not retried.", PHOTO_SAVED_HINT
+            )
+            return self._get_stopped_error() or again
+        return self._get_stopped_error()
+
+    def _get_stopped_error(self) -> WorkerStoppedError | None:
+        if self._status.state is not AnalysisState.STOPPED:
+            return None
+        return WorkerStoppedError(
+            "The analysis has stopped.", f"{PHOTO_SAVED_HINT} Restart the analysis."
+        )
+
+
+def _key(pair: PairJob) -> str:
+    return pair.request.saved.key
+
+
+def _ignore_status(status: AnalysisStatus) -> None:
+    """Ignore the event."""
+
+
+class Supervisor:
+    """The owner of the worker process, which runs from construction until `close`."""
+
+    def __init__(
+        self,
+        setup: WorkerConfig,
+        log: Path | None = None,
+        listener: Listener = _ignore_status,
+        limits: WorkerLimits = DEFAULT_LIMITS,
+        command: Sequence[str] = WORKER_COMMAND,
+    ) -> None:
+        """Start the supervisor thread.
+
+        `listener` is called on that thread when the status changes, and must not block. `log`
+        receives the process's output.
+        """
+        self._setup, self._log, self._limits, self._command = setup, log, limits, command
+        self._wakeup = Wakeup()
+        self._queue = WorkQueue(self._wakeup, listener, limits.tries)
+        self._lifecycle = threading.Lock()
+        self._process: WorkerProcess | None = None
+        self._start()
+
+    def submit(
+        self,
+        saved: SavedCapture,
+        expectation: Expectation,
+        *,
+        urgent: bool = False,
+        again: bool = False,
+    ) -> Future[EncodedResult]:
+        """Queue a pair and return a future for its result.
+
+        An urgent pair goes to the front of the queue. A pair that crashed the process too often is
+        rejected unless `again` is set.
+        """
+        pair = PairJob(Analyze(saved, expectation))
+        self._queue.submit(pair, urgent, again)
+        return pair.future
+
+    def find_tags(
+        self, image: Path, downsample: int, calibration: Path | None = None
+    ) -> Future[Tags]:
+        """Return a future for a preview's tags in its own pixels. A newer preview cancels it."""
+        preview = PreviewJob(FindTags(image, downsample, calibration))
+        self._queue.submit_preview(preview)
+        return preview.future
+
+    @property
+    def status(self) -> AnalysisStatus:
+        """The worker's current status."""
+        return self._queue.status
+
+    @property
+    def is_responsive(self) -> bool:
+        """Whether the process has responded within its longest timeout.
+
+        This is also true after the worker has stopped, because the status shows that and captures
+        continue.
+        """
+        process = self._process
+        if process is None or self.status.state is AnalysisState.STOPPED:
+            return True
+        longest_s = self._limits.first_pair_s + self._limits.ping_every_s
+        return monotonic() - process.last_output_s <= longest_s
+
+    def restart(self) -> None:
+        """Restart a stopped worker with its crash counts reset. Otherwise do nothing."""
+        with self._lifecycle:
+            if self.status.state is AnalysisState.STOPPED and not self._wakeup.closing.is_set():
+                self._queue.open()
+                self._start()
+
+    def close(self) -> None:
+        """Shut down permanently, failing all pending pairs."""
+        with self._lifecycle:
+            if self._wakeup.closing.is_set():
+                return
+            self._wakeup.close()
+        if self._thread is threading.current_thread():
+            return
+        self._thread.join(self._limits.close_s)
+        if not self._thread.is_alive():
+            self._wakeup.dispose()
+        elif self._process is not None:
+            self._process.kill()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _start(self) -> None:
+        # Use a daemon thread so that an app that forgets to call `close` can still exit.
+        self._thread = threading.Thread(target=self._run, name="analysis", daemon=True)
+        self._thread.start()
+
+    # The remaining methods run on the supervisor thread, which is the process's parent.
+
+    def _run(self) -> None:
+        window = RestartWindow(self._limits.restarts, self._limits.span_s)
+        reason = INTERNAL_ERROR
+        try:
+            while (stop_reason := self._run_process()) is None and window.allow():
+                self._queue.set_state(AnalysisState.RESTARTING)
+            reason = stop_reason or _make_restart_limit_error(self._limits)
+        finally:
+            self._queue.shut(reason)
+
+    def _run_process(self) -> WorkerStoppedError | None:
+        """Run one process until it ends. Return the reason to stop, or None to restart."""
+        try:
+            with WorkerProcess(self._command, self._log, self._wakeup) as process:
+                self._process = process
+                self._serve(process)
+        except WorkerStoppedError as stopped:
+            return stopped
+        except AnalysisError as error:
+            self._queue.record_error(error.message)
+        return None
+
+    def _serve(self, process: WorkerProcess) -> None:
+        deadline_s = self._limits.first_pair_s
+        reply = process.ask(WarmUp(self._setup), deadline_s)
+        if isinstance(reply, FieldcamError):
+            self._queue.record_error(reply.message)
+        while True:
+            process.check()
+            if (preview := self._queue.take_preview()) is not None:
+                self._run_preview(process, preview, deadline_s)
+                continue  # Work that arrived in the meantime triggers another wakeup.
+            pair = self._queue.take()
+            if pair is None:
+                self._idle(process)
+                continue
+            self._run_pair(process, pair, deadline_s)
+            deadline_s = self._limits.pair_s
+
+    def _idle(self, process: WorkerProcess) -> None:
+        self._queue.set_state(AnalysisState.READY)
+        if not process.wait_idle(self._limits.ping_every_s):
+            process.ask(Ping(), self._limits.pair_s)
+
+    def _run_preview(self, process: WorkerProcess, preview: PreviewJob, deadline_s: float) -> None:
+        """Handle a preview ahead of queued pairs, because it is fast and needed for aiming."""
+        try:
+            reply = process.ask(preview.request, deadline_s)
+            if not isinstance(reply, tuple | FieldcamError):
+                raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
+        except AnalysisError as error:
+            preview.settle(error)
+            raise
+        preview.settle(reply)
+
+    def _run_pair(self, process: WorkerProcess, pair: PairJob, deadline_s: float) -> None:
+        self._queue.set_state(AnalysisState.BUSY)
+        try:
+            reply = process.ask(pair.request, deadline_s)
+            if not isinstance(reply, EncodedResult | FieldcamError):
+                raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
+        except WorkerStoppedError:
+            raise  # All pending jobs are failed on shutdown.
+        except AnalysisError as error:
+            self._queue.record_crash(error)
+            raise
+        self._queue.complete(reply)
+
+
+class RestartWindow:
+    """A rate limit of `limit` restarts within any `span_s` seconds."""
+
+    def __init__(self, limit: int, span_s: float, clock_s: Callable[[], float] = monotonic) -> None:
+        self._span_s = span_s
+        self._clock_s = clock_s
+        self._limit = limit
+        self._times_s: deque[float] = deque()
+
+    def allow(self) -> bool:
+        """Count a restart and return True if the limit allows it."""
+        now_s = self._clock_s()
+        while self._times_s and now_s - self._times_s[0] >= self._span_s:
+            self._times_s.popleft()
+        if len(self._times_s) >= self._limit:
+            return False
+        self._times_s.append(now_s)
+        return True
+
+
+def _make_restart_limit_error(limits: WorkerLimits) -> WorkerStoppedError:
+    return WorkerStoppedError(
+        f"The analysis crashed {limits.restarts + 1} times within {limits.span_s:g} s and"
+        " has stopped.",
+        "The photos are saved. Restart the analysis, or analyze them later.",
+    )
