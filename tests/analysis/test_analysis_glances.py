@@ -81,7 +81,7 @@ def test_a_newer_preview_takes_the_place_of_the_one_that_waits() -> None:
     assert queue.take_preview() is second
     assert queue.take_preview() is None
     queue.submit_preview(third)
-    queue.shut(WorkerStoppedError("The analysis is off."))
+    queue.shut(WorkerStoppedError("The analysis has stopped."))
     assert isinstance(third.future.exception(0), WorkerStoppedError)
     queue.open()
     queue.submit_preview(fourth)

@@ -159,9 +159,9 @@ def test_an_error_of_nobodys_arrives_as_a_failed_analysis(name: str) -> None:
 
 @pytest.mark.parametrize("name", [os.fsdecode(b"caf\xe9.yml"), "caf\ud800.yml"])
 def test_an_error_may_name_what_is_no_text(name: str) -> None:
-    error = decode_reply(encode_reply(ImageReadError(f"{name} is damaged.")))
+    error = decode_reply(encode_reply(ImageReadError(f"{name} is corrupted.")))
     assert isinstance(error, ImageReadError)
-    assert error.message == "caf?.yml is damaged."
+    assert error.message == "caf?.yml is corrupted."
 
 
 def test_done_is_done() -> None:

@@ -82,9 +82,9 @@ LOSSES = {
     "segfault": "(segmentation fault)",
     "fall": "(exit status 3)",
     "leave": "(exit status 0)",
-    "garbage": "an answer that is none",
-    "huge": "an answer that is none",
-    "forged": "an answer that is none",
+    "garbage": "an invalid reply",
+    "huge": "an invalid reply",
+    "forged": "an invalid reply",
 }
 
 
@@ -99,7 +99,7 @@ def test_a_lost_process_costs_only_its_own_pair(watch: Watch) -> None:
         error = bad[key].exception(LONG_S)
         assert type(error) is AnalysisError
         assert sentence in error.message
-        assert error.hint == "The picture is kept."
+        assert error.hint == "The photo is saved."
     assert all(future.result(LONG_S) for future in good)
     status = watched.supervisor.status
     assert status.restarts == len(LOSSES)
@@ -131,7 +131,7 @@ def test_errors_of_ours_come_back_as_themselves_from_a_process_that_goes_on(watc
     watched = watch()
     error = watched.error("refuse")
     assert type(error) is ImageReadError
-    assert (error.message, error.hint) == ("The left image is empty.", "Take it again.")
+    assert (error.message, error.hint) == ("The left image is empty.", "Retake the photo.")
     assert "ZeroDivisionError: of all things" in watched.error("stumble").message
     assert "MemoryError" in watched.error("gorge").message
     assert watched.supervisor.status.restarts == 0
@@ -162,7 +162,7 @@ def test_after_too_many_restarts_it_is_off_until_it_is_started_again(watch: Watc
     waiting = watched.submit(pair("nothing"), Expectation())
     status = watched.wait_for(AnalysisState.STOPPED)
     assert (status.restarts, status.pending) == (1, 0)
-    assert "ended 2 times within 60 s" in status.last_error
+    assert "crashed 2 times within 60 s" in status.last_error
     assert type(waiting.exception(LONG_S)) is WorkerStoppedError
     assert type(watched.error("nothing")) is WorkerStoppedError
     watched.supervisor.restart()
@@ -172,7 +172,7 @@ def test_after_too_many_restarts_it_is_off_until_it_is_started_again(watch: Watc
 def test_a_process_that_leaves_by_itself_is_not_started_again(watch: Watch) -> None:
     watched = watch("Leaving")
     status = watched.wait_for(AnalysisState.STOPPED)
-    assert (status.restarts, status.last_error) == (0, "The analysis left by itself.")
+    assert (status.restarts, status.last_error) == (0, "The analysis exited unexpectedly.")
     watched.supervisor.restart()
     watched.wait_for(AnalysisState.READY, 2)
 
@@ -284,7 +284,7 @@ def test_an_interpreter_that_cannot_be_started_is_said(
     watched = watch()
     status = watched.wait_for(AnalysisState.STOPPED)
     assert status.restarts == 5
-    assert "cannot be started: No such file" in watched.heard[0].last_error
+    assert "Cannot start the analysis: No such file" in watched.heard[0].last_error
 
 
 def test_an_import_goes_on_over_a_crash(watch: Watch, tmp_path: Path) -> None:

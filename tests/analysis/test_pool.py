@@ -124,10 +124,10 @@ def test_a_cluster_is_given_all_that_a_reading_takes(
         there = [pool.outcome(pool.submit(saved, EXPECTED)).text for saved in pairs]
         given_up = pool.submit(pairs[0], EXPECTED)
         assert given_up.cancel()
-        with pytest.raises(RemoteUnreachableError, match="The cluster was lost"):
+        with pytest.raises(RemoteUnreachableError, match="The connection to the cluster was lost"):
             pool.outcome(given_up)
         pairs[0].left.unlink()
-        with pytest.raises(StorageError, match="cannot be read back"):
+        with pytest.raises(StorageError, match="Cannot read capture"):
             pool.submit(pairs[0], EXPECTED)
     assert there == here
     for read, sent in zip(pipeline.asked[:2], pipeline.asked[2:4], strict=True):
@@ -150,7 +150,7 @@ def test_a_worker_of_another_version_is_refused(tmp_path: Path) -> None:
 def test_a_cluster_that_is_not_there_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batch, "CONNECT_TIMEOUT_S", 0.3)
     with (
-        pytest.raises(RemoteUnreachableError, match="No Dask scheduler answers at"),
+        pytest.raises(RemoteUnreachableError, match="No Dask scheduler responds at"),
         dask_pool(WorkerConfig(None), "tcp://127.0.0.1:9"),
     ):
         pass

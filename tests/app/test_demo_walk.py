@@ -106,7 +106,7 @@ class AnalysisAtOnce(AtOnce):
     @property
     def status(self) -> AnalysisStatus:
         if self.pipeline.off:
-            return AnalysisStatus(AnalysisState.STOPPED, last_error="The analysis is off.")
+            return AnalysisStatus(AnalysisState.STOPPED, last_error="The analysis has stopped.")
         return AnalysisStatus(AnalysisState.READY)
 
     def look(
@@ -180,7 +180,7 @@ def test_without_a_terminal_the_demo_needs_no_screen(
     tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([*WALK[:1], *WALK[2:], "--data", str(tmp_path)]) == ExitCode.OK
-    assert "captures 4" in capsys.readouterr().out
+    assert "captures: 4" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
@@ -204,7 +204,7 @@ def test_what_was_not_read_is_tried_again(
     pipeline.too_slow = too_slow
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
     out, err = capsys.readouterr()
-    assert f"captures 4 stored, {read} read, sizes" in out
+    assert f"captures: 4 stored, {read} analyzed, {read} to retake, {read} undecided; sizes" in out
     assert err.count("took longer than 10 s.") == told
     kept = fetch_rows(
         connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture"
@@ -218,8 +218,8 @@ def test_pictures_of_an_analysis_that_is_off_are_stored_and_told(
     pipeline.off = True
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
     out, err = capsys.readouterr()
-    assert "captures 4 stored, 0 read, sizes" in out
-    assert err.count("The analysis is off.") == 4
+    assert "captures: 4 stored, 0 analyzed, 0 to retake, 0 undecided; sizes" in out
+    assert err.count("The analysis has stopped.") == 4
 
 
 def test_a_camera_that_goes_ends_the_walk_after_what_it_gave(
@@ -262,7 +262,7 @@ def test_a_row_that_was_walked_is_walked_again(
     """Whatever was cut off: the sizes of all pictures are printed each time."""
     for times in (1, 2):
         assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
-        assert "captures 4 stored, 4 read" in capsys.readouterr().out
+        assert "captures: 4 stored, 4 analyzed, 4 to retake, 4 undecided" in capsys.readouterr().out
         database = connect_read_only(tmp_path / DATABASE_NAME)
         assert len(fetch_rows(database, "SELECT id FROM result")) == 4 * times
         assert len(fetch_rows(database, "SELECT id FROM current_route")) == 1

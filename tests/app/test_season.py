@@ -84,7 +84,10 @@ def test_it_is_made_whole_or_not_at_all(tmp_path: Path, monkeypatch: pytest.Monk
 def test_the_season_has_tags(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = "demo", "--season", "--without-tags", "--headless"
     assert main(["--data", str(tmp_path / "new"), *options]) == ExitCode.BAD_INPUT
-    assert "do not go together" in capsys.readouterr().err
+    assert (
+        "season cannot be combined with --without-tags, because its clusters are tagged"
+        in capsys.readouterr().err
+    )
     assert not (tmp_path / "new").exists()
 
 

@@ -115,7 +115,7 @@ def test_the_demo_says_what_comes_after_the_day(
     assert isinstance(event, Changed)
     sentence = build_banner(replace(event.state, tag_id=None, shown=None)).message
     assert ("next day" in sentence) == (walked == 0)
-    assert (f"after 2 days: to begin anew remove {tmp_path}" in sentence) == (walked > 0)
+    assert (f"after 2 days. To start over, delete {tmp_path}" in sentence) == (walked > 0)
     assert cameras == [{8: 0, 9: 2 if walked == 2 else 0, 10: 0}]
     assert any(str(tmp_path) in line for line in lines) == (walked == 2)
 
@@ -134,4 +134,4 @@ def test_at_a_terminal_the_demo_is_the_app(tmp_path: Path, monkeypatch: pytest.M
 
 def test_who_waits_for_a_rendered_picture_is_told_why() -> None:
     taking = replace(AIM, camera=CameraState.EXPOSING, delay_notice=simulated.DELAY_NOTICE)
-    assert "The demo is rendering it" in build_banner(taking).message
+    assert "The demo is rendering the photo" in build_banner(taking).message

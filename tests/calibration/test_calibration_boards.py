@@ -103,7 +103,10 @@ def test_a_board_with_markers_of_another_family_is_named(head: Head) -> None:
     pair = BoardPair("1", *photograph(head, other, held(), np.random.default_rng(1)))
     with pytest.raises(CalibrationError) as refused:
         calibrate(CHARUCO, detect_boards(CHARUCO, [pair]))
-    assert "Its markers are of ArUco original, where ArUco 5x5 is read" in refused.value.hint
+    assert (
+        "The board has ArUco original markers, but only ArUco 5x5 is supported"
+        in refused.value.hint
+    )
 
 
 @pytest.mark.parametrize("blind_to", DETECTION_FLAGS)
@@ -134,9 +137,9 @@ def test_a_checkerboard_seen_from_the_other_side_is_turned_back(pictures: Pictur
     ("blind", "why"),
     [
         ((), ""),
-        ((1,), "only the left eye sees the board"),
-        ((0,), "only the right eye sees the board"),
-        ((0, 1), "neither eye sees the board"),
+        ((1,), "only the left camera sees the board"),
+        ((0,), "only the right camera sees the board"),
+        ((0, 1), "neither camera sees the board"),
     ],
 )
 def test_what_an_eye_does_not_see_is_said(
@@ -152,7 +155,7 @@ def test_what_an_eye_does_not_see_is_said(
 @pytest.mark.parametrize(
     ("kind", "columns", "rows", "words"),
     [
-        (BoardKind.CHECKERBOARD, 7, 7, "looks the same from all sides"),
+        (BoardKind.CHECKERBOARD, 7, 7, "has an ambiguous orientation"),
         (BoardKind.CHECKERBOARD, 3, 6, "cannot be used"),
         (BoardKind.CHARUCO, 9, 41, "cannot be used"),
     ],

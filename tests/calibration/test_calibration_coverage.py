@@ -86,7 +86,9 @@ def test_the_same_view_again_is_not_kept() -> None:
     again = guide.consider(held(Tilt.LEFT, 421.0, 902.0, 540.0))
     elsewhere = guide.consider(held(Tilt.LEFT, 420.0, 800.0, 640.0))
     assert (first.keep, again.keep, elsewhere.keep) == (True, False, True)
-    assert guide.kept == 2 and again.text.startswith("Nothing new. Hold the board in the ")
+    assert guide.kept == 2 and again.text.startswith(
+        "This view adds nothing new. Hold the board in the "
+    )
 
 
 def test_whoever_follows_the_guide_comes_to_an_end() -> None:
@@ -102,14 +104,14 @@ def test_whoever_follows_the_guide_comes_to_an_end() -> None:
         range_mm = 350.0 if "closer (" in wish else 560.0
         x_px, y_px = rng.uniform(500, 1150), rng.uniform(250, 830)
         disparity_px = LENS.fx * 60.0 / range_mm
-        if "of the left picture" in wish or "of the right picture" in wish:
+        if "of the left image" in wish or "of the right image" in wish:
             column = next(
                 i
-                for i, word in ((1, "middle left"), (2, "middle right"), (0, "left"), (3, "right"))
+                for i, word in ((1, "center left"), (2, "center right"), (0, "left"), (3, "right"))
                 if f"{word} part" in wish or f"{word} corner" in wish
             )
             x_px = (0.1, 0.35, 0.65, 0.9)[column] * SIZE[0]
-            x_px += disparity_px if "of the right picture" in wish else 0
+            x_px += disparity_px if "of the right image" in wish else 0
             row = 0 if "in the upper" in wish else 2 if "in the lower" in wish else 1
             y_px = (0.12, 0.5, 0.88)[row] * SIZE[1]
         reach_px = LENS.fx * 90 / range_mm, LENS.fx * 60 / range_mm
@@ -121,4 +123,4 @@ def test_whoever_follows_the_guide_comes_to_an_end() -> None:
         )
         guide.consider(view)
     assert guide.done, guide.instruction
-    assert guide.instruction == "That is enough."
+    assert guide.instruction == "There are enough views."

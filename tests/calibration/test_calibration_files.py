@@ -91,7 +91,7 @@ def test_the_real_cameras_files_are_read(
     ("entries", "words"),
     [
         (with_projection(p3=0.0), "left camera's file"),
-        (with_projection(p3=0.0, p7=-100.0), "one eye above the other"),
+        (with_projection(p3=0.0, p7=-100.0), "which is not supported"),
         (with_projection(p3=100.0), "swapped"),
         (with_projection(p3=float("nan")), "finite"),
         (with_projection(p2=float("inf")), "finite"),
@@ -99,12 +99,12 @@ def test_the_real_cameras_files_are_read(
         (with_projection(p0=-1717.0, p5=-1717.0), "focal length"),
         (with_projection(p5=1800.0), "two focal lengths"),
         (with_projection(p3=-FOCAL * 59.9), "`units: cm` or `units: mm`"),
-        (with_projection(p3=-FOCAL * 400), "needs the line `units: mm`"),
-        (with_projection(p3=-FOCAL * 5000), "It is no such distance in m, cm or mm."),
+        (with_projection(p3=-FOCAL * 400), "add the line `units: mm`"),
+        (with_projection(p3=-FOCAL * 5000), "The value is implausible in m, cm and mm."),
         (with_projection(p3=-FOCAL * 0.005), "outside 10 to 1000 mm"),
-        (changed(units="mm"), "needs the line `units: m`"),
+        (changed(units="mm"), "add the line `units: m`"),
         (changed(units=["mm"]), "a list under units"),
-        (changed(units="-3 mm"), "units as '-3 mm'"),
+        (changed(units="-3 mm"), "units '-3 mm'"),
         (changed(units="furlongs"), "units"),
         (changed(width=0), "image size"),
         (changed(height=-1080), "image size"),
@@ -112,7 +112,7 @@ def test_the_real_cameras_files_are_read(
         (changed(P="eleven"), "finite"),
         (
             {k: v for k, v in LAYOUT_A.items() if k != "P"},
-            "one lens and not where the other eye is",
+            "a single lens, without the position of the other camera",
         ),
         ({k: v for k, v in LAYOUT_A.items() if k != "width"}, "image size"),
         ({"M1": 1, "M2": 2}, "--rectify"),
@@ -132,9 +132,9 @@ def test_an_impossible_rectified_camera_is_refused(
         (b"", "is empty"),
         (b"\n \n", "is empty"),
         (b"\x89PNG\r\n\x1a\n\xff\xfe", "is a picture"),
-        (b"P: [1, 2", "is no YAML file"),
-        (b"{a: " * 2000, "nests its entries too deep"),
-        (b"just words", "is no calibration file"),
+        (b"P: [1, 2", "is not valid YAML"),
+        (b"{a: " * 2000, "is nested too deeply"),
+        (b"just words", "is not a calibration file"),
         (b"<?xml version='1.0'?><opencv_storage/>", "is XML"),
         (b"a: " + b"x" * 2_000_000, "too large"),
     ],
@@ -154,7 +154,7 @@ def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
             load(tmp_path / "absent.yml")
     with pytest.raises(CalibrationError, match="is a folder"):
         load_rectified(tmp_path)
-    with pytest.raises(CalibrationError, match="holds no stereo calibration"):
+    with pytest.raises(CalibrationError, match="contains no stereo calibration"):
         load_stereo_rig(tmp_path)
 
 
@@ -222,16 +222,16 @@ def test_one_opencv_file_without_rectification_is_completed(
     ("changes", "words"),
     [
         ({"T": np.array([-60.0, 0.5, 0.2])}, "`units: cm` or `units: mm`"),
-        ({"T": np.array([-3.34, 0.05, 0.0])}, "counts squares of the calibration board"),
-        ({"T": np.array([-3.34, 0.05, 0.0]), "units": "mm"}, "counts squares of the calibration"),
+        ({"T": np.array([-3.34, 0.05, 0.0])}, "is in squares of the calibration board"),
+        ({"T": np.array([-3.34, 0.05, 0.0]), "units": "mm"}, "is in squares of the calibration"),
         ({"camera_model": "fisheye"}, "fisheye lens (camera_model: fisheye)"),
         ({"fisheye_model": 1}, "fisheye lens (fisheye_model)"),
         ({"D1": np.array([0.1, 0.02, 0.0, 0.0])}, "four distortion coefficients"),
-        ({"camera_model": "mei"}, "a lens that is not known (camera_model: mei)"),
+        ({"camera_model": "mei"}, "describes an unknown lens model (camera_model: mei)"),
         ({"T": np.array([0.06, 0.0, 0.0])}, "swapped"),
-        ({"T": np.array([0.0, -0.06, 0.0])}, "one eye above the other"),
+        ({"T": np.array([0.0, -0.06, 0.0])}, "which is not supported"),
         ({"T": np.array([-0.06, 0.0])}, "3 are needed"),
-        ({"R1": np.eye(3) * 2}, "no rotation"),
+        ({"R1": np.eye(3) * 2}, "not a rotation"),
         ({"M1": np.zeros((3, 3))}, "focal length"),
         ({"D2": np.zeros(3)}, "distortion coefficients"),
         ({"M2": np.full((3, 3), np.nan)}, "finite"),

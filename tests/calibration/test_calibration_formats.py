@@ -53,7 +53,9 @@ def test_an_echo_is_read_in_whatever_code_it_was_redirected(tmp_path: Path, code
 
 def test_one_eye_alone_is_no_raw_pair() -> None:
     for name in ("ros1_echo.yml", "ost.txt"):
-        with pytest.raises(CalibrationError, match="describes one eye, and --rectify needs both"):
+        with pytest.raises(
+            CalibrationError, match="describes one camera, but --rectify needs both"
+        ):
             load_stereo_rig(CASES / name)
 
 
@@ -64,7 +66,7 @@ def test_an_echo_that_goes_on_or_was_cut_is_one_camera(tmp_path: Path) -> None:
     assert_right_eye(load_rectified(path))
     for other in (text.replace("1440", "1920"), text.replace("x_offset: 0", "x_offset: 4")):
         path.write_text(text + other)
-        with pytest.raises(CalibrationError, match="several cameras, one behind the other"):
+        with pytest.raises(CalibrationError, match="several different cameras"):
             load_rectified(path)
 
 
@@ -101,8 +103,8 @@ def test_kalibrs_camchain_is_a_raw_pair(tmp_path: Path) -> None:
     ("before", "after", "words"),
     [
         ("distortion_model: radtan", "distortion_model: equidistant", "fisheye lens"),
-        ("camera_model: pinhole", "camera_model: omni", "not known (camera_model: omni)"),
-        ("cam1:", "camB:", "one camera only"),
+        ("camera_model: pinhole", "camera_model: omni", "model (camera_model: omni)"),
+        ("cam1:", "camB:", "one camera"),
         ("cam0:", "cam2: {}\ncam0:", "more than two cameras"),
     ],
 )
@@ -160,9 +162,13 @@ def as_two_files(path: Path, text: str) -> Path:
 @pytest.mark.parametrize(
     ("before", "after", "words"),
     [
-        ("732.900000", "700.900000", "at (732.9, 488.7) px, and the left eye's at (700.9, 488.7)"),
-        ("488.700000", "480.000000", "the left eye's at (732.9, 480)"),
-        ("1716.030000", "1700.000000", "two focal lengths: 1716.03 and 1700 px"),
+        (
+            "732.900000",
+            "700.900000",
+            "at (732.9, 488.7) px, but the left camera's is at (700.9, 488.7)",
+        ),
+        ("488.700000", "480.000000", "the left camera's is at (732.9, 480)"),
+        ("1716.030000", "1700.000000", "different focal lengths: 1716.03 and 1700 px"),
         ("732.900000", "732.950000", ""),
     ],
 )
@@ -233,7 +239,9 @@ def test_a_picture_that_is_binned_already_names_the_binning(tmp_path: Path) -> N
     path.write_text(text.replace("1080", "540").replace("1440", "720"))
     (tmp_path / "left.yml").write_text(path.read_text().replace("-103.2706854", "0.0"))
     for load, file in ((load_rectified, path), (load_camera, path), (load_stereo_rig, tmp_path)):
-        with pytest.raises(CalibrationError, match="bins 2 x 2 pixels") as refused:
+        with pytest.raises(
+            CalibrationError, match="has an unsupported binning of 2 x 2"
+        ) as refused:
             load(file, (720, 540))
         assert "remove binning_x" in refused.value.hint
     assert_right_eye(
@@ -273,7 +281,9 @@ def test_two_raw_eyes_by_other_names_are_told(tmp_path: Path, names: str) -> Non
         with pytest.raises(CalibrationError) as refused:
             load(path, (1440, 1080))
         left, right, *_ = names.split()
-        assert f"two raw eyes ({left} and {right})" in str(refused.value)
+        assert f"two unrectified cameras under unknown keys ({left} and {right})" in str(
+            refused.value
+        )
         assert "M1, D1, M2, D2" in refused.value.hint and "--rectify" in refused.value.hint
 
 
@@ -281,13 +291,13 @@ def test_two_raw_eyes_by_other_names_are_told(tmp_path: Path, names: str) -> Non
     "entry",
     [
         "lens: fisheye", "camera_type: Fisheye", "projection_model: equidistant",
-        "anything: double-sphere", "model: Kannala Brandt", "type: omni", "camera: fov",
+        "has synced: double-sphere", "model: Kannala Brandt", "type: omni", "camera: fov",
     ],
 )  # fmt: skip
 def test_another_lens_is_told_under_any_name(tmp_path: Path, entry: str) -> None:
     path = tmp_path / "stereo.yml"
     path.write_text(opencv(KNOWN_NAMES, f"{entry}\n"))
-    with pytest.raises(CalibrationError, match="another lens than a pinhole"):
+    with pytest.raises(CalibrationError, match="not a pinhole"):
         load_stereo_rig(path, (1440, 1080))
 
 
@@ -356,7 +366,7 @@ def test_lengths_in_board_squares_are_told_without_a_circle(tmp_path: Path, unit
         (tmp_path / name).write_text(text + (units if name == "extrinsics.yml" else ""))
     with pytest.raises(CalibrationError) as refused:
         load_stereo_rig(tmp_path, (640, 480))
-    assert refused.value.hint.startswith("If 3.343 counts squares of the calibration board")
+    assert refused.value.hint.startswith("If 3.343 is in squares of the calibration board")
     assert "`units: mm`" not in refused.value.hint
     (tmp_path / "extrinsics.yml").write_text(
         (CASES / "opencv_board_squares" / "extrinsics.yml").read_text() + "units: 18 mm\n"
@@ -372,9 +382,12 @@ def test_lengths_in_board_squares_are_told_without_a_circle(tmp_path: Path, unit
         (b"PK\x03\x04....", "is a zip archive"),
         (b"MATLAB 5.0 MAT-file", "is a MATLAB file"),
         (b"\x80\x04\x95", "is a Python pickle"),
-        (b"[LEFT_CAM_HD]\nfx=1", "a ZED camera's settings"),
-        (b"camera_matrix: [1, 0, 0]\ndist_coeff: [0]\n", "one lens and not where the other eye"),
-        (b"\x1f\x8b broken", "damaged archive"),
+        (b"[LEFT_CAM_HD]\nfx=1", "a ZED camera settings file"),
+        (
+            b"camera_matrix: [1, 0, 0]\ndist_coeff: [0]\n",
+            "a single lens, without the position of the other camera",
+        ),
+        (b"\x1f\x8b broken", "corrupted archive"),
         (b"header: 1\n---\nheader: 2\n", "has no entry P"),
     ],
 )

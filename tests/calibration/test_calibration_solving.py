@@ -92,7 +92,10 @@ def test_what_the_others_contradict_does_not_count() -> None:
         each.fit.view.name: each.fit.drop_reason for each in result.views if each.fit.drop_reason
     }
     assert dropped.keys() == {"moved", "smeared", "turned"}
-    assert "not of one moment" in dropped["moved"] and "not of one moment" in dropped["turned"]
+    assert (
+        "moved between the left and right image" in dropped["moved"]
+        and "moved between the left and right image" in dropped["turned"]
+    )
     assert "blurred" in dropped["smeared"]
 
 
@@ -124,7 +127,7 @@ def test_swapped_eyes_are_refused() -> None:
         replace(each, left_px=each.right_px, right_px=each.left_px)
         for each in views(rng, random_head(rng))
     ]
-    assert "eyes are swapped" in refused(swapped)
+    assert "cameras are swapped" in refused(swapped)
 
 
 def test_eyes_above_each_other_are_refused() -> None:
@@ -152,7 +155,7 @@ def test_views_that_only_contradict_each_other_are_refused() -> None:
         replace(each, right_px=each.right_px + rng.normal(0, 40, 2).astype("f4")) if i % 2 else each
         for i, each in enumerate(found)
     ]
-    assert "contradict each other" in refused(spoiled)
+    assert "The views are inconsistent: the best reprojection error is" in refused(spoiled)
 
 
 def fisheye_views(
@@ -178,6 +181,6 @@ def fisheye_views(
 
 @pytest.mark.parametrize("focal_px", [450.0, 600.0])
 def test_a_fisheye_lens_is_told_and_no_more_pictures_asked_for(focal_px: float) -> None:
-    with pytest.raises(CalibrationError, match="bends its picture as a fisheye does") as caught:
+    with pytest.raises(CalibrationError, match="has fisheye distortion") as caught:
         solved(fisheye_views(np.random.default_rng(2), focal_px))
-    assert caught.value.hint.startswith("More pictures do not help")
+    assert caught.value.hint.startswith("More images will not help")

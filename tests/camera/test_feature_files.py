@@ -146,19 +146,25 @@ def test_a_feature_file_is_read(data: bytes) -> None:
 @pytest.mark.parametrize(
     ("data", "words"),
     [
-        (b"", "no proper XML"),
-        (b"<a>", "no proper XML"),
+        (b"", "not valid XML"),
+        (b"<a>", "not valid XML"),
         (b"<a/>", "RegisterDescription"),
-        (SMALL[:-20], "no proper XML"),
-        (b"<!DOCTYPE a [<!ENTITY b 'c'>]>" + SMALL, "document type"),
-        (b"<!DOCTYPE a [<!ENTITY % b 'c'>%b;]>" + SMALL, "document type"),
+        (SMALL[:-20], "not valid XML"),
+        (
+            b"<!DOCTYPE a [<!ENTITY b 'c'>]>" + SMALL,
+            "DOCTYPE contains declarations, which are not allowed",
+        ),
+        (
+            b"<!DOCTYPE a [<!ENTITY % b 'c'>%b;]>" + SMALL,
+            "DOCTYPE contains declarations, which are not allowed",
+        ),
         (b"<!DOCTYPE a SYSTEM 'file:///etc/passwd' [<!ATTLIST a b CDATA 'c'>]>" + SMALL, "type"),
-        (HEAD.encode() + b"<Group>" * 50, "nests too deep"),
+        (HEAD.encode() + b"<Group>" * 50, "is nested too deeply"),
         (feature_file('<Integer Name="a"/>' * 101_000), "too many elements"),
         (SMALL + b" " * FEATURES.max_bytes, "16 MiB"),
-        (zipped(b"read me", "read_me.txt"), "no proper XML"),
-        (zipped(b"", "folder.xml/"), "holds no file"),
-        (EMPTY_ZIP, "holds no file"),
+        (zipped(b"read me", "read_me.txt"), "not valid XML"),
+        (zipped(b"", "folder.xml/"), "archive is empty"),
+        (EMPTY_ZIP, "archive is empty"),
         (zipped(SMALL + b" " * FEATURES.max_bytes), "16 MiB"),
         (zipped(method=zipfile.ZIP_BZIP2), "unusual"),
         (zipped()[:60], "damaged"),
@@ -345,7 +351,7 @@ def test_a_write_reaches_a_long_chain_at_once() -> None:
 def test_a_list_that_takes_too_long_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.camera.genapi.node_map.MAX_LISTING_CPU_S", 0.0)
     (width,) = declared_entries(NodeMap(load_feature_file(SMALL), NoCamera()))
-    assert width["problem"] == "It was not asked: the features before it took too long."
+    assert width["problem"] == "Skipped because the previous features took too long."
 
 
 def test_what_one_feature_gets_wrong_does_not_hide_the_others() -> None:
@@ -372,7 +378,7 @@ def test_a_constant_that_is_no_number_does_not_hide_the_others() -> None:
         '<Integer Name="Even"><Value>2</Value></Integer>',
     )
     odd, even = present_entries(features)
-    assert "'many' under Value, where a number is needed" in odd["problem"]
+    assert "'many' under Value instead of a number" in odd["problem"]
     assert even["value"] == 2
 
 
@@ -398,7 +404,7 @@ def test_what_a_category_names_and_the_file_lacks_is_listed_in_its_place(
         ("A", 1, "category"),
     ]
     assert main(["camera", "features", "--xml", str(path)]) == ExitCode.OK
-    assert "A names it, and the file does not declare it." in capsys.readouterr().out
+    assert "A lists it, but the file does not declare it." in capsys.readouterr().out
 
 
 def test_a_real_cameras_file_is_listed(
@@ -437,7 +443,7 @@ def test_the_listing_says_what_needs_the_camera(
 
 
 @pytest.mark.parametrize(
-    ("content", "words"), [(None, "There is no feature file"), (b"x", "no proper XML")]
+    ("content", "words"), [(None, "There is no feature file"), (b"x", "not valid XML")]
 )
 def test_a_bad_file_ends_in_one_sentence(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], content: bytes | None, words: str

@@ -150,7 +150,7 @@ def test_what_makes_the_camera_act_is_sent_once(mishap: Mishap) -> None:
     channel = opened(camera)
     with (
         channel.without_retries(),
-        pytest.raises(CameraUnresponsiveError, match="none of 1 attempt"),
+        pytest.raises(CameraUnresponsiveError, match="Valid keys are 1 attempt"),
     ):
         channel.write(BASE, b"\x01\0\0\0")
     assert len(camera.requests) == 1
@@ -190,9 +190,9 @@ def test_a_refusal_says_what_was_refused(
 @pytest.mark.parametrize(("address", "length"), [(-4, 4), (2**64 - 2, 4), (2**70, 4), (0, -1)])
 def test_addresses_that_no_camera_has_are_refused_unasked(address: int, length: int) -> None:
     camera = ScriptedControl()
-    with pytest.raises(CameraRefusedError, match="No camera has"):
+    with pytest.raises(CameraRefusedError, match="Invalid register range"):
         opened(camera).read(address, length)
-    with pytest.raises(CameraRefusedError, match="No camera has"):
+    with pytest.raises(CameraRefusedError, match="Invalid register range"):
         opened(camera).write(address if length > 0 else -1, bytes(4))
     assert not camera.requests
 

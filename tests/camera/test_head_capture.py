@@ -156,7 +156,7 @@ def test_a_follower_that_misses_its_trigger_is_named_and_stays_in_step(bench: Be
     with bench.opened() as head:
         head.capture(DEADLINE_S)
         bench.cameras[1].faults.arm(Fault.SILENT)
-        with pytest.raises(CaptureTimeoutError, match="the right one none"):
+        with pytest.raises(CaptureTimeoutError, match="The right camera sent no image"):
             head.capture(BRIEF_S)
         for _ in range(3):
             assert_pair(head.capture(DEADLINE_S))
@@ -245,7 +245,7 @@ def test_a_line_that_is_not_there_is_told(tmp_path: Path) -> None:
 
 def test_an_unplugged_head_is_found_again_by_its_serials_and_set_up_as_before(bench: Bench) -> None:
     with bench.opened(QUICK + "exposure_us = 250\ngain_db = 2\n") as head:
-        assert "taken for the left camera" in head.notes[0]
+        assert "as the left camera" in head.notes[0]
         head.capture(DEADLINE_S)
         before = bench.cameras[0].settings.snapshot()
         bench.emulated.unplug()
@@ -350,7 +350,7 @@ def test_a_layout_that_the_pictures_do_not_look_like_is_told(tmp_path: Path) -> 
     bench = Bench(tmp_path, Shape.ALTERNATING)
     for layout, doubts in ((f'layout = "{Shape.SIDE_BY_SIDE}"\n', 1), ("", 0)):
         with bench.opened(QUICK + layout) as head:
-            assert sum("the left and the right eye's in turn" in n for n in head.notes) == doubts
+            assert sum("alternating left and right views" in n for n in head.notes) == doubts
 
 
 def test_a_camera_that_another_program_cut_is_known_by_its_own_size(tmp_path: Path) -> None:
@@ -364,7 +364,7 @@ def test_a_camera_that_another_program_cut_is_known_by_its_own_size(tmp_path: Pa
 def test_a_layout_of_two_devices_for_one_that_carries_both_is_named(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
     bench.write('layout = "two-devices"\n')
-    with pytest.raises(CameraUnpluggedError, match="Only one of the head's two cameras") as caught:
+    with pytest.raises(CameraUnpluggedError, match="Only one of the rig's two cameras") as caught:
         bench.finder.open()
     assert "side by side" in caught.value.hint and "`layout`" in caught.value.hint
 
@@ -372,7 +372,7 @@ def test_a_layout_of_two_devices_for_one_that_carries_both_is_named(tmp_path: Pa
 def test_pictures_that_the_layout_waits_for_in_vain_point_to_it(tmp_path: Path) -> None:
     with (
         Bench(tmp_path).opened(QUICK + 'layout = "alternating"\n') as head,
-        pytest.raises(CaptureTimeoutError, match="1 of 2 pictures") as caught,
+        pytest.raises(CaptureTimeoutError, match="1 of 2 images") as caught,
     ):
         head.capture(0.5)
     assert "`layout`" in caught.value.hint
@@ -477,7 +477,7 @@ def test_settings_that_cannot_be_are_refused_before_anything_is_opened(bench: Be
 
 def test_a_leader_that_is_no_eye_is_refused(bench: Bench) -> None:
     bench.write('leader = "EMU-OTHER"\n')
-    with pytest.raises(CameraSettingsError, match="no camera of this head"):
+    with pytest.raises(CameraSettingsError, match="not one of this rig's cameras"):
         bench.finder.open()
     assert bench.backend.open_handles == 0
 
@@ -504,7 +504,7 @@ def test_what_was_set_and_went_wrong_is_in_a_log_of_its_own(bench: Bench) -> Non
         "'ExposureTime': 300.0",
         "DeviceTemperature 38.5",
         "FrameIncomplete",
-        "1 spoiled",
+        "1 corrupted",
     ):
         assert words in told
     assert told.count("was set up") == 2

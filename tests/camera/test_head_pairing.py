@@ -164,7 +164,7 @@ def test_an_image_is_split_only_where_both_halves_begin_alike(
     if fits:
         assert pairing.pair(received) is not None
     else:
-        with pytest.raises(UnsupportedCameraError, match=f"{width} pixels long"):
+        with pytest.raises(UnsupportedCameraError, match="split into a stereo pair"):
             pairing.pair(received)
 
 

@@ -39,10 +39,10 @@ def test_all_that_is_given_is_taken() -> None:
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("left = ", "is no proper TOML"),
-        ("left = \x00", "is no proper TOML"),
-        ("exposure = 3", "has exposure, which is none of left, right"),
-        ("exposure_us = 0", "gives exposure_us as 0, where a number from 1 to 1e\\+06 µs"),
+        ("left = ", "is not valid TOML"),
+        ("left = \x00", "is not valid TOML"),
+        ("exposure = 3", "has the unknown key exposure. Valid keys are left, right"),
+        ("exposure_us = 0", "sets exposure_us to 0, but it must be a number from 1 to 1e\\+06 µs"),
         ("exposure_us = true", "gives exposure_us as True"),
         ("exposure_us = nan", "gives exposure_us as nan"),
         ('gain_db = "high"', "gives gain_db as 'high'"),
@@ -51,12 +51,12 @@ def test_all_that_is_given_is_taken() -> None:
         ("leader = 7", "a serial number in quotes"),
         ('left = ""', "a serial number in quotes"),
         ("[left]\nserial = 3", "gives left as {'serial': 3}"),
-        ('right = "B"', "names the right camera and not the left one"),
-        ('left = "A"\nright = "A"', "names A as the left and as the right"),
-        ('shutter_line = "Line1"', "gives Line1 as strobe_line and as shutter_line"),
-        ('strobe_line = "Line0"\ntrigger = "Line0"', "as strobe_line and as trigger"),
-        ('strobe_line = "Line3"\ncharged_line = "Line3"', "as strobe_line and as charged_line"),
-        ('left = "A"\nright = "B"\nlayout = "stacked"', "the layout stacked has one only"),
+        ('right = "B"', "names the right camera but not the left"),
+        ('left = "A"\nright = "A"', "names A as both the left and the right"),
+        ('shutter_line = "Line1"', "uses Line1 as both strobe_line and shutter_line"),
+        ('strobe_line = "Line0"\ntrigger = "Line0"', "as both strobe_line and trigger"),
+        ('strobe_line = "Line3"\ncharged_line = "Line3"', "as both strobe_line and charged_line"),
+        ('left = "A"\nright = "B"\nlayout = "stacked"', "the stacked layout has only one"),
     ],
 )
 def test_what_is_wrong_is_said_in_one_sentence(text: str, words: str) -> None:

@@ -141,11 +141,11 @@ WIDTH = (
 @pytest.mark.parametrize(
     ("value", "words"),
     [
-        (12, "Width cannot be 12: it takes 16 to 64 in steps of 4 px."),
+        (12, "Width cannot be 12: it accepts 16 to 64 in steps of 4 px."),
         (68, "16 to 64 in steps of 4 px"),
         (18, "in steps of 4"),
-        (True, "whole numbers"),
-        (20.0, "whole numbers"),
+        (True, "integers"),
+        (20.0, "integers"),
     ],
 )
 def test_an_integer_outside_its_range_is_refused(value: int, words: str) -> None:
@@ -285,7 +285,7 @@ def test_a_command_is_polled_until_it_is_done() -> None:
     assert len(registers.reads) == 3
     features.command("Go").execute()
     assert registers.memory[0] == 7
-    with pytest.raises(FeatureAccessError, match="not done within"):
+    with pytest.raises(FeatureAccessError, match="not finish within"):
         features.command("Go").run(deadline_s=0)
 
 
@@ -486,7 +486,7 @@ def test_what_only_an_image_brings_is_no_register() -> None:
 def test_an_address_that_is_no_whole_number_is_refused() -> None:
     huge = constant("Huge", 1e300, tag="Float")
     for place in ("<pAddress>Huge</pAddress>", "<pIndex>Huge</pIndex>", "<pLength>Huge</pLength>"):
-        with pytest.raises(FeatureAccessError, match="whole number of 64 bits"):
+        with pytest.raises(FeatureAccessError, match="64-bit integer, not"):
             _ = node_map(huge, register("X", 0, place)).integer("X").value
 
 
@@ -494,10 +494,10 @@ def test_an_address_that_is_no_whole_number_is_refused() -> None:
     ("nodes", "words"),
     [
         ('<Integer Name="X"><pValue>X</pValue></Integer>', "depends on itself"),
-        ('<Integer Name="X"><pValue>Y</pValue></Integer>', "needs Y, which is not there"),
+        ('<Integer Name="X"><pValue>Y</pValue></Integer>', "refers to the missing node Y"),
         ('<Integer Name="X"><pValue>Device</pValue></Integer>', "needs Device"),
-        ('<Integer Name="X"/>', "gives X no Value"),
-        ('<Integer Name="X"><Value>many</Value></Integer>', "where a number is needed"),
+        ('<Integer Name="X"/>', "has no Value"),
+        ('<Integer Name="X"><Value>many</Value></Integer>', "instead of a number"),
         (register("X", 0, Length=9), "9 bytes"),
         (register("X", 0, Length=0), "0 bytes"),
         (register("X", 0, Length=None), "0 bytes"),
@@ -523,7 +523,7 @@ def test_a_file_that_goes_round_in_wide_circles_is_refused() -> None:
     tower = [knife.format(i, i + 1) for i in range(40)] + [constant("K40", 1)]
     assert node_map(*tower).integer("K0").value == 2**40
     deep = [f'<Integer Name="K{i}"><pValue>K{i + 1}</pValue></Integer>' for i in range(3000)]
-    with pytest.raises(FeatureFileError, match="too many others"):
+    with pytest.raises(FeatureFileError, match="too many other nodes"):
         _ = node_map(*deep, constant("K3000", 1)).integer("K0").value
 
 

@@ -37,7 +37,7 @@ def camera() -> ScriptedControl:
     """Registers as a maker might lay them out."""
     scripted = ScriptedControl()
     scripted.put(0, struct.pack("<HH", 3, 1))
-    names = ("Orchard Optics", "Twin", "Stereo", "1.2", "info", "A-17", "left eye")
+    names = ("Orchard Optics", "Twin", "Stereo", "1.2", "info", "A-17", "right")
     scripted.put(4, b"".join(text(name) for name in names))
     scripted.put(0x1C4, struct.pack("<QIQQ", 0, 250, MANIFEST, SBRM))
     scripted.put(0x1F0, struct.pack("<QI", 123_456_789_000, 0))
@@ -73,7 +73,9 @@ def test_a_camera_may_leave_out_its_stream_its_events_and_its_serial_number() ->
 def test_impossible_packet_lengths_are_refused(register: int, value: int) -> None:
     scripted = camera()
     scripted.put(SBRM + register, struct.pack("<I", value))
-    with pytest.raises(UnsupportedCameraError, match=f"hold {value} bytes"):
+    with pytest.raises(
+        UnsupportedCameraError, match=f"reports an implausible packet size of {value} bytes"
+    ):
         read_bootstrap(opened(scripted))
 
 
@@ -131,7 +133,9 @@ def test_the_newest_readable_description_is_chosen() -> None:
 def test_an_impossible_number_of_descriptions_is_refused(count: int) -> None:
     scripted = camera()
     scripted.put(MANIFEST, struct.pack("<Q", count))
-    with pytest.raises(UnsupportedCameraError, match=f"has {count} description files"):
+    with pytest.raises(
+        UnsupportedCameraError, match="reports an implausible number of description files"
+    ):
         read_manifest(opened(scripted), MANIFEST)
 
 
@@ -152,7 +156,7 @@ def test_a_broken_newest_description_is_followed_by_the_older_good_one(tmp_path:
         opened(scripted), sort_newest_first(manifest(scripted, *entries)), tmp_path
     )
     assert described.document.model == "Old"  # and called zipped, which it is not
-    assert described.note.startswith("An older description is used: The feature file is no proper")
+    assert described.note.startswith("Using an older description: The feature file is no proper")
 
 
 def test_a_file_given_by_hand_serves_a_camera_whose_own_cannot_be_read(tmp_path: Path) -> None:
@@ -164,13 +168,13 @@ def test_a_file_given_by_hand_serves_a_camera_whose_own_cannot_be_read(tmp_path:
     assert "`feature_file` in camera.toml" in refused.value.hint
     given = tmp_path / "maker.xml"
     with pytest.raises(
-        UnsupportedCameraError, match="cannot be read either: There is no feature file"
+        UnsupportedCameraError, match="is also unreadable: There is no feature file"
     ):
         load_description(opened(scripted), entries, tmp_path, given)
     given.write_bytes(GOOD)
     described = load_description(opened(scripted), entries, tmp_path, given)
     assert described.document.model == "Old"
-    assert described.note.startswith("maker.xml is used: The feature file is no proper XML")
+    assert described.note.startswith("maker.xml is used: The feature file is not valid XML")
 
 
 def test_a_camera_that_describes_itself_serves_without_the_given_file(tmp_path: Path) -> None:
@@ -226,7 +230,7 @@ def test_an_impossible_length_is_refused_unread(tmp_path: Path, length: int) -> 
     scripted = camera()
     content = entry()
     impossible = content[:16] + struct.pack("<Q", length) + content[24:]
-    with pytest.raises(UnsupportedCameraError, match=f"has {length} bytes"):
+    with pytest.raises(UnsupportedCameraError, match=f"Invalid register range: {length} bytes"):
         fetch_description(opened(scripted), parse_manifest_entry(impossible), tmp_path)
     assert not scripted.requests
 

@@ -154,7 +154,7 @@ def test_a_trailer_behind_whole_packets_does_not_count_as_data() -> None:
     sent = [leader(3, 2058, 1), bytes(2048), trailer(3, 2058, 1)]
     (outcome,) = assembled(sent, FrameAssembler(plan, FramePool(plan.capacity, 1)))
     assert isinstance(outcome, IncompleteFrame)
-    assert outcome.reason == "came with 2048 of 2058 bytes"
+    assert outcome.reason == "arrived with 2048 of 2058 bytes"
 
 
 def without(transfers: list[bytes], index: int) -> list[bytes]:
@@ -175,7 +175,10 @@ DAMAGE: dict[str, Callable[[list[bytes]], Sequence[bytes | TransferError]]] = {
     "short first data": lambda sent: replaced(sent, 1, sent[1][:-700]),
     "short last data": lambda sent: replaced(sent, -2, sent[-2][:-7]),
     "data twice": lambda sent: [*sent[:2], *sent[1:]],
-    "given up": lambda sent: [*sent[:-1], trailer(1, len(PAYLOAD), HEIGHT, 0xA100)],
+    "was aborted by the camera": lambda sent: [
+        *sent[:-1],
+        trailer(1, len(PAYLOAD), HEIGHT, 0xA100),
+    ],
     "few valid": lambda sent: [*sent[:-1], trailer(1, len(PAYLOAD) - 1, HEIGHT)],
     "many valid": lambda sent: [*sent[:-1], trailer(1, 1 << 40, HEIGHT)],
     "few rows": lambda sent: [*sent[:-1], trailer(1, len(PAYLOAD), HEIGHT - 1)],

@@ -96,7 +96,7 @@ def test_eight_bit_images_are_not_copied(value: int, padding: int) -> None:
 @pytest.mark.parametrize(
     ("received", "words"),
     [
-        (frame(bytes(64), 0x01080099, 8, 8), "0x01080099 is unknown"),
+        (frame(bytes(64), 0x01080099, 8, 8), "0x01080099 is not supported"),
         (frame(bytes(64), 0x010C0059, 3, 3), "3 x 3 pixels"),
         (frame(bytes(64), 0x01080009, 0, 8), "0 x 8 pixels"),
         (frame(bytes(64), 0x01080009, 8, 0), "8 x 0 pixels"),

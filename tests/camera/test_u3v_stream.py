@@ -99,7 +99,7 @@ def test_a_spoiled_frame_is_told_at_once_and_the_next_one_follows(
     transfers: Sequence[bytes | TransferError],
 ) -> None:
     setup = Setup(*transfers)
-    with pytest.raises(IncompleteFrameError, match="The picture"):
+    with pytest.raises(IncompleteFrameError, match="The image"):
         setup.stream.receive(1.0)
     setup.pipe.send(*whole(1))
     assert setup.stream.receive(1.0).leader.block_id == 1

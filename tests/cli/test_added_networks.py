@@ -23,8 +23,8 @@ def refused(capsys: Capture, data: Path, role: str, file: Path) -> str:
 @pytest.mark.parametrize(
     ("name", "sentence"),
     [
-        ("nan_segmentation.onnx", "its boxes are not all numbers"),
-        ("wrong_shape_segmentation.onnx", "its boxes have the shape 3, not 3 x 4"),
+        ("nan_segmentation.onnx", "its output boxes has values that are not finite"),
+        ("wrong_shape_segmentation.onnx", "its output boxes has shape 3 instead of 3 x 4"),
     ],
 )
 def test_what_it_gives_must_be_what_sizing_works_on(
@@ -41,7 +41,7 @@ def test_weights_beside_the_file_are_told(capsys: Capture, tmp_path: Path, role:
     file = tmp_path / "mine.onnx"
     onnx.save(onnx.load(shipped), file, save_as_external_data=True, location="mine.data")
     assert (tmp_path / "mine.data").exists()
-    assert "weights in other files beside it" in refused(capsys, tmp_path / "data", role, file)
+    assert "weights in separate files" in refused(capsys, tmp_path / "data", role, file)
 
 
 @pytest.mark.export
@@ -52,7 +52,9 @@ def test_a_network_for_one_size_is_told(capsys: Capture, tmp_path: Path) -> None
     height.dim_value, width.dim_value = 540, 720
     file = tmp_path / "mine.onnx"
     onnx.save(model, file)
-    assert "picture of this size" in refused(capsys, tmp_path / "data", "segmentation", file)
+    assert "process an image of this size" in refused(
+        capsys, tmp_path / "data", "segmentation", file
+    )
 
 
 @pytest.mark.export
@@ -61,7 +63,7 @@ def test_a_network_for_one_size_is_told(capsys: Capture, tmp_path: Path) -> None
     [
         ("UINT8", [3, "h", "w"], "Identity", "takes image as tensor(uint8) of 3 x h x w"),
         ("FLOAT", [1, 3, "h", "w"], "Identity", "takes image as tensor(float) of 1 x 3 x h x w"),
-        ("FLOAT", [1, "h", "w"], "Identity", "would be given tensor(float) of 3 x h x w"),
+        ("FLOAT", [1, "h", "w"], "Identity", "not tensor(float) of shape 3 x h x w"),
         ("FLOAT", [3, "h", "w"], "Special", "needs operators"),
     ],
 )

@@ -36,7 +36,7 @@ BAD_PAIRS: dict[str, Spoil] = {
     "missing image": lambda left, right, calibration: left.unlink(),
     "empty image": lambda left, right, calibration: left.write_bytes(b""),
     "truncated image": lambda left, right, calibration: cut_in_half(right),
-    "no image": lambda left, right, calibration: left.write_text("not a picture"),
+    "no image": lambda left, right, calibration: left.write_text("not a image is"),
     "16 bits": lambda left, right, calibration: blank(left, (HEIGHT, WIDTH), np.uint16),
     "sizes differ": lambda left, right, calibration: blank(right, (HEIGHT, WIDTH - 2, 3)),
     "another camera's": lambda left, right, calibration: describe_camera(calibration, -45.6, 1440),

@@ -255,7 +255,11 @@ def test_sixty_fruitlets_are_read(size: Size, scene: SimulatedCapture) -> None:
 def refused(capsys: pytest.CaptureFixture[str], *argv: object) -> str:
     code = main([str(each) for each in argv])
     out, err = capsys.readouterr()
-    lines = [line for line in err.splitlines() if line.startswith("fieldcam: ")]
+    lines = [
+        line
+        for line in err.splitlines()
+        if line.startswith("the office has a newer fieldcam; update fieldcam on this machine")
+    ]
     assert code == ExitCode.BAD_INPUT
     assert out == "" and len(lines) == 1 and lines[0].endswith((".", "?"))
     assert "Traceback" not in err
@@ -275,7 +279,7 @@ SPOILED: dict[str, Callable[[Path], object]] = {
     "missing": Path.unlink,
     "empty": lambda path: path.write_bytes(b""),
     "truncated": truncate,
-    "text": lambda path: path.write_text("not a picture"),
+    "text": lambda path: path.write_text("not a image is"),
     "16 bits": lambda path: cv2.imwrite(str(path), np.zeros((48, 64), np.uint16)),
     "folder": make_folder,
 }

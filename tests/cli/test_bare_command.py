@@ -75,7 +75,7 @@ def test_without_a_terminal_it_is_wrong_usage_in_one_line(
     monkeypatch.setattr(launcher, "is_terminal", lambda: False)
     assert main([]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
-    assert out == "" and err.startswith("fieldcam: The app needs a terminal")
+    assert out == "" and err.startswith("fieldcam: The app needs an interactive terminal")
     assert "fieldcam demo" in err and "fieldcam --help" in err and len(err.splitlines()) == 1
 
 
@@ -95,7 +95,11 @@ def test_without_a_terminal_nothing_is_drawn_in_its_place(
 
 @pytest.mark.parametrize(
     ("names", "sentence"),
-    [(None, "There is no folder"), ([], "holds no captures"), (["1_left", "1_right"], "terminal")],
+    [
+        (None, "There is no folder"),
+        ([], "contains no captures"),
+        (["1_left", "1_right"], "terminal"),
+    ],
 )
 def test_a_replay_looks_at_its_folder_before_the_terminal(
     capsys: Capture, tmp_path: Path, names: list[str] | None, sentence: str
@@ -191,7 +195,7 @@ def hide_behind_a_file(data: Path) -> None:
         (damage, "is damaged"),
         (age, "was written by a newer fieldcam"),
         (make_simulated, "holds simulated captures"),
-        (hide_behind_a_file, "cannot be written"),
+        (hide_behind_a_file, "Cannot write to"),
     ],
 )
 def test_a_folder_that_cannot_be_opened_is_one_sentence(
@@ -212,7 +216,7 @@ def test_a_folder_that_cannot_be_opened_is_one_sentence(
     ("error", "sentence"),
     [
         (OSError(30, os.strerror(30)), "Read-only file system"),
-        (OSError(28, os.strerror(28)), "No room is left"),
+        (OSError(28, os.strerror(28)), "There is not enough disk space"),
     ],
 )
 def test_a_disk_that_takes_nothing_is_one_sentence(
@@ -243,8 +247,8 @@ def test_what_the_folder_lacks_is_said_and_the_app_opens(
         assert main(["--data", str(data)]) == ExitCode.OK
     first, missing, in_use = opened[0]
     assert first == "The networks are not whole."
-    assert missing.startswith("Image files that are missing: 1")
-    assert in_use == "Another fieldcam has this data folder open."
+    assert missing.startswith("Missing image files: 1")
+    assert in_use == "Another fieldcam process has this data folder open."
 
 
 def test_a_route_is_planned_from_a_table(capsys: Capture, tmp_path: Path) -> None:
@@ -264,7 +268,7 @@ def test_last_years_block_gets_no_route_and_no_cards(capsys: Capture, tmp_path: 
         store.ensure_visit(store.ensure_block(Block("North")), date.today() - timedelta(days=400))
     for command in (["route", "import", str(table)], ["tags-print", str(tmp_path / "tags.pdf")]):
         assert main(["--data", str(data), *command, "--block", "North"]) == ExitCode.BAD_INPUT
-        assert "a block is one season" in capsys.readouterr().err
+        assert "a block covers one season" in capsys.readouterr().err
     assert not (tmp_path / "tags.pdf").exists()
 
 
@@ -296,11 +300,11 @@ def test_a_file_for_the_data_folder_is_refused_at_once(
 ) -> None:
     shown = choose(monkeypatch, StartChoice.SET_UP)
     file = tmp_path / "data"
-    file.write_text("none of ours")
+    file.write_text("Valid keys are ours")
     assert main(["--data", str(file / inside), *command]) == ExitCode.STORAGE
     out, err = capsys.readouterr()
     assert out == "" and not shown and not opened
-    assert err == f"fieldcam: {file} is a file, not a folder. Name a folder with --data.\n"
+    assert err == f"fieldcam: {file} is a file, not a folder. Specify a folder with --data.\n"
 
 
 @pytest.mark.parametrize("yes", [True, False])
@@ -333,7 +337,7 @@ def test_recovering_is_asked_for_before_anything_is_written(
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert len(asked) == 1
     if yes:
-        assert any("Rows made of the files" in line for line in opened[0])
+        assert any("Rebuilt the records of" in line for line in opened[0])
     else:
         after = {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
         assert after == before

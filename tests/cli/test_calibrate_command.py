@@ -76,7 +76,10 @@ def test_a_folder_becomes_the_calibration_in_use(
     said = capsys.readouterr()
     in_use = find_current_calibration(data)
     assert in_use is not None and str(in_use.parent) in said.out
-    assert "12_left.png has no partner" in said.err and "The app uses it from now on." in said.err
+    assert (
+        "12_left.png has no matching image" in said.err
+        and "The app will use this calibration from now on." in said.err
+    )
     rig = load_stereo_rig(in_use)
     # These pictures have a ninth of the real ones' pixels.
     assert rig.rectified.baseline_mm == pytest.approx(head.baseline_mm, abs=0.3)
@@ -84,12 +87,12 @@ def test_a_folder_becomes_the_calibration_in_use(
     assert f"Baseline {rig.rectified.baseline_mm:.2f} mm" in said.out
     known = check_calibration(data)
     assert known.health is Health.GOOD and known.text.startswith("0001-")
-    in_use.write_text("M1: nothing")
+    in_use.write_text("M1, so their sizes are unknown")
     assert check_calibration(data).health is Health.BAD
     assert check_calibration(tmp_path).health is Health.WARNING
     rows = said.out.split("\n\n")[0].splitlines()
     assert rows[0].split()[0] == "view" and len(rows) == 1 + VIEWS + 1
-    assert rows[-1].endswith("no: neither eye sees the board")
+    assert rows[-1].endswith("no: neither camera sees the board")
     assert read_image(in_use.parent / "coverage.png").shape[1] == 1200
 
 
@@ -107,11 +110,11 @@ def test_json_is_the_report_beside_the_files(tmp_path: Path, folder: Path, capsy
     assert said["board"] == {"kind": "charuco", "columns": 6, "rows": 4, "square_mm": 30.0}
     assert [view["name"] for view in said["views"]] == [str(i + 1) for i in range(VIEWS)]
     assert all(view["used"] != bool(view["why_dropped"]) for view in said["views"])
-    assert said["unseen"] == [{"name": "11", "why": "neither eye sees the board"}]
+    assert said["unseen"] == [{"name": "11", "why": "neither camera sees the board"}]
     assert len(said["coverage"]["left_corners"]) == 3
     before = (out / "report.json").read_bytes()
     assert main(["calibrate", str(folder), "--out", str(out), *OPTIONS]) == ExitCode.BAD_INPUT
-    assert "written over" in capsys.readouterr().err
+    assert "calibrations are never overwritten" in capsys.readouterr().err
     assert (out / "report.json").read_bytes() == before
 
 
@@ -134,9 +137,15 @@ def test_pairs_are_known_by_each_layout(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("names", "words"),
     [
-        (["1_left.png", "2_left.png"], "holds 2 images of the left eye and none of the right one."),
-        (["1RIGHT.png"], "holds 1 image of the right eye and none of the left one."),
-        (["left/1.png", "left/2.png"], "holds 2 images of the left eye and none of the right"),
+        (
+            ["1_left.png", "2_left.png"],
+            "holds 2 images from the left camera and none from the right one.",
+        ),
+        (["1RIGHT.png"], "holds 1 image from the right camera and none from the left one."),
+        (
+            ["left/1.png", "left/2.png"],
+            "holds 2 images from the left camera and none from the right",
+        ),
         (["1_left.png", "2_right.png"], "holds images of both eyes, but no two of the same name."),
         (["board.png", "notes.txt"], "holds no pairs."),
     ],
@@ -160,7 +169,7 @@ def test_a_damaged_note_of_the_head_is_refused(
     (folder / "head.json").write_text(content)
     out = tmp_path / "out"
     assert main(["calibrate", str(folder), "--out", str(out), *OPTIONS]) == ExitCode.BAD_INPUT
-    assert "does not say which head took the pictures" in capsys.readouterr().err
+    assert "does not contain valid camera serial numbers" in capsys.readouterr().err
     assert not out.exists()
 
 
@@ -203,13 +212,13 @@ def cut(folder: Path) -> None:
     ("spoil", "options", "words"),
     [
         (other_size, OPTIONS, "300 x 200 pixels"),
-        (other_size_of_one_eye, OPTIONS, "Give the two images of one exposure"),
-        (swap, OPTIONS, "eyes are swapped"),
-        (blind, OPTIONS, "only the left eye sees the board"),
+        (other_size_of_one_eye, OPTIONS, "Use the left and right images of the same capture"),
+        (swap, OPTIONS, "cameras are swapped"),
+        (blind, OPTIONS, "only the left camera sees the board"),
         (thin_out, OPTIONS, "in 3 of the pairs"),
         (cut, OPTIONS, "is truncated"),
         (bool, [*OPTIONS[:-1], "0.5"], "--square-mm"),
-        (thin_out, ["--board", "checkerboard"], "checkerboard of 9 x 6 squares"),
+        (thin_out, ["--board", "checkerboard"], "checkerboard board of 9 x 6 squares"),
     ],
 )
 def test_pairs_that_tell_nothing_leave_nothing(
@@ -257,7 +266,7 @@ def test_a_board_is_printed(tmp_path: Path, capsys: Capture) -> None:
     printed = out.read_bytes()
     assert main(["calibrate", "--print-board", str(out)]) == ExitCode.BAD_INPUT
     said = capsys.readouterr()
-    assert said.out == "" and f"{out} is there already." in said.err
+    assert said.out == "" and f"{out} already exists." in said.err
     assert out.read_bytes() == printed
     other = tmp_path / "other.pdf"
     assert main(["calibrate", "--print-board", str(other)]) == ExitCode.OK
@@ -324,8 +333,8 @@ def test_the_camera_takes_pictures_until_it_is_lost(
     assert camera.closed
     said = capsys.readouterr().err.splitlines()
     assert said[1].startswith("View 1 kept. Hold the board in the ")
-    assert said[2].startswith("Nothing new. Hold the board ")
-    assert said[3] == "The camera gave no pair within 5 s."
+    assert said[2].startswith("This view adds nothing new. Hold the board ")
+    assert said[3] == "The camera delivered no photo within 5 s."
     assert said[4].startswith("Neither eye sees the board. Hold the board ")
     assert said[5].startswith("Only the left eye sees the board. ")
     assert said[-1] == "fieldcam: The camera is unplugged. Check its cable."
@@ -348,7 +357,7 @@ def test_enough_pictures_are_solved_at_once(
     argv = ["calibrate", str(tmp_path / "taken"), "--out", str(tmp_path / "out"), "--camera"]
     assert main([*argv, *OPTIONS]) == ExitCode.OK
     said = capsys.readouterr()
-    assert f"of {VIEWS} pairs count" in said.out
+    assert f"of {VIEWS} pairs. Reprojection error" in said.out
     assert len(list((tmp_path / "taken").glob("*.png"))) == 2 * VIEWS
 
 

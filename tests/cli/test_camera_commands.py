@@ -138,7 +138,7 @@ def test_a_value_that_is_no_number_is_left_out(
     ("choice", "code", "words"),
     [
         ((), ExitCode.BAD_INPUT, f"{LEFT_SERIAL}, {RIGHT_SERIAL}"),
-        (("--serial", "X-9"), ExitCode.DEVICE, "No camera X-9"),
+        (("--serial", "X-9"), ExitCode.DEVICE, "Camera X-9"),
         (("--serial", LEFT_SERIAL, "--xml", "a.xml"), ExitCode.BAD_INPUT, "not allowed with"),
     ],
 )
@@ -167,8 +167,8 @@ def test_a_camera_that_describes_itself_wrongly_is_at_fault(
 @pytest.mark.parametrize(
     ("spoil", "words"),
     [
-        (lambda head: head.cameras[0].faults.arm(Fault.IN_USE, ALWAYS), "holds the camera"),
-        (lambda head: head.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS), "answered none of"),
+        (lambda head: head.cameras[0].faults.arm(Fault.IN_USE, ALWAYS), "is using the camera"),
+        (lambda head: head.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS), "did not respond after"),
     ],
 )
 def test_features_of_a_camera_in_trouble_end_in_one_sentence(
@@ -191,7 +191,7 @@ def test_a_camera_pulled_while_it_is_read_is_gone(
 
     monkeypatch.setattr(ControlChannel, "answer", pulled)
     code, out, err = run(capsys, "features", "--serial", LEFT_SERIAL)
-    assert (code, out) == (ExitCode.DEVICE, "") and "The camera is gone" in err
+    assert (code, out) == (ExitCode.DEVICE, "") and "The camera was disconnected" in err
 
 
 def checked() -> list[tuple[str, str]]:
@@ -201,7 +201,7 @@ def checked() -> list[tuple[str, str]]:
 
 def test_the_doctor_looks_at_each_camera(usb_bus: UsbBus) -> None:
     ((health, text),) = checked()
-    assert health == "warning" and "none is attached" in text
+    assert health == "warning" and "none attached" in text
     head = stereo_head(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
     left, right = head.cameras
     usb_bus.plug(left)

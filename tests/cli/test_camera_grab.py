@@ -146,7 +146,7 @@ def test_a_person_reads_the_light_and_the_times(
     plug(taken(1))
     code, out, err = run(capsys, tmp_path)
     assert code == ExitCode.OK
-    assert "left eye L-1, right eye R-2: 24 x 16 pixels each" in out
+    assert "left L-1, right R-2: 24 x 16 pixels each" in out
     assert out.splitlines()[-1].split()[0] == "2026-05-03/0_1_left.png"
     assert "80.0" in out and "70.0" in out and "calibration.yml" in err
     assert "R-2 is in a USB 2 port.\n" in err
@@ -157,19 +157,19 @@ def test_a_person_reads_the_light_and_the_times(
 def test_what_was_taken_before_the_plug_was_pulled_is_told(
     capsys: Capture, tmp_path: Path, plug: Plug, form: tuple[str, ...]
 ) -> None:
-    head = plug(taken(1), CameraUnpluggedError("The camera is gone.", "Check its cable."))
+    head = plug(taken(1), CameraUnpluggedError("The camera was disconnected.", "Check its cable."))
     code, out, err = run(capsys, tmp_path, "--count", 5, *form)
     assert code == ExitCode.DEVICE and head.closed
-    assert "0_1_left.png" in out and "The camera is gone." in err
+    assert "0_1_left.png" in out and "The camera was disconnected." in err
     assert len(read_capture_folder(tmp_path).captures) == 1
     if form:
-        assert json.loads(out)["problem"] == "The camera is gone."
+        assert json.loads(out)["problem"] == "The camera was disconnected."
 
 
 def test_a_camera_that_gives_nothing_leaves_nothing(
     capsys: Capture, tmp_path: Path, plug: Plug
 ) -> None:
-    plug(CaptureTimeoutError("The camera sent no picture within 5 s."))
+    plug(CaptureTimeoutError("The camera sent no image within 5 s."))
     code, out, err = run(capsys, tmp_path / "out")
     assert (code, out) == (ExitCode.DEVICE, "") and "no picture" in err
     assert list(tmp_path.iterdir()) == []
@@ -185,7 +185,7 @@ NEAR, FAR = WIDE[:, 80:560], WIDE[:, 160:]
     ("left", "right", "eyes", "words"),
     [
         (NEAR, FAR, None, ""),
-        (FAR, NEAR, "swapped_eyes", "left and right are swapped"),
+        (FAR, NEAR, "swapped_eyes", "image, so the cameras are swapped"),
         (WIDE[:, :320], WIDE[:, 320:], "mispaired", "check `layout`"),
         (np.full_like(NEAR, 90), np.full_like(NEAR, 90), None, ""),
     ],
@@ -233,7 +233,7 @@ def test_a_folder_that_cannot_be_written_is_told_before_the_flash(
     (tmp_path / "file").write_text("")
     head = plug(taken(1))
     code, _, err = run(capsys, tmp_path / name)
-    assert code == ExitCode.BAD_INPUT and "cannot be written" in err
+    assert code == ExitCode.BAD_INPUT and "Cannot write to" in err
     assert not head.closed
 
 

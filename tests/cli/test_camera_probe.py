@@ -73,7 +73,7 @@ def test_a_person_reads_the_same(capsys: Capture, stereo_cameras: StereoHead) ->
     assert f"serial number                        {RIGHT_SERIAL}" in out
     assert "= 500 us (20 to 200000)" in out
     assert f"serial number                        {LEFT_SERIAL}" not in out
-    assert "Asking the camera in USB socket 2-2." in err
+    assert "Querying the camera on USB port 2-2." in err
 
 
 @pytest.mark.parametrize("speed", list(Speed))
@@ -104,13 +104,13 @@ def test_a_device_of_an_unknown_kind_is_told_but_no_keyboard(
     assert (len(document["devices"]), document["left_out"]) == (found, 2 - found)
     assert document["cameras"] == []
     out = run(capsys)[1]
-    assert f"{found} USB devices could be a camera; {2 - found} others cannot" in out
+    assert f"{found} USB devices may be a camera; {2 - found} others" in out
     assert ("EMU-LEFT-01" in out) == bool(found)
 
 
 def test_no_device_at_all_is_told(capsys: Capture, usb_bus: UsbBus) -> None:
     code, out, _ = run(capsys)
-    assert code == ExitCode.OK and out.startswith("0 USB devices could be a camera")
+    assert code == ExitCode.OK and out.startswith("0 USB devices may be a camera")
 
 
 @pytest.mark.parametrize("refused", [0x004, 0x1CC, 0x1F0, SBRM, SBRM + 0x40, SIRM, EIRM, MANIFEST])
@@ -139,7 +139,7 @@ def test_a_camera_without_an_answer_still_has_descriptors(
     stereo_cameras.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS)
     found = probed(capsys)
     assert found["cameras"][0]["registers"] == []
-    assert "answered none of" in found["cameras"][0]["problems"][0]
+    assert "did not respond after" in found["cameras"][0]["problems"][0]
     assert len(found["devices"]) == 2 and len(found["cameras"][1]["features"]) > 50
 
 
@@ -159,7 +159,7 @@ def test_a_camera_pulled_in_the_middle_leaves_what_it_told(
 
     monkeypatch.setattr(ControlChannel, "answer", pulled)
     (camera,) = probed(capsys, "--serial", LEFT_SERIAL)["cameras"]
-    assert camera["problems"][0].startswith("The camera is gone.")
+    assert camera["problems"][0].startswith("The camera was disconnected.")
     told = len(camera["registers"]), len(camera["features"])
     assert told[0] == min(commands, 46) and (told[1] > 0) == (commands == 110)
 
@@ -167,7 +167,7 @@ def test_a_camera_pulled_in_the_middle_leaves_what_it_told(
 def test_a_camera_in_use_tells_its_descriptors(capsys: Capture, stereo_cameras: StereoHead) -> None:
     stereo_cameras.cameras[0].faults.arm(Fault.IN_USE, ALWAYS)
     left, right = probed(capsys)["cameras"]
-    assert "holds the camera" in left["problems"][0] and right["problems"] == []
+    assert "is using the camera" in left["problems"][0] and right["problems"] == []
 
 
 def test_a_forbidden_camera_is_told_with_the_udev_rule(capsys: Capture, usb_bus: UsbBus) -> None:
@@ -220,7 +220,7 @@ def test_a_bundle_that_cannot_be_written_is_refused_before_the_work(
 
 def test_an_unknown_serial_number_is_told(capsys: Capture, stereo_cameras: StereoHead) -> None:
     code, out, err = run(capsys, "--serial", "X-9")
-    assert (code, out) == (ExitCode.DEVICE, "") and "No camera X-9" in err
+    assert (code, out) == (ExitCode.DEVICE, "") and "Camera X-9" in err
 
 
 def test_without_libusb_one_sentence_says_so(

@@ -36,7 +36,7 @@ def test_clusters_that_only_one_side_has_are_named(
     )
     found = json.loads(out)
     (note,) = [note for note in found["notes"] if "forecasts" in note]
-    assert "not in the block: 99" in note and "not in the table: 12" in note
+    assert "tags only in the table: 99" in note and "tags only in the block: 12" in note
     shared = found["readings"][0]["end_to_end"][0]
     assert shared["persist_pct"] == found["calipers"]["persist_pct"] is not None
 
@@ -65,9 +65,10 @@ def test_the_document_has_the_papers_figures(capsys: Capture, field: Path, tmp_p
     assert found["calipers"]["persist_pct"] is geometry["persist_pct"] is None
     assert readings["known_association"]["aapd_pct"] is None
     assert found["refused"] == [
-        "No 95 % limits are stated: camera and calipers share 16 sizes, and 20 are needed.",
-        "The forecasts by camera and by calipers are not compared: they share 2 clusters, and 10"
-        " are needed.",
+        "The 95% limits of agreement are not reported: the camera and calipers have 16"
+        " sizes in common, and 20 are needed.",
+        "The camera and caliper forecasts are not compared: they have 2 clusters in"
+        " common, and 10 are needed.",
     ]
     assert found["seconds_per_cluster"]
 
@@ -91,8 +92,8 @@ def test_a_person_reads_tables_and_the_files_are_written(
 
 def test_a_share_of_few_missing_fruitlets_is_not_stated() -> None:
     few, enough = format_fates(FateScore(3, 0, 1, 0)), format_fates(FateScore(8, 1, 1, 0))
-    assert few.endswith("was right in 4 of 4 cases.")
-    assert enough.endswith("was right in 9 of 10 cases (90.0 %).")
+    assert few.endswith("were classified correctly in 4 of 4 cases.")
+    assert enough.endswith("were classified correctly in 9 of 10 cases (90.0 %).")
 
 
 def test_sizes_typed_at_the_tag_that_the_table_has_otherwise_are_told(
@@ -108,14 +109,16 @@ def test_sizes_typed_at_the_tag_that_the_table_has_otherwise_are_told(
             store.append(CaliperSize(block, 11, DAYS[0], fruit, mm))
     _, out, _ = run(capsys, *command)
     (note,) = json.loads(out)["notes"]
-    assert "2 with another value in the table, 1 not in it at all; only the table" in note
+    assert (
+        "entered in the field, 2 differ from the table and 1 are not in it. Only the table" in note
+    )
 
 
 @pytest.mark.parametrize(
     ("days", "why"),
     [
-        ((str(DAYS[0]), "2026-07-01"), f"Camera and calipers share {DAYS[0]}"),
-        ((str(DAYS[1]), "2026-07-01"), f"Camera and calipers share {DAYS[1]}"),
+        ((str(DAYS[0]), "2026-07-01"), f"The camera and calipers have {DAYS[0]}"),
+        ((str(DAYS[1]), "2026-07-01"), f"The camera and calipers have {DAYS[1]}"),
     ],
 )
 def test_one_shared_visit_has_sizes_and_no_forecast(
@@ -138,7 +141,7 @@ def test_one_shared_visit_has_sizes_and_no_forecast(
         ({"--block": "South"}, 'Blocks: "North".'),
         ({"--calipers": "missing.csv"}, "missing.csv"),
         ({"--calipers": "nameless.csv"}, "never by size"),
-        ({"--calipers": "others.csv"}, "same tag, name and day"),
+        ({"--calipers": "others.csv"}, "same tag, name and date"),
         ({"--report": "page.txt"}, "must end in .html"),
         ({"--csv": "nowhere/figures.csv"}, "nowhere"),
     ],

@@ -43,7 +43,7 @@ def test_the_table_is_none_of_calipers(capsys: Capture, field: Path, tmp_path: P
     run(capsys, "export", "wide", out, "--data", field)
     done = run(capsys, "evaluate", "--data", field, "--block", "North", "--calipers", out)
     assert_one_sentence(*done, ExitCode.BAD_INPUT)
-    assert "holds sizes by camera" in done[2]
+    assert "contains camera sizes from" in done[2]
 
 
 def test_the_table_has_a_column_for_each_visit(
@@ -74,7 +74,10 @@ def test_it_takes_no_other_files_place(capsys: Capture, field: Path, tmp_path: P
     out.write_text("precious")
     done = run(capsys, "export", "wide", out, "--data", field)
     assert_one_sentence(*done, ExitCode.BAD_INPUT)
-    assert "there already" in done[2] and out.read_text() == "precious"
+    assert (
+        "already exists, and calibrations are never overwritten" in done[2]
+        and out.read_text() == "precious"
+    )
 
 
 @pytest.mark.parametrize(

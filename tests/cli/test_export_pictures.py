@@ -105,7 +105,7 @@ def test_a_picture_that_cannot_be_used_is_named(capsys: Capture, tmp_path: Path)
     code, _, err = run(capsys, "export", "coco", out, "--data", tmp_path / "field")
     told = [line for line in err.splitlines() if line.startswith("Left out: ")]
     assert code == ExitCode.OK and len(told) == 2
-    assert "tag 12" in told[0] and "without a calibration" in told[0] and "tag 21" in told[1]
+    assert "tag 12" in told[0] and "photo has no calibration" in told[0] and "tag 21" in told[1]
     document = json.loads((out / "annotations" / "instances_default.json").read_text())
     assert len(document["images"]) == len(list((out / "images" / "default").iterdir())) == 1
 
@@ -113,7 +113,11 @@ def test_a_picture_that_cannot_be_used_is_named(capsys: Capture, tmp_path: Path)
 @pytest.mark.parametrize("shape", ["coco", "ply"])
 @pytest.mark.parametrize(
     ("name", "told"),
-    [("full", "full is there already"), ("file", "there already"), ("no/where", "no folder")],
+    [
+        ("full", "full already"),
+        ("file", "already exists, and calibrations are never overwritten"),
+        ("no/where", "no folder"),
+    ],
 )
 def test_it_takes_no_other_folders_place(
     capsys: Capture, field: Path, tmp_path: Path, shape: str, name: str, told: str
@@ -148,7 +152,7 @@ def test_a_full_disk_leaves_nothing(
     before = sorted(tmp_path.iterdir())
     code, _, err = run(capsys, "export", "coco", tmp_path / "labels", "--data", field)
     assert code == ExitCode.STORAGE and sorted(tmp_path.iterdir()) == before
-    assert err.splitlines()[-1].startswith("fieldcam: No room is left to write")
+    assert err.splitlines()[-1].startswith("fieldcam: There is not enough disk space to write")
 
 
 @pytest.mark.parametrize(("shape", "out"), [("csv", "a.csv"), ("coco", "a"), ("ply", "a")])

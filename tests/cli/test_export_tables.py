@@ -80,7 +80,7 @@ def test_no_table_takes_the_place_of_one_beside_it(
     out, same = tmp_path / "n.csv", tmp_path / "sub" / ".." / "n.csv"
     done = run(capsys, "export", "csv", out, option, same)
     assert_one_sentence(*done, ExitCode.BAD_INPUT)
-    assert "is named for two tables" in done[2] and not out.exists()
+    assert "is given for two tables" in done[2] and not out.exists()
 
 
 def test_red_over_green_leaves_saturated_pixels_out() -> None:

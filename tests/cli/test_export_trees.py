@@ -77,5 +77,5 @@ def test_without_a_position_nothing_is_made_up(tmp_path: Path, capsys: Capture) 
     field = grown_field(tmp_path / "field")
     code, out, err = run(capsys, "--data", field, "export", "geojson", tmp_path / "no.geojson")
     assert_one_sentence(code, out, err.splitlines()[-1] + "\n", ExitCode.BAD_INPUT)
-    assert "No tree of block North has a known place" in err
+    assert "No tree in block North has a known position, so" in err
     assert not (tmp_path / "no.geojson").exists()

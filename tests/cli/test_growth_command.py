@@ -101,7 +101,7 @@ def test_the_text_begins_with_what_it_means(capsys: Capture, calipers: Path) -> 
     assert lines[0] == "Block gala, 2026-05-14 to 2026-05-18"
     assert lines[1].startswith("NO RECOMMENDATION") and "on or after May 21" in lines[1]
     assert [line for line in lines if "The last spray was 6 days before" in line]
-    assert len(lines[lines.index("Clusters, those that count most first:") :]) == 62
+    assert len(lines[lines.index("Clusters, most influential first:") :]) == 62
 
 
 @pytest.mark.parametrize(
@@ -132,7 +132,7 @@ def test_a_comma_parts_decimals_as_at_set_up(capsys: Capture, calipers: Path) ->
     assert told("0,15") == told("0.15")
     code, out, err = told("1,200")
     assert_one_sentence(code, out, err, ExitCode.BAD_INPUT)
-    assert "1,200 may be 1200 or a decimal" in err
+    assert "1,200 could mean 1200 or a decimal" in err
 
 
 def test_one_visit_is_not_enough(capsys: Capture, tmp_path: Path) -> None:
@@ -140,7 +140,7 @@ def test_one_visit_is_not_enough(capsys: Capture, tmp_path: Path) -> None:
     path.write_text("date,cluster,fruit,diameter_mm\n2026-05-10,1,1,8.0\n")
     code, _, err = run(capsys, "growth", "--calipers", str(path))
     assert code == ExitCode.BAD_INPUT
-    assert "Block gala has only the visit of 2026-05-10; growth needs two." in err
+    assert "Block gala has only one visit (2026-05-10), but a growth forecast needs two." in err
 
 
 def test_a_table_whose_name_is_no_utf_8_has_a_page(capsys: Capture, tmp_path: Path) -> None:
@@ -164,7 +164,7 @@ def test_odd_dates_of_a_table_are_warned_of(capsys: Capture, calipers: Path) -> 
     calipers.write_text(text.replace("2026", "2926"))
     code, out, _ = run(capsys, "growth", "--calipers", calipers)
     assert code == ExitCode.OK
-    assert "after today" in out.partition("Warnings:")[2]
+    assert "in the future (this computer's date" in out.partition("Warnings:")[2]
 
 
 def test_what_was_taken_of_empty_cells_is_said(capsys: Capture, calipers: Path) -> None:

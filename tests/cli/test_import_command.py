@@ -23,7 +23,7 @@ from fieldcam.vision import self_test
 
 Capture = pytest.CaptureFixture[str]
 THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
-PUT_IT = ": put calibration.yml into the folder that is imported."
+PUT_IT = ". Put calibration.yml in the folder being imported."
 
 
 @pytest.fixture(autouse=True)
@@ -95,8 +95,8 @@ def test_days_that_no_season_has_are_asked_about(
     later = write_pairs(tmp_path / "later", days)
     assert "Is " not in run(capsys, first, "--block", "North")[2]
     _, _, err = run(capsys, later, "--block", "South")
-    assert "2162-05-21 lies after today" in err
-    assert "From the visit of 2025-05-21 to that of 2026-05-21 there are 365 days" in err
+    assert "2162-05-21" in err
+    assert "The visits on 2025-05-21 and 2026-05-21 are 365 days apart" in err
 
 
 def test_a_fuller_name_is_that_of_the_same_block(
@@ -104,7 +104,7 @@ def test_a_fuller_name_is_that_of_the_same_block(
 ) -> None:
     document(capsys, folder)
     _, out, _ = run(capsys, folder, "--block", "North, unknown variety")
-    assert "3 pairs; 0 added, 3 there before, 0 skipped." in out
+    assert "3 pairs; 0 added, 3 already stored, 0 skipped." in out
 
 
 def test_no_picture_comes_into_last_years_block(
@@ -114,7 +114,7 @@ def test_no_picture_comes_into_last_years_block(
     later = write_pairs(tmp_path / "later", ("2027-05-21/17_1",))
     code, _, err = run(capsys, later, "--block", "North")
     assert code == ExitCode.BAD_INPUT
-    assert "last walked on 2026-05-25: a block is one season." in err
+    assert "last walked on 2026-05-25. A block covers one season." in err
 
 
 def test_bad_pairs_are_listed_at_the_end_with_one_sentence_each(
@@ -125,13 +125,13 @@ def test_bad_pairs_are_listed_at_the_end_with_one_sentence_each(
     (folder / "2026-05-25" / "9_0_left.png").write_bytes(b"x")
     code, out, err = run(capsys, folder, "--block", "North")
     assert code == ExitCode.OK
-    assert "Block North: 3 pairs; 2 added, 0 there before, 1 skipped." in out
-    assert "Left out: 1 image without the other eye's." in out
+    assert "Block North: 3 pairs; 2 added, 0 already stored, 1 skipped." in out
+    assert "Skipped 1 image without the other half of the pair." in out
     listed = [line.strip() for line in out.partition("Problems:\n")[2].splitlines()][:3]
     assert listed == [
         "2026-05-21/17_1_left.png is empty.",
-        "2026-05-25/9_0_left.png: 9_0_left.png is no <tag>_<n>_left or _right image.",
-        "2026-05-25/9_1_left.png: 9_1_left.png has no partner from the other eye.",
+        "2026-05-25/9_0_left.png: 9_0_left.png is not named <tag>_<n>_left or <tag>_<n>_right.",
+        "2026-05-25/9_1_left.png: 9_1_left.png has no matching image from the other camera.",
     ]
     assert err.splitlines() == [f"{n} of 3 captures" for n in (1, 2, 3)]
     again = document(capsys, folder)
@@ -150,7 +150,7 @@ def test_every_pair_without_a_calibration_is_listed(
 ) -> None:
     (folder / "calibration.yml").rename(folder / "2026-05-25" / "calibration.yml")
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "1 added, 0 there before, 2 skipped." in out
+    assert code == ExitCode.OK and "1 added, 0 already stored, 2 skipped." in out
     assert listed(out, "Problems") == [
         "2026-05-21/17_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
         "2026-05-21/18_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
@@ -171,7 +171,7 @@ def test_every_recording_that_cannot_be_used_is_listed(
         "18_2023-05-20-22-10-00/COLOR/LEFT.png: There is no calibration for 2023-05-20" + PUT_IT,
         "2026-05-21/17_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
     ]
-    assert "There is no tag 9999: they end at 586." in listed(out, "Problems")[-1]
+    assert "Tag 9999 does not exist: the highest ID is 586." in listed(out, "Problems")[-1]
 
 
 def test_no_question_is_accepted_by_itself(
@@ -179,12 +179,12 @@ def test_no_question_is_accepted_by_itself(
 ) -> None:
     analyst.status = Status.CONFIRM
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "0 accepted, 3 to be decided on, 0 would" in out
-    assert listed(out, "To be decided on") == [f"{s}_left.png: {QUESTION}" for s in THREE]
+    assert code == ExitCode.OK and "0 accepted, 3 undecided, 0 to retake" in out
+    assert listed(out, "Need a decision") == [f"{s}_left.png: {QUESTION}" for s in THREE]
     assert "Two days" in out and "--accept-confirm" in out
     assert accepted(tmp_path) == 0
     code, out, _ = run(capsys, folder, "--block", "North", "--accept-confirm")
-    assert code == ExitCode.OK and "0 added, 3 there before" in out
+    assert code == ExitCode.OK and "0 added, 3 already stored" in out
     assert accepted(tmp_path) == 3
 
 
@@ -216,11 +216,11 @@ def test_what_would_have_to_be_taken_again_is_listed(
 ) -> None:
     analyst.status = Status.RETAKE
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "3 would have to be taken again." in out
-    assert listed(out, "To be taken again") == [
-        f"{stem}_left.png: The picture is blurred." for stem in THREE
+    assert code == ExitCode.OK and "Analyzed: 3; 3 accepted" in out
+    assert listed(out, "Need a retake") == [
+        f"{stem}_left.png: The image is blurred." for stem in THREE
     ]
-    assert run(capsys, folder, "--block", "North")[1].count("taken again") == 1
+    assert run(capsys, folder, "--block", "North")[1].count("Need a retake") == 1
 
 
 def test_a_folder_of_bad_pairs_only_is_bad_input(
@@ -258,7 +258,9 @@ def test_a_data_folder_that_cannot_be_used_is_one_sentence(
     harm(folder, tmp_path / "data")
     code, out, err = run(capsys, folder, "--block", "North", "--json")
     assert (code, out) == (ExitCode.STORAGE, "")
-    assert len(err.splitlines()) == 1 and err.startswith("fieldcam: ")
+    assert len(err.splitlines()) == 1 and err.startswith(
+        "the office has a newer fieldcam; update fieldcam on this machine"
+    )
 
 
 def test_a_full_disk_ends_it_and_the_next_run_goes_on(
@@ -290,7 +292,7 @@ def test_wrong_usage_is_one_sentence(capsys: Capture, argv: list[str]) -> None:
 def test_an_empty_folder_is_bad_input(capsys: Capture, tmp_path: Path) -> None:
     (tmp_path / "empty").mkdir()
     code, _, err = run(capsys, tmp_path / "empty", "--block", "North")
-    assert code == ExitCode.BAD_INPUT and "holds no captures" in err
+    assert code == ExitCode.BAD_INPUT and "contains no captures" in err
     assert not (tmp_path / "data").exists()
 
 

@@ -82,7 +82,7 @@ def test_what_is_sent_to_the_launcher_is_meant_for_the_screens(number: int) -> N
         terminal.wait_for("waiting")
         os.kill(terminal.pid, number)
         terminal.ended()
-        assert "were killed" in terminal.seen
+        assert "app was killed" in terminal.seen
         assert terminal.left_on() == []
 
 

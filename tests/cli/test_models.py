@@ -88,10 +88,10 @@ def test_a_file_that_is_not_the_manifests_is_refused(shipped: Path, damage: str)
 @pytest.mark.parametrize(
     ("path", "value", "complaint"),
     [
-        (("schema",), 2, "version unknown"),
-        (("segmentation",), "a string", "no proper entry"),
-        (("stereo", "file"), "../elsewhere.onnx", "does not name"),
-        (("stereo", "sha256"), None, "does not name"),
+        (("schema",), 2, "has an unsupported version"),
+        (("segmentation",), "a string", "no valid entry"),
+        (("stereo", "file"), "../elsewhere.onnx", "lacks the name"),
+        (("stereo", "sha256"), None, "lacks the name"),
         (("stereo", "search_px"), None, "no search_px"),
         (("stereo", "multiple"), True, "no multiple"),
         (("stereo", "scale"), 0, "above zero"),

@@ -38,26 +38,28 @@ def test_the_forecast_changes_only_when_it_is_told_to(capsys: Capture, field: Pa
     before = smallest_mm(capsys, field)
     code, out, _ = run(capsys, "reprocess", "--data", field, "--workers", 2)
     assert code == ExitCode.OK
-    assert out.startswith("4 pictures: 4 read now, 0 before, 0 not read.\n")
-    assert "stand beside those that count: growth and the screens are as before" in out
+    assert out.startswith("4 photos: 4 analyzed now, 0 earlier, 0 not read.\n")
+    assert "results are stored but inactive, so growth and the screens are unchanged. Run" in out
     (sized,) = [line.split()[2:] for line in out.splitlines() if "fruitlets sized" in line]
     assert sized == ["16", "12"]
     assert smallest_mm(capsys, field) == before
 
     code, out, _ = run(capsys, "reprocess", "--data", field, "--use")
-    assert out.startswith("4 pictures: 0 read now, 4 before, 0 not read.\n")
-    assert "The new readings count from now on, for growth and on every screen." in out
+    assert out.startswith("4 photos: 0 analyzed now, 4 earlier, 0 not read.\n")
+    assert "The new results are now active for growth and all screens." in out
     assert smallest_mm(capsys, field) == pytest.approx(before - SMALLER_MM)
 
     _, out, _ = run(capsys, "reprocess", "--data", field)
-    assert out.startswith("4 pictures: 0 read now, 4 before, 0 not read.\n")
-    assert "These are the readings that count already" in out and "new readings" not in out
+    assert out.startswith("4 photos: 0 analyzed now, 4 earlier, 0 not read.\n")
+    assert (
+        "These results are already" in out and "new results are stored but inactive, so" not in out
+    )
 
     code, out, _ = run(capsys, "reprocess", "--data", field, "--back")
-    assert "The readings that walks and imports gave count again" in out
+    assert "The original results from walks and imports are active again" in out
     assert smallest_mm(capsys, field) == before
     _, out, _ = run(capsys, "reprocess", "--data", field, "--back")
-    assert out == "The readings that walks and imports gave are those that count already.\n"
+    assert out == "The original results from walks and imports are already active.\n"
 
 
 def test_the_document_says_the_same(capsys: Capture, field: Path) -> None:

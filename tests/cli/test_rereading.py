@@ -113,7 +113,7 @@ def test_the_document_has_a_second_pipeline(capsys: Capture, tmp_path: Path) -> 
     code, out, _ = run(capsys, *command, "--sgbm", "--json")
     assert code == ExitCode.OK
     first, second = json.loads(out)["readings"]
-    assert (first["name"], second["name"]) == ("stored readings", "read again with SGBM")
+    assert (first["name"], second["name"]) == ("stored results", "reanalyzed with SGBM")
     assert second["sizes"]["all"]["bias_mm"] == pytest.approx(-OFF_MM - SMALLER_MM)
     assert [run["method"] for run in second["end_to_end"]] == ["geometry"]
     assert sum(len(sizes) for sizes in GROWN.values()) * 2 == second["sizes"]["all"]["measured"]

@@ -177,7 +177,7 @@ def test_the_command_says_what_it_wrote(tmp_path: Path, capsys: pytest.CaptureFi
     }
     assert out.read_bytes().startswith(b"%PDF-1.4")
     assert main(["tags-print", str(out)]) == ExitCode.OK
-    assert "tags 0 to 69" in capsys.readouterr().out
+    assert "tags 0-69" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -229,7 +229,7 @@ def test_a_newer_form_is_refused() -> None:
     "document", [None, [], "x", {}, {"schema": "1"}, {"schema": True}, {"schema": 1.5}]
 )
 def test_what_is_no_reading_is_refused(document: object) -> None:
-    with pytest.raises(InvalidResultError, match="no stored reading"):
+    with pytest.raises(InvalidResultError, match="not a stored result"):
         read_document(document)
 
 

@@ -75,7 +75,7 @@ GOOD: dict[str, str | bytes] = {
         "-14", "-14 00:00:00"
     ),
     "wide with a line that says the separator": "sep=;\n" + WIDE.replace(",", ";"),
-    "wide below a title": "Gala, block 7;;;;\n\n" + WIDE.replace(",", ";").replace("8.5", "8,5"),
+    "wide below a title": "Gala in block 7;;;;\n\n" + WIDE.replace(",", ";").replace("8.5", "8,5"),
     "dates alone below a title": "Gala 2026,,,\ncluster,fruit,2026-05-10,2026-05-14\n"
     "17,1,8.5,11.0\n17,2,7.0,\n18,1,9.1,12.0\n",
     "wide below a date of its own": "Printed;2026-06-01\n" + WIDE.replace(",", ";"),
@@ -138,7 +138,7 @@ def test_the_shape_of_the_peers_needs_dates(tmp_path: Path) -> None:
     assert sizes(read(tmp_path, gap, (FIRST, SECOND)).record) == EXPECTED
     empty = read(tmp_path, gap, (FIRST, date(2026, 5, 12), SECOND))
     assert sizes(empty.record) == EXPECTED
-    assert empty.notes[0].startswith("Without any size, and so no visit: 2026-05-12.")
+    assert empty.notes[0].startswith("These dates have no sizes and were skipped: 2026-05-12.")
 
 
 def workbook(path: Path, sheets: Mapping[str, Sequence[Sequence[object]]]) -> Path:
@@ -164,8 +164,8 @@ def test_the_authors_workbook(tmp_path: Path) -> None:
     found = read_calipers(workbook(tmp_path / "gala.xlsx", SHEETS | empty))
     assert sizes(found.record) == EXPECTED
     assert found.notes[:2] == (
-        "Sheets that hold no caliper table were left out: notes.",
-        "Sheets without rows were left out: 2026-05-18.",
+        "Skipped sheets without a caliper table: notes.",
+        "Skipped sheets without rows: 2026-05-18.",
     )
 
 
@@ -181,19 +181,20 @@ BAD_SHEETS: dict[str, tuple[dict[str, list[tuple[object, ...]]], str]] = {
     ),
     "no fruit": (
         {"2026-05-10": [("tag", "a")]},
-        "gala.xlsx has no heading of a caliper table; it begins with 'tag a'.",
+        "gala.xlsx has no caliper table header. It begins with 'tag a'.",
     ),
-    "no number": (
+    "not a number": (
         {"2026-05-10": [HEADING, (17, 8.0, "big")]},
         "gala.xlsx, sheet 2026-05-10, cell C2: 'big' is not a diameter",
     ),
     "a tag twice": (
         {"2026-05-10": [HEADING, (17, 8.0), (17, 8.0)]},
-        "gala.xlsx, sheet 2026-05-10, cell B3: fruit 1 of cluster 17 on 2026-05-10 is in sheet",
+        "gala.xlsx, sheet 2026-05-10, cell B3: fruit 1 of cluster 17 on 2026-05-10 is"
+        " already in sheet",
     ),
     "a formula that was never computed": (
         {"2026-05-10": [HEADING, (17, "=8+1")]},
-        "gala.xlsx, sheet 2026-05-10, cell B2: its formula",
+        "gala.xlsx, sheet 2026-05-10, cell B2: the formula",
     ),
 }
 
@@ -221,10 +222,10 @@ def test_the_content_says_what_a_file_is(tmp_path: Path) -> None:
     ("content", "message"),
     [
         (b"", "is empty"),
-        (b"no workbook", "has no heading of a caliper table; it begins with 'no workbook'"),
-        (b"PK\x03\x04", "is no workbook that can be read"),
-        (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "of Excel 97 to 2003, or is locked by a password"),
-        (b"%PDF-1.4\xff", "is no text in UTF-8"),
+        (b"no workbook", "has no caliper table header. It begins with 'no workbook'"),
+        (b"PK\x03\x04", "is not a readable workbook"),
+        (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an Excel 97-2003 workbook or is password"),
+        (b"%PDF-1.4\xff", "is not UTF-8 text"),
     ],
 )
 def test_files_that_are_no_workbooks(tmp_path: Path, content: bytes, message: str) -> None:
@@ -241,53 +242,67 @@ def test_files_that_are_no_workbooks(tmp_path: Path, content: bytes, message: st
 BAD = {
     "": "gala.csv is empty.",
     "\n\n": "gala.csv is empty.",
-    "a,b,c\n1,2,3\n": "gala.csv has no heading of a caliper table; it begins with 'a b c'.",
+    "a,b,c\n1,2,3\n": "gala.csv has no caliper table header. It begins with 'a b c'.",
     "date,fruit,diameter_mm\n": "gala.csv: the column cluster is missing.",
-    "date,cluster,fruit,diameter_mm\n": "gala.csv holds no sizes.",
-    WIDE.replace("8.5", "8,5"): "gala.csv, line 2: there are 6 cells below 5 headings; are commas",
+    "date,cluster,fruit,diameter_mm\n": "gala.csv contains no sizes.",
+    WIDE.replace("8.5", "8,5"): "gala.csv, line 2: there are 6 cells but 5 headers. Are commas",
     WIDE.replace("8.5", "big"): "gala.csv, line 2, column diam.2026-05-10: 'big' is not a diameter",
     WIDE.replace("8.5", "-8.5"): "gala.csv, line 2, column diam.2026-05-10: '-8.5' is not",
     WIDE.replace("8.5", "850"): "gala.csv, line 2, column diam.2026-05-10: 850 mm is not a",
     WIDE.replace("8.5", "1e1"): "gala.csv, line 2, column diam.2026-05-10: '1e1' is not a diameter",
     WIDE.replace("2026-05-14", "2026-05-10 "): "gala.csv, line 1: there are two columns",
-    WIDE.replace("2026-05-14", "2026.05.10"): "gala.csv, line 2, column diam.2026.05.10: fruit 1 of"
-    " cluster 17 on 2026-05-10 is in line 2, column diam.2026-05-10 already.",
+    WIDE.replace(
+        "2026-05-14", "2026.05.10"
+    ): "gala.csv, line 2, column diam.2026.05.10: fruit 1 of cluster 17 on 2026-05-10 is"
+    " already in line 2, column diam.2026-05-10.",
     WIDE.replace("2026-05-14", "2026-02-30"): "gala.csv, line 1, column diam.2026-02-30:"
     " '2026-02-30' is not a date.",
-    WIDE.replace("2026-05-14", "05/06/2026"): "gala.csv, line 1, column diam.05/06/2026:"
-    " '05/06/2026' is 2026-06-05 (the day first) or 2026-05-06 (the month first), and nothing",
+    WIDE.replace(
+        "2026-05-14", "05/06/2026"
+    ): "gala.csv, line 1, column diam.05/06/2026: '05/06/2026' could be 2026-06-05 (the day"
+    " first) or 2026-05-06 (the month first), and no other date resolves",
     WIDE.replace("diam.2026-05-10", "visit_1").replace(
         "2026-05-14", "1"
-    ): "gala.csv: columns visit_1 and diam.1 are of one visit.",
-    WIDE.replace(",", ";").replace("8.5", "8;5"): "gala.csv, line 2: there are 6 cells below 5"
-    " headings; the last is '11.0'.",
+    ): "gala.csv: columns visit_1 and diam.1 are for the same visit.",
+    WIDE.replace(",", ";").replace(
+        "8.5", "8;5"
+    ): "gala.csv, line 2: there are 6 cells but 5 headers. The last cell is '11.0'.",
     WIDE.replace("7.0,", "fallen,8.0"): "gala.csv, line 3, column diam.2026-05-14: fruit 2 of"
     " cluster 17 has a size on 2026-05-14, but is 'fallen' on 2026-05-10 (line 3, column",
-    WIDE.replace("1,17,2", "1,17,1"): "gala.csv, line 3, column diam.2026-05-10: fruit 1 of cluster"
-    " 17 on 2026-05-10 is in line 2, column diam.2026-05-10 already.",
+    WIDE.replace(
+        "1,17,2", "1,17,1"
+    ): "gala.csv, line 3, column diam.2026-05-10: fruit 1 of cluster 17 on 2026-05-10 is"
+    " already in line 2, column diam.2026-05-10.",
     WIDE.replace("1,17,2", "2,17,2"): "gala.csv, line 3, column diam.2026-05-10: cluster 17 is on"
     " tree 2, but on tree 1 in line 2",
     WIDE.replace("1,17,2", "2,,2"): "gala.csv, line 3: the cluster is missing.",
     WIDE.replace(
         "1,17,2", "1,,1"
-    ): "gala.csv, line 3, column diam.2026-05-10: fruit 1 of cluster 17 on 2026-05-10 is in line 2",
+    ): "gala.csv, line 3, column diam.2026-05-10: fruit 1 of cluster 17 on 2026-05-10 is"
+    " already in line 2",
     "tree,cluster,fruit,2026-05-10\n,,2,7.0\n": "gala.csv, line 2: the cluster is missing.",
     WIDE.replace("1,17,2", "1,A,2"): "gala.csv, line 3: 'A' is not a cluster number.",
     WIDE.replace("1,17,2", "1,17,"): "gala.csv, line 3: the fruit has no name.",
-    WIDE.replace("diam.2026-05-10", "diam.1"): "gala.csv: column diam.1 has a number, others",
+    WIDE.replace(
+        "diam.2026-05-10", "diam.1"
+    ): "gala.csv: column diam.1 has a visit number, but others",
     WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2"): "gala.csv numbers its visits",
-    LONG.replace("diameter_mm", "diameter_cm"): "gala.csv: column diameter_cm seems to be in cent",
+    LONG.replace(
+        "diameter_mm", "diameter_cm"
+    ): "gala.csv: column diameter_cm appears to be in cent",
     LONG.replace(
         "diameter_mm", "diameter_in"
-    ): "gala.csv: column diameter_in seems to be in inches",
-    LONG.replace("diameter_mm", "diam (inch)"): "gala.csv: column diam_inch seems to be in inches",
-    LONG.replace("diameter_mm", "Size [in]"): "gala.csv: column size_in seems to be in inches",
+    ): "gala.csv: column diameter_in appears to be in inches",
+    LONG.replace(
+        "diameter_mm", "diam (inch)"
+    ): "gala.csv: column diam_inch appears to be in inches",
+    LONG.replace("diameter_mm", "Size [in]"): "gala.csv: column size_in appears to be in inches",
     LONG.replace(
         "diameter_mm", "Diameter in inches"
-    ): "gala.csv: column diameter_inches seems to be",
+    ): "gala.csv: column diameter_inches appears to be",
     LONG.replace(
         "diameter_mm", "Diameter [\u00b5m]"
-    ): "gala.csv: column diameter_\u00b5m seems to be in micrometres",
+    ): "gala.csv: column diameter_\u00b5m appears to be in micrometres",
     WIDE.replace("diam.2026-05-10", "diam.2026-05-10 (in)"): "gala.csv: column diam.2026-05-10_in",
     LONG.replace("2026-05-14,17,1", "2026-05-14,17,"): "gala.csv, line 5, column diameter_mm: this",
     LONG.replace(
@@ -320,10 +335,10 @@ def test_what_is_wrong_is_named_with_its_place(tmp_path: Path, text: str) -> Non
 @pytest.mark.parametrize(
     ("text", "dates", "message"),
     [
-        (WIDE, (FIRST, SECOND), "gala.csv names its own dates."),
-        (LONG, (FIRST, SECOND), "gala.csv names its own dates."),
+        (WIDE, (FIRST, SECOND), "gala.csv already contains dates."),
+        (LONG, (FIRST, SECOND), "gala.csv already contains dates."),
         ("numbered", (SECOND, FIRST), "The dates 2026-05-14, 2026-05-10 are not in order."),
-        ("numbered", (FIRST,), "gala.csv has sizes of 2 visits, but --dates names 1."),
+        ("numbered", (FIRST,), "gala.csv has sizes for 2 visits, but --dates lists 1."),
     ],
 )
 def test_dates_that_do_not_fit(
@@ -336,9 +351,12 @@ def test_dates_that_do_not_fit(
 
 
 NOTED = {
-    "decimal commas": (GOOD["wide with decimal commas"], "gala.csv has commas as decimals"),
-    "other order": (GOOD["wide, the newer day first"], "The dates of gala.csv are not in order"),
-    "an empty column": (WIDE.replace("-14\n", "-14,diam.2026-05-20\n"), "Without any size, and so"),
+    "decimal commas": (GOOD["wide with decimal commas"], "gala.csv uses decimal commas"),
+    "other order": (GOOD["wide, the newer day first"], "The dates in gala.csv were out of order"),
+    "an empty column": (
+        WIDE.replace("-14\n", "-14,diam.2026-05-20\n"),
+        "These dates have no sizes and were skipped",
+    ),
     "words for nothing": (
         WIDE.replace("7.0,\n", "7.0,NA\n"),
         "Read as fallen: 1 fruitlet whose sizes end with NA",
@@ -347,11 +365,12 @@ NOTED = {
         WIDE,
         "Read as fallen: 1 fruitlet whose sizes end with empty cells.",
     ),
-    "an empty row": (WIDE + "2,18,2,,\n", "Left out: 1 fruit without any size."),
+    "an empty row": (WIDE + "2,18,2,,\n", "Skipped 1 fruitlet without any size."),
     "no names": (
         "date,cluster,fruit,diameter_mm\n2026-05-10,17,,7.0\n2026-05-10,17,,8.5\n"
         "2026-05-14,17,,11.0\n2026-05-10,18,,9.1\n2026-05-14,18,,12\n",
-        "Fruits have no names: within each cluster they were paired by size order",
+        "The fruit have no names, so they were matched by size order within each cluster."
+        " This cannot detect one fruit outgrowing another",
     ),
 }
 
@@ -368,8 +387,8 @@ def test_clusters_numbered_anew_on_each_tree(tmp_path: Path) -> None:
     found = read(tmp_path, WIDE.splitlines()[0] + "\n" + "\n".join(rows))
     assert [each.tag_id for each in found.record.fruitlets] == [11, 12, 13, 21, 22, 23]
     assert found.notes == (
-        "gala.csv numbers the clusters anew on each tree: cluster 1 of tree 1 is called 11 here,"
-        " and so on.",
+        "gala.csv restarts the cluster numbers on each tree, so cluster 1 of tree 1 was"
+        " renamed 11, and so on.",
     )
 
 
@@ -480,7 +499,9 @@ def test_trees_and_clusters_numbered_anew_in_each_row(tmp_path: Path) -> None:
     text = "row,tree,cluster,fruit,2026-05-10,2026-05-14\n" + "\n".join(rows)
     found = read(tmp_path, text)
     assert list(found.record.tree_of.values()) == sorted(2 * ["1-1", "1-2", "2-1", "2-2"])
-    assert found.notes[0].startswith("Trees are numbered anew in each row: tree 1 of row 1 is")
+    assert found.notes[0].startswith(
+        "Tree numbers restart in each row, so tree 1 of row 1 was renamed"
+    )
 
 
 ONE_SHEET: dict[str, list[tuple[object, ...]]] = {
@@ -612,7 +633,7 @@ def test_what_a_camera_did_not_see_comes_back(tmp_path: Path, seed: int) -> None
     found = read(tmp_path, format_wide_table(record))
     again = found.record
     assert again.source is SizeSource.CAMERA
-    assert found.notes[0].startswith("gala.csv holds sizes by camera")
+    assert found.notes[0].startswith("gala.csv contains camera sizes, so")
     for one, other in zip(again.fruitlets, record.fruitlets, strict=True):
         assert [s.presence for s in one.sightings.values()] == [
             s.presence for s in other.sightings.values()
@@ -623,7 +644,7 @@ def test_what_a_camera_did_not_see_comes_back(tmp_path: Path, seed: int) -> None
 
 def test_sizes_by_camera_and_by_calipers_do_not_mix(tmp_path: Path) -> None:
     mixed = "cluster,fruit,2026-05-10,measured_by\n17,1,8.5,camera\n17,2,7.0,\n"
-    with pytest.raises(InputError, match="mixes sizes by camera and by calipers"):
+    with pytest.raises(InputError, match="mixes camera and caliper sizes, which have different"):
         read(tmp_path, mixed)
     assert read(tmp_path, mixed.replace(",camera", ",Ana")).record.source is SizeSource.CALIPERS
 
@@ -648,7 +669,7 @@ def test_a_workbook_that_lists_no_workbook_is_refused(good_workbook: bytes, tmp_
     with ZipFile(BytesIO(good_workbook)) as whole, ZipFile(tmp_path / "a.xlsx", "w") as written:
         for name in whole.namelist():
             written.writestr(name, whole.read(name).replace(b"sheet.main+xml", b"other+xml"))
-    with pytest.raises(InputError, match="no workbook"):
+    with pytest.raises(InputError, match="not a readable workbook"):
         read_calipers(tmp_path / "a.xlsx")
 
 
@@ -689,7 +710,9 @@ def test_more_fruit_than_any_block_has_is_refused(
 ) -> None:
     monkeypatch.setattr("fieldcam.io.calipers.sizes.MAX_FRUITS", 1_000)
     rows = "".join(f"{tag},{fruit},8.0,9.0\n" for tag in range(20) for fruit in range(51))
-    with pytest.raises(InputError, match="holds more than 1,000 fruits: that is no table"):
+    with pytest.raises(
+        InputError, match="has more than 1,000 fruits, which is too large for a table"
+    ):
         read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)
 
 
@@ -709,7 +732,7 @@ def test_doubts_about_a_camera_s_matches_leave_and_come_back(tmp_path: Path) -> 
     )
     again = read(tmp_path, table).record.fruitlets[0]
     assert again.sightings[day].confidence == 0.53
-    with pytest.raises(InputError, match="'sure' is no certainty from 0 to 1"):
+    with pytest.raises(InputError, match="'sure' is not a confidence from 0 to 1"):
         read(tmp_path, table.replace(",0.53,", ",sure,"))
 
 

@@ -112,20 +112,20 @@ def test_before_four_in_the_morning_it_is_still_the_day_before(
 @pytest.mark.parametrize(
     ("odd", "words"),
     [
-        ("2026-05-21/5_1_left.png", "no partner"),
-        ("2026-05-21/5_1_right.png", "no partner"),
+        ("2026-05-21/5_1_left.png", "no matching image"),
+        ("2026-05-21/5_1_right.png", "no matching image"),
         ("2026-05-21/17_1_left.jpg", "same view"),
-        ("2026-05-21/17_left.png", "no <tag>_<n>_left"),
-        ("2026-05-21/notes.txt", "no <tag>_<n>_left"),
-        ("readme.txt", "belongs to no capture"),
-        ("17_2023-05-19-22-10-00/COLOR/LEFT.png", "no partner"),
-        ("17_2023-05-19-22-10-00/COLOR/RIGHT.png", "no partner"),
+        ("2026-05-21/17_left.png", "not named <tag>_<n"),
+        ("2026-05-21/notes.txt", "not named <tag>_<n"),
+        ("readme.txt", "does not belong to any capture"),
+        ("17_2023-05-19-22-10-00/COLOR/LEFT.png", "no matching image"),
+        ("17_2023-05-19-22-10-00/COLOR/RIGHT.png", "no matching image"),
         ("17_2023-05-19-22-10-00/COLOR/depth.png", "neither a LEFT nor a RIGHT"),
-        ("2026-02-30", "no day of the calendar"),
-        ("17_2023-05-19-25-10-00", "does not name a time"),
-        ("17_2023-05-19-22-10-00", "holds no images in COLOR"),
-        ("other", "neither a day nor a recording"),
-        ("0001-01-01", "neither a day nor a recording"),
+        ("2026-02-30", "not a valid date"),
+        ("17_2023-05-19-25-10-00", "does not contain a valid time"),
+        ("17_2023-05-19-22-10-00", "has no images in COLOR"),
+        ("other", "neither a day folder nor a recording"),
+        ("0001-01-01", "neither a day folder nor a recording"),
     ],
 )
 def test_what_is_odd_is_listed_beside_the_good_ones(tmp_path: Path, odd: str, words: str) -> None:
@@ -150,13 +150,16 @@ OF_A_RECORDING = tuple(f"9999_2023-05-19-22-10-00/COLOR/{side}.png" for side in 
     [
         (
             eyes("2026-05-21/586_1"),
-            "There is no calibration for 2026-05-21: "
-            "put calibration.yml into the folder that is imported.",
+            "There is no calibration for 2026-05-21. Put calibration.yml in the folder"
+            " being imported.",
         ),
         ((*eyes("2026-05-21/586_1"), "calibration.yml"), ""),
-        ((*eyes("2026-05-21/587_1"), "calibration.yml"), "There is no tag 587: they end at 586."),
-        ((*OF_A_RECORDING, "2023_05_19.yml"), "There is no tag 9999: they end at 586."),
-        (OF_A_RECORDING, "There is no tag 9999: they end at 586."),
+        (
+            (*eyes("2026-05-21/587_1"), "calibration.yml"),
+            "Tag 587 does not exist: the highest ID is 586.",
+        ),
+        ((*OF_A_RECORDING, "2023_05_19.yml"), "Tag 9999 does not exist: the highest ID is 586."),
+        (OF_A_RECORDING, "Tag 9999 does not exist: the highest ID is 586."),
     ],
 )
 def test_what_stands_against_a_pair_is_known_by_its_place(
@@ -170,7 +173,7 @@ def test_what_stands_against_a_pair_is_known_by_its_place(
 def test_what_is_no_folder_of_captures_is_refused(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="There is no folder"):
         read_capture_folder(tmp_path / "absent")
-    with pytest.raises(InputError, match="holds no captures"):
+    with pytest.raises(InputError, match="contains no captures"):
         read_capture_folder(fill(tmp_path, "readme.txt"))
     with pytest.raises(InputError, match="There is no folder"):
         read_capture_folder(tmp_path / "readme.txt")

@@ -88,11 +88,11 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
     ("content", "words"),
     [
         (b"", "is empty"),
-        (b"hello, world", "is no PNG, JPEG, PGM or PPM image"),
+        (b"hello, world", "is not a PNG, JPEG, PGM or PPM image"),
         (b"P5", "is damaged"),
-        (b"P2\n2 2\n255\n1 2 3 4\n", "is no PNG"),
+        (b"P2\n2 2\n255\n1 2 3 4\n", "is not a PNG"),
         (b"P5\n4 4\n15\n" + bytes(16), "up to 15"),
-        (b"P5\n0 4\n255\n", "0 x 4 pixels large"),
+        (b"P5\n0 4\n255\n", "0 x 4 pixels"),
         (PNG[:20], "is truncated"),
         (PNG[: len(PNG) // 2], "is truncated"),
         (PNG[:-1], "is truncated"),
@@ -178,7 +178,9 @@ def test_a_pair_must_have_one_size(tmp_path: Path) -> None:
 
 def test_an_image_must_fit_its_calibration() -> None:
     check_matches_calibration(Calibration(32, 24, 40.0, 16.0, 12.0, 60.0), RGB)
-    with pytest.raises(PairMismatchError, match="32 x 24 pixels, its calibration 24 x 32"):
+    with pytest.raises(
+        PairMismatchError, match="32 x 24 pixels, but the calibration is for 24 x 32"
+    ):
         check_matches_calibration(Calibration(24, 32, 40.0, 16.0, 12.0, 60.0), RGB)
 
 
@@ -187,7 +189,7 @@ def test_written_images_come_back(tmp_path: Path) -> None:
     write_png(tmp_path / "grey.png", GREY)
     assert np.array_equal(read_image(tmp_path / "colour.png"), RGB)
     assert np.array_equal(read_image(tmp_path / "grey.png"), GREY_AS_RGB)
-    with pytest.raises(InputError, match="cannot be written"):
+    with pytest.raises(InputError, match="Cannot write the preview"):
         write_png(tmp_path / "absent" / "image.png", RGB)
 
 

@@ -21,7 +21,7 @@ GOOD = {
     "trees only where they change": b"tree,tag\n1,10\n,11\n2,20\n",
     "empty lines and rows": b"\n\ntree,tag\n\n1,10\n,\n1,11\n2,20\n\n",
     "decimals and quotes": b'tree,tag\n"1",10.0\n"1","11.0"\n2,20\n',
-    "no heading": b"1,10\n1,11\n2,20\n",
+    "has no route header. It begins with": b"1,10\n1,11\n2,20\n",
     "a line that says the separator": b"sep=;\r\ntree;tag\r\n1;10\r\n1;11\r\n2;20\r\n",
     "a title": b"Gala, block 7;;\n\nTree;Tag;Note\n1;10;by the road, left\n1;11;\n2;20;\n",
     "UTF-16, as Excel calls Unicode": "tree\ttag\n1\t10\n1\t11\n2\t20\n".encode("utf-16"),
@@ -42,7 +42,7 @@ def test_a_workbook_is_read_whatever_its_name(tmp_path: Path, name: str) -> None
     book = Workbook()
     sheet = book.worksheets[0]
     sheet.title = "Sheet1"
-    for row in (("Gala, block 7", None), ("tree", "tag"), (1, 10), (None, 11), (2, 20)):
+    for row in (("Gala in block 7", None), ("tree", "tag"), (1, 10), (None, 11), (2, 20)):
         sheet.append(row)
     book.save(tmp_path / name)
     assert read_route(tmp_path / name).stops == EXPECTED
@@ -54,26 +54,26 @@ def test_trees_numbered_anew_in_each_row_are_not_merged(tmp_path: Path) -> None:
     found = read_route(path)
     assert [stop.tree for stop in found.stops] == ["1-1", "1-2", "2-1", "2-2"]
     assert found.notes[-1] == (
-        "Trees are numbered anew in each row: tree 1 of row 1 is called 1-1."
+        "Tree numbers restart in each row, so tree 1 of row 1 was renamed 1-1."
     )
 
 
 BAD = {
-    b"row,tree,tag\n1,1,17\n2,1,18\n3,2,19\n": "route.csv, line 3: the column row differs in each"
-    " line; it may count the lines, or tree 1 is another tree in each row.",
-    b"tree,tag\n1,17\n2,18\n1,19\n2,20\n": "route.csv, line 4: tree 1 comes again after tree 2. It"
-    " may be the same tree, or another one where trees are numbered anew in each row.",
+    b"row,tree,tag\n1,1,17\n2,1,18\n3,2,19\n": "route.csv, line 3: the row column differs on every line. It could be a line number,"
+    " or tree 1 could be a different tree in each row.",
+    b"tree,tag\n1,17\n2,18\n1,19\n2,20\n": "route.csv, line 4: tree 1 appears again after tree 2. It could be the same tree, or"
+    " a different one if the numbering restarts in each row.",
     b"": "route.csv is empty. It needs the columns tree and tag",
-    b"tree,tag\n": "route.csv holds no tags. It needs",
-    b"a,b,c\n1,2,3\n": "route.csv has no heading of a route; it begins with 'a b c'.",
+    b"tree,tag\n": "route.csv contains no tags. It needs",
+    b"a,b,c\n1,2,3\n": "route.csv has no route header. It begins with 'a b c'.",
     b"tree,tag\n1,10\n1,ten\n": "route.csv, line 3: 'ten' is not a tag number.",
     b"tree,tag\n1,10\n\n1\n": "route.csv, line 4: the tag is missing.",
     b"tree,tag\n,10\n": "route.csv, line 2: the tree is missing.",
-    b"tree,tag\n1,10\n2,10\n": "route.csv, line 3: tag 10 is in line 2 already.",
-    b"tree,tag\n1,587\n": "route.csv, line 2: there is no tag 587: they end at 586.",
+    b"tree,tag\n1,10\n2,10\n": "route.csv, line 3: tag 10 is already in line 2.",
+    b"tree,tag\n1,587\n": "route.csv, line 2: tag 587 does not exist. The highest ID is 586.",
     b"tree,tag\n1,-3\n": "route.csv, line 2: '-3' is not a tag number.",
     b"tree,tag\n1,1.5\n": "route.csv, line 2: '1.5' is not a tag number.",
-    b"tree,tag\n\xff\xfe,1\n": "route.csv is no text in UTF-8. Save it as CSV (UTF-8).",
+    b"tree,tag\n\xff\xfe,1\n": "route.csv is not UTF-8. Save it as CSV (UTF-8) text.",
 }
 
 

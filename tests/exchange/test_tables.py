@@ -95,8 +95,8 @@ def test_all_dates_together_say_what_each_means(
     [
         (
             ("5/2/2026", "5/6/2026"),
-            "line 2: '5/2/2026' is 2026-02-05 (the day first) or 2026-05-02 (the month first), and"
-            " nothing beside it says which.",
+            "line 2: '5/2/2026' could be 2026-02-05 (the day first) or 2026-05-02 (the"
+            " month first), and no other date resolves it.",
         ),
         (
             ("5/14/2026", "14/5/2026"),
@@ -105,8 +105,8 @@ def test_all_dates_together_say_what_each_means(
         (("13/13",), "line 2: '13/13' is not a date."),
         (
             ("5/10",),
-            "line 2: '5/10' is October 5 (the day first) or May 10 (the month first), and nothing"
-            " beside it says which.",
+            "line 2: '5/10' could be October 5 (the day first) or May 10 (the month"
+            " first), and no other date resolves it.",
         ),
         (("2026-02-30",), "line 2: '2026-02-30' is not a date."),
         (("13/13/2026",), "line 2: '13/13/2026' is not a date."),
@@ -167,9 +167,7 @@ def test_a_time_in_utc_is_said(clock: str, zone: str, is_utc: bool) -> None:
     written = DateCell(f"2026-05-10{clock}{zone}", "")
     calendar = parse_dates(written.text)
     assert calendar.days[written.text] == DAY
-    assert [f"{written.text} is a time in UTC" in note for note in calendar.notes] == [
-        True
-    ] * is_utc
+    assert [f"{written.text} is a UTC time" in note for note in calendar.notes] == [True] * is_utc
 
 
 DAYS = st.lists(st.dates(date(2020, 1, 1), date(2030, 12, 31)), min_size=1, max_size=6)
@@ -180,7 +178,7 @@ def test_slashed_dates_are_read_right_or_refused(days: list[date], form: str) ->
     try:
         assert read(*(day.strftime(form) for day in days)) == days
     except InputError as refused:
-        assert "nothing beside it says which" in refused.message
+        assert "no other date resolves it" in refused.message
         assert all(day.day <= 12 for day in days)
 
 
@@ -272,9 +270,9 @@ def workbook_of(rows: str) -> bytes:
 
 
 MAIN = "http://schemas.openxmlformats.org/spreadsheetml/2006/main"
-NOTHING_THERE = "holds more than 100,000 empty rows and cells"
+NOTHING_THERE = "has more than 100,000 empty rows and cells"
 TOO_MUCH = "holds more than 500,000 rows, cells and values"
-IN_CELLS = "its cells lie in cells"
+IN_CELLS = "its XML is nested"
 HOSTILE = {
     "empty rows": (workbook_of("<row/>" * 3_000_000), NOTHING_THERE),
     "empty rows, spelt out": (workbook_of("<row> </row>" * 2_000_000), NOTHING_THERE),
@@ -286,14 +284,14 @@ HOSTILE = {
         IN_CELLS,
     ),
     "nested text": (opendocument("<text:span>" * 200_000 + "</text:span>" * 200_000), IN_CELLS),
-    "a million rows": (opendocument(FILLED.format(1_048_576, 1)), "holds more than 200,000 rows"),
-    "all columns": (opendocument(FILLED.format(1000, 16384)), "holds more than 2,000,000 cells"),
+    "a million rows": (opendocument(FILLED.format(1_048_576, 1)), "has more than 200,000 rows"),
+    "all columns": (opendocument(FILLED.format(1000, 16384)), "has more than 2,000,000 cells"),
     "absurd repeats": (opendocument(FILLED.format(10**18, 10**18)), "more than 2,000,000 cells"),
-    "entities": (opendocument("", dtd=BOMB), "is no spreadsheet that can be read"),
-    "an archive of something else": (archive(readme=b"x"), "is an archive, and holds no workbook"),
-    "a great part": (archive(content__xml=bytes(80 << 20)), "holds more than 64 MB"),
-    "long text": (b"1,2\n" * (5 << 20), "holds more than 16 MB of text"),
-    "many lines": (b"1\n" * 300_000, "holds more than 200,000 rows"),
+    "entities": (opendocument("", dtd=BOMB), "is not a readable spreadsheet"),
+    "an archive of something else": (archive(readme=b"x"), "is an archive, not a workbook"),
+    "a great part": (archive(content__xml=bytes(80 << 20)), "has more than 64 MB"),
+    "long text": (b"1,2\n" * (5 << 20), "has more than 16 MB of text"),
+    "many lines": (b"1\n" * 300_000, "has more than 200,000 rows"),
 }
 
 

@@ -133,7 +133,7 @@ def test_what_cannot_be_learnt_from_is_told_and_the_rest_goes_on(
     assert [Path(each.name).name for each in own_pairs(tmp_path)] == ["0_left.png"]
     told = capsys.readouterr().err
     assert told.count("Left out: ") == 3
-    assert "not of the size" in told and "is empty" in told and "no partner" in told
+    assert "not of the size" in told and "is empty" in told and "no matching image" in told
 
 
 @pytest.mark.parametrize("name", ["missing", "."])

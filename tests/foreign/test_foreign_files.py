@@ -86,7 +86,11 @@ def test_a_child_gives_what_its_reader_gives(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("reader", "sentence"),
-    [(never_ends, "longer to read"), (hoards, "unpacks to more"), (breaks, "broke off")],
+    [
+        (never_ends, "too long to read"),
+        (hoards, "is too large for"),
+        (breaks, "corrupted: the parser crashed"),
+    ],
 )
 def test_a_reader_that_costs_too_much_is_ended(
     reader: Callable[[Path], int], sentence: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

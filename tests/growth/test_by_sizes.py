@@ -90,10 +90,10 @@ def test_the_newest_walk_is_compared_with_one_a_week_before() -> None:
 @pytest.mark.parametrize(
     ("clusters", "days", "between", "says"),
     [
-        (30, [0], (None, None), "1 walk with sizes; a forecast needs two"),
+        (30, [0], (None, None), "1 walk with sizes, but a forecast needs two"),
         (30, [0, 8], (None, day_date(3)), f"not measured on {day_date(3)}"),
-        (30, [0, 8], (None, day_date(0)), f"no walk before that of {day_date(0)}"),
-        (30, [0, 8], (day_date(8), day_date(8)), "is not after"),
+        (30, [0, 8], (None, day_date(0)), f"no walk before {day_date(0)}"),
+        (30, [0, 8], (day_date(8), day_date(8)), "is not later than the visit on"),
         (19, [0, 8], (None, None), "sizes of 19 clusters"),
     ],
 )

@@ -80,7 +80,7 @@ def evaluated(tmp_path: Path, capsys: Capture, years: int) -> tuple[int, str, st
 def test_a_table_of_another_year_than_the_pictures_is_told(tmp_path: Path, capsys: Capture) -> None:
     code, _, err = evaluated(tmp_path, capsys, -1)
     assert code == 2
-    assert "But for the year 2025-05-21, 2025-05-25 would be of the pictures (2026)" in err
+    assert "Except for the year, 2025-05-21, 2025-05-25 would match the photos (2026)" in err
 
 
 def test_a_table_of_the_right_year_is_not(tmp_path: Path, capsys: Capture) -> None:

@@ -152,7 +152,7 @@ def test_two_walks_on_neighbouring_days_are_not_mixed() -> None:
 
 @pytest.mark.parametrize(
     ("sizes", "refused"),
-    [(9, ["errors and no bias", "95 % limits"]), (10, ["95 % limits"]), (20, [])],
+    [(9, ["Errors and bias", "95% limits"]), (10, ["95% limits"]), (20, [])],
 )
 def test_few_sizes_carry_no_bias_and_no_limits(sizes: int, refused: list[str]) -> None:
     score = score_sizes(pairs_of([(9.0 + k / 10, 9.1 + k / 10) for k in range(sizes)]))
@@ -167,12 +167,12 @@ def test_few_sizes_carry_no_bias_and_no_limits(sizes: int, refused: list[str]) -
 def test_calipers_of_another_day_are_not_compared() -> None:
     told = list(explain_unmatched_days([day(0), day(5), day(20)], [day(0), day(4), day(8)]))
     assert told == [
-        f"The calipers of {day(5)} are not compared with the pictures of {day(4)}: fruitlets grow"
-        " from day to day."
+        f"The caliper sizes from {day(5)} are not compared with the photos from {day(4)},"
+        " because fruitlets grow from day to day."
     ]
 
 
 def test_few_clusters_carry_no_comparison_of_forecasts() -> None:
     assert not list(explain_withheld_forecasts(10))
     (sentence,) = explain_withheld_forecasts(1)
-    assert "they share 1 cluster, and 10 are needed" in sentence
+    assert "they have 1 cluster in common, and 10 are needed" in sentence

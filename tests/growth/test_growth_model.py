@@ -284,19 +284,19 @@ def test_sizes_far_from_all_others_are_ignored_where_a_camera_took_them(source: 
 
 
 REFUSED: dict[str, tuple[list[FruitletRecord], str]] = {
-    "no visit": ([], "Block Gala has no visit; growth needs two."),
+    "no visits": ([], "Block Gala has no visits, but a growth forecast needs two."),
     "one visit": ([made_fruitlet(1, "a", {0: 8.0})], "Block Gala has only the visit of 2026-05-10"),
     "all fallen": (
         [made_fruitlet(1, name, {0: 8.0, 4: FALLEN}) for name in "ab"],
-        "No fruitlet of block Gala has a size both on 2026-05-10 and on 2026-05-14: all 2 have",
+        "No fruitlet of block Gala has sizes on both 2026-05-10 and 2026-05-14: all 2 have",
     ),
     "all too fast": (
         [made_fruitlet(1, name, {0: 8.0, 1: 10.6}) for name in "ab"],
-        "All fruitlets of block Gala that have a size both on 2026-05-10 and on 2026-05-11 grew",
+        "All fruitlets of block Gala with sizes on both 2026-05-10 and 2026-05-11 grew",
     ),
     "none seen again": (
         [made_fruitlet(1, "a", {0: 8.0, 4: NOT_SEEN})],
-        "No fruitlet of block Gala has a size both",
+        "No fruitlet of block Gala has sizes on both",
     ),
 }
 
@@ -313,22 +313,25 @@ def test_pictures_that_wait_are_named_before_new_ones() -> None:
     block = made_block([made_fruitlet(1, "a", {0: 8.0})])
     waiting = {on(4): 2}
     for one, hint in (
-        (replace(block, unanalyzed=waiting), "`fieldcam recover` reads them"),
-        (replace(block, undecided=waiting), "In the app Cluster and Two days show them"),
+        (replace(block, unanalyzed=waiting), "fieldcam recover` to analyze them"),
+        (
+            replace(block, undecided=waiting),
+            "Review them on the app's Cluster and Two days screens",
+        ),
     ):
         with pytest.raises(InputError) as refused:
             select_interval(one)
-        assert "Pictures of 2 clusters are stored" in refused.value.hint
+        assert "Photos of 2 clusters are" in refused.value.hint
         assert hint in refused.value.hint
 
 
 @pytest.mark.parametrize(
     ("start", "end", "message"),
     [
-        (on(4), on(0), "The visit of 2026-05-10 is not after that of 2026-05-14."),
-        (on(0), on(0), "The visit of 2026-05-10 is not after"),
+        (on(4), on(0), "The visit on 2026-05-10 is not later than the visit on 2026-05-14."),
+        (on(0), on(0), "The visit on 2026-05-10 is not later than the visit on"),
         (on(0), on(9), "Block Gala was not measured on 2026-05-19."),
-        (None, on(0), "Block Gala has no visit before that of 2026-05-10."),
+        (None, on(0), "Block Gala has no visit before 2026-05-10."),
     ],
 )
 def test_visits_that_do_not_fit_are_refused(start: date | None, end: date, message: str) -> None:
@@ -423,7 +426,7 @@ def test_a_doubtful_match_is_marked_and_no_part_of_the_reference(source: SizeSou
     assert set(doubts.values()) == {(), (GrowthFlag.MATCH,)}
     (warning,) = (each for each in find_warnings(found) if each.code == "doubtful_matches")
     assert warning.text.startswith(
-        "The match of 1 fruitlet is less than 90 % sure: fruitlet fast of cluster 2."
+        "The match confidence is below 90% for 1 fruitlet: fruitlet fast of cluster 2."
     )
     of_two = next(each for each in compute_influences(found) if each.tag_id == 2)
     without = compute_forecast(made_block(others, source), on(0), on(4))
@@ -442,9 +445,7 @@ def test_growth_that_no_fruitlet_has_is_marked() -> None:
     found = compute_forecast(made_block([*fast_ones(days=1), leaf]), on(0), on(1))
     marked = next(each for each in found.fruitlets if each.fruitlet == leaf)
     assert (marked.state, marked.flags) == (FruitletState.IGNORED, (GrowthFlag.GROWTH,))
-    assert list(describe_flags(leaf, [on(0), on(1)])) == [
-        "4.0 mm/day to 2026-05-11, which no fruitlet grows"
-    ]
+    assert list(describe_flags(leaf, [on(0), on(1)])) == ["implausible 4.0 mm/day up to 2026-05-11"]
 
 
 def known_to(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> FruitletRecord:
@@ -478,7 +479,7 @@ def test_no_fruitlet_shrinks_by_more_than_its_errors(
     found = compute_forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
     marked = found.fruitlets[-1]
     assert (marked.state, marked.flags) == (FruitletState.ABSCISE, (GrowthFlag.SHRUNK,) * shrunk)
-    said = [f"{-grown_mm:.1f} mm less on 2026-05-14, which no fruitlet shrinks"] * shrunk
+    said = [f"implausibly shrank {-grown_mm:.1f} mm by 2026-05-14"] * shrunk
     assert list(describe_flags(it, [on(0), on(4)], source)) == said
     texts = {each.code: each.text for each in find_warnings(found)}
     assert ("1 fruitlet shrank by more than" in texts.get("odd_growth", "")) is shrunk

@@ -98,7 +98,13 @@ def test_more_than_a_tenth_not_seen(hidden: int, said: bool) -> None:
 
 @pytest.mark.parametrize(
     ("end_mm", "said"),
-    [(9.9, "counted as falling"), (10.5, ""), (20.9, ""), (21.1, "left out"), (95.0, "left out")],
+    [
+        (9.9, "counted as dropping, but"),
+        (10.5, ""),
+        (20.9, ""),
+        (21.1, "excluded"),
+        (95.0, "excluded"),
+    ],
 )
 def test_growth_that_no_fruitlet_has(end_mm: float, said: str) -> None:
     told = told_of([*many_clusters(), made_fruitlet(1, "odd", {0: 8.0, 4: 11.0, 8: end_mm})])
@@ -109,7 +115,7 @@ def test_growth_that_no_fruitlet_has(end_mm: float, said: str) -> None:
 def test_each_growth_that_no_fruitlet_has_is_named_with_its_own() -> None:
     odd = [made_fruitlet(1, str(mm), {0: 8.0, 4: 11.0, 8: mm}) for mm in (6.0, 95.0)]
     first, second = told_of([*many_clusters(), *odd])["odd_growth"].split(" 1 fruitlet ")
-    assert "left out" in first and "fruitlet 95.0" in first
+    assert "excluded" in first and "fruitlet 95.0" in first
     assert "falling" in second and "fruitlet 6.0" in second
 
 
@@ -142,7 +148,7 @@ def test_pictures_that_are_not_read_are_no_missing_measurements() -> None:
     block = replace(made_block(many_clusters()), unanalyzed={on(8): 1, on(12): 6})
     found = compute_forecast(block, on(4), on(8))
     text = {each.code: each.text for each in find_warnings(found)}["unread_pictures"]
-    assert "Pictures of 7 clusters are stored and not read (1 on 2026-05-18" in text
+    assert "Photos of 7 clusters are not read (1 on 2026-05-18" in text
     with pytest.raises(InputError) as refused:
         select_interval(replace(block, visits=block.visits[:1]))
     assert "6 on 2026-05-22" in str(refused.value.hint)

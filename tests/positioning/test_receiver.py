@@ -61,13 +61,13 @@ def place(point: GeoPoint) -> tuple[float, float]:
 @pytest.mark.parametrize(
     ("begins", "goes_on", "trouble"),
     [
-        (WALK, lambda n: lie(GeoPoint(0.0, 0.0), n), "says 0, 0"),
+        (WALK, lambda n: lie(GeoPoint(0.0, 0.0), n), "reports 0, 0"),
         (WALK, lambda n: lie(FAR, n), "jumped by 4.1 km"),
         (WALK, lambda n: None, "has no fix"),
         (WALK, lambda n: WALK[-1], "repeats an old fix"),
         ([], lambda n: None, "has no fix"),
         ([], lambda n: replace(lie(FAR, n), accuracy_m=60.0), INACCURATE),
-        ([], lambda n: lie(GeoPoint(0.0, 1e-5), n), "says 0, 0"),
+        ([], lambda n: lie(GeoPoint(0.0, 1e-5), n), "reports 0, 0"),
         ([], lambda n: lie(FAR, "the same"), "repeats an old fix"),
     ],
 )
@@ -165,7 +165,7 @@ def test_one_that_is_pulled_out_is_missed(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr("fieldcam.camera.gps.MAX_AGE_S", 0.0)
     gone = next(each for each in reports(receiver) if each.error)
     receiver.close()
-    assert gone.position is None and "does not answer" in gone.error
+    assert gone.position is None and "stopped responding: retrying" in gone.error
 
 
 def test_another_language_is_told_and_the_other_speeds_are_tried(
@@ -190,15 +190,15 @@ def _closed_port() -> int:
 @pytest.mark.parametrize(
     ("source", "trouble"),
     [
-        (lambda: partial(gpsd_fixes, "127.0.0.1", _closed_port()), "No gpsd answers at 127."),
+        (lambda: partial(gpsd_fixes, "127.0.0.1", _closed_port()), "gpsd does not respond at 127."),
         (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd(b"HTTP/1.1\r\n").port), "No gpsd"),
-        (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd().port), "says nothing"),
-        (lambda: partial(nmea_fixes, EmulatedLine().path, deque(SPEEDS)), "says nothing"),
-        (lambda: find_receiver({GPS_VARIABLE: "/dev/no-line"}), "/dev/no-line is not there."),
+        (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd().port), "is silent"),
+        (lambda: partial(nmea_fixes, EmulatedLine().path, deque(SPEEDS)), "is silent"),
+        (lambda: find_receiver({GPS_VARIABLE: "/dev/no-line"}), "/dev/no-line does not exist."),
         (lambda: find_receiver({GPS_VARIABLE: "/dev/null"}), "/dev/null is no serial line."),
-        (lambda: find_receiver({GPS_VARIABLE: "gpsd://127.0.0.1:x"}), "names no GPS receiver"),
-        (lambda: find_receiver({GPS_VARIABLE: "ttyUSB0"}), "names no GPS receiver: 'ttyUSB0'."),
-        (lambda: find_receiver({GPS_VARIABLE: "http://gpsd"}), "names no GPS receiver"),
+        (lambda: find_receiver({GPS_VARIABLE: "gpsd://127.0.0.1:x"}), "has the invalid value"),
+        (lambda: find_receiver({GPS_VARIABLE: "ttyUSB0"}), "has the invalid value 'ttyUSB0'."),
+        (lambda: find_receiver({GPS_VARIABLE: "http://gpsd"}), "has the invalid value"),
     ],
 )
 def test_one_that_cannot_be_heard_is_told_in_a_sentence(
@@ -229,11 +229,11 @@ def test_doctor_says_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
     (check,) = check_gps()
     assert (check.health, check.text) == (
         Health.GOOD,
-        "42.253100, -72.360100 (WGS 84), give or take 4.0 m",
+        "42.253100, -72.360100 (WGS 84) ±4.0 m",
     )
     line.unplug()
     (check,) = check_gps()
-    assert check.health is Health.WARNING and "is not there" in check.text
+    assert check.health is Health.WARNING and "does not exist" in check.text
     monkeypatch.setenv(GPS_VARIABLE, "none")
     assert not [*check_gps()]
 
@@ -277,7 +277,7 @@ def test_another_one_may_be_plugged_in_later(
     source = find_receiver({})
     assert source is not None
     first.unlink()
-    with pytest.raises(GpsError, match="was pulled out"):
+    with pytest.raises(GpsError, match="was unplugged"):
         next(source())
     second.touch()
     with pytest.raises(GpsError, match="usb-GPS_B is no serial line"):

@@ -117,7 +117,7 @@ def test_names_cannot_break_a_page_and_simulated_data_are_marked() -> None:
 @pytest.mark.parametrize("found", [[NOTHING], [NOBODY_NAMED, NOTHING]])
 def test_little_to_say_still_makes_a_page(found: list[Evaluation]) -> None:
     text = words_of(render_evaluation_page(found))
-    assert "so that nothing can be said" in text or "no pictures" in text
+    assert "the camera and calipers" in text or "no pictures" in text
     for each in found:
         json.dumps(evaluation_report(each), allow_nan=False)
         assert evaluation_csv(each).startswith("block,")

@@ -72,12 +72,12 @@ def test_the_page_says_verdict_warnings_and_what_was_assumed() -> None:
         (small(fruitlet(1, "a", 8.0, 7.5), fruitlet(1, "b", 8.0, None)), "fruit set: 0%"),
         (small(fruitlet(1, "a", 8.0, 8.0), fruitlet(2, "b", 9.0, 9.0)), "fruit set: 0%"),
     ],
-    ids=["one fruitlet", "all will fall", "no growth"],
+    ids=["one fruitlet", "all will drop", "no growth"],
 )
 def test_small_blocks_have_a_page_too(growth: GrowthReport, verdict: str) -> None:
     text = words_of(render_growth_page(growth))
     assert verdict in text
-    assert "There is one forecast so far" in text
+    assert "There is only one forecast so far" in text
 
 
 @pytest.mark.parametrize(
@@ -95,8 +95,8 @@ def test_what_is_doubtful_is_marked_beside_its_sizes() -> None:
     seen = {day: replace(each, confidence=0.53) for day, each in other.sightings.items()}
     leaf = fruitlet(6, "1", 8.0, 24.0)
     text = words_of(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
-    assert f"2: 8.0 → 11.0 stays (doubtful: 53 % sure on {day_date(0)}; 53 % sure" in text
-    assert "24.0 left out (doubtful: 4.0 mm/day to" in text
+    assert f"2: 8.0 → 11.0 stays (doubtful: 53% sure on {day_date(0)}; 53 % sure" in text
+    assert "24.0 left out (doubtful: implausible 4.0 mm/day up to" in text
     assert "1: 8.0 → 10.0 stays" in text and "10.0 stays (" not in text
 
 

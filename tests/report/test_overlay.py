@@ -67,7 +67,7 @@ def test_places_that_the_verdict_asks_about_are_ringed(code: ReasonCode, drawn: 
 
 @pytest.mark.parametrize("status", list(Status))
 def test_the_verdict_has_its_colour(status: Status) -> None:
-    reason = Reason(ReasonCode.TOO_DARK, "The picture is too dark.")
+    reason = Reason(ReasonCode.TOO_DARK, "The image is too dark.")
     picture = overlay(made_reading(CLUSTER, Verdict(status, (reason,))))
     for each, colour in STATUS_COLORS.items():
         found = close_to(picture[:60, :160], colour, 3)

@@ -153,7 +153,7 @@ def test_wrong_codes_lock_nobody_out() -> None:
         wrong = "00000000" if right != "00000000" else "11111111"
         for typed in [wrong] * 20 + ["é", ""]:
             answer = await client.post("/code", data={"code": typed}, headers=origin(client))
-            assert answer.status == 403 and "That is not the code." in await answer.text()
+            assert answer.status == 403 and "Wrong code." in await answer.text()
         assert shown.codes == [right]
         late = await client.post("/code", data={"code": right}, headers=origin(client))
         assert late.status == 200
@@ -360,7 +360,7 @@ def test_the_command_shows_the_walk_and_ends_with_its_apps(
 
     async def look(process: subprocess.Popen[str], url: str) -> int:
         async with ClientSession() as session:
-            await asyncio.wait_for(first_screen(session, url, "Saved. It is being read"), 60)
+            await asyncio.wait_for(first_screen(session, url, "Saved and being analyzed"), 60)
             (app,) = children(process.pid)
             os.kill(process.pid, number)
             await ended(app)
@@ -375,7 +375,7 @@ def test_a_port_that_is_taken_is_one_sentence(capsys: pytest.CaptureFixture[str]
         port = taken.getsockname()[1]
         assert get_page_url(taken) == f"http://127.0.0.1:{port}/"
         assert main(["serve", "--port", str(port)]) == ExitCode.BAD_INPUT
-    assert f"Nothing can listen at 127.0.0.1, port {port}: " in capsys.readouterr().err
+    assert f"Cannot listen on 127.0.0.1, port {port}" in capsys.readouterr().err
     assert main(["serve", "--port", "65536"]) == ExitCode.BAD_INPUT
 
 
@@ -401,7 +401,7 @@ def test_a_folder_without_a_walk_is_said_and_waited_for(
     for folder, waits in ((absent, True), (there, False)):
         assert main(["--data", str(folder), "serve", "--port", "0"]) == ExitCode.OK
         said = capsys.readouterr().err
-        assert ("the page waits for one: There is no data folder" in said) == waits
+        assert ("the page will wait for one. There is no data folder" in said) == waits
     assert not absent.exists()
 
 
@@ -411,4 +411,4 @@ def test_without_the_extra_one_sentence_says_so(
     monkeypatch.delitem(sys.modules, "fieldcam.web.access")
     monkeypatch.setitem(sys.modules, "aiohttp", None)
     assert main(["serve"]) == ExitCode.BAD_INPUT
-    assert "pip install 'fieldcam[serve]'" in capsys.readouterr().err
+    assert "Install it with `pip install 'fieldcam[serve]'`." in capsys.readouterr().err

@@ -138,7 +138,7 @@ def test_the_same_trouble_is_said_once(walk: Walked, monkeypatch: pytest.MonkeyP
 
 TROUBLES: dict[str, FieldcamError] = {
     "unplugged": CameraUnpluggedError("The camera is unplugged.", "Check its cable."),
-    "slow": CaptureTimeoutError("The camera gave no pair within 5 s.", "Take it again."),
+    "slow": CaptureTimeoutError("The camera delivered no photo within 5 s.", "Retake the photo."),
 }
 
 
@@ -234,8 +234,8 @@ def test_a_busy_analysis_does_not_hold_up_the_picture(aimed: Aimed) -> None:
 
 
 FAILURES: dict[str, Callable[[Future[Any]], object]] = {
-    "The analysis is off. Start it.": lambda glance: glance.set_exception(
-        WorkerStoppedError("The analysis is off.", "Start it.")
+    "The analysis has stopped. Start it.": lambda glance: glance.set_exception(
+        WorkerStoppedError("The analysis has stopped.", "Start it.")
     ),
     "": lambda glance: glance.cancel(),
 }
@@ -253,7 +253,7 @@ def test_a_folder_that_cannot_be_written_leaves_the_picture(tmp_path: Path) -> N
     (tmp_path / "file").touch()
     aimed = Aimed(tmp_path / "file" / "run")
     aimed.aiming.show(PREVIEW)
-    assert "cannot be written" in aimed.told[0].cue.problem
+    assert "Cannot write the preview" in aimed.told[0].cue.problem
 
 
 def test_a_late_look_leaves_no_files(aimed: Aimed, tmp_path: Path) -> None:

@@ -181,7 +181,8 @@ def test_a_card_of_another_size_is_told_as_what_it_may_be(wider: float, code: st
     assert reason.code == code
     measured_mm = TAG_SIZE_MM * (1 + wider + 0.0055)
     assert reason.text.startswith(
-        f"The tag measures {measured_mm:.1f} mm, and is set up as 27.95 mm: correct the size of"
+        f"The tag measures {measured_mm:.1f} mm but is set to 27.95 mm. If its printed size"
+        " differs, correct it in"
     )
     right = evidence(right_tag=in_right(make_tag(), wider=wider), tag_size_mm=measured_mm)
     assert judged(right).reasons == ()

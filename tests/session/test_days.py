@@ -139,7 +139,7 @@ def test_every_word_has_its_who_and_when(walk: MadeWalk) -> None:
         "accepted, fewer as fallen",
         "2 fallen",
         "fruitlet E king",
-        "is of tag 11",
+        "tag set to 11",
         "cluster 2 is the target",
         "note: A leaf.",
         "skipped",

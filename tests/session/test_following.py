@@ -60,7 +60,7 @@ def watched(folder: Path) -> Iterator[Watched]:
 
 def test_each_step_of_a_walk_is_seen(tmp_path: Path) -> None:
     with small_store(tmp_path) as store, watched(tmp_path) as seen:
-        seen.unseen("No walk was begun yet.")
+        seen.unseen("No walk has been started yet.")
         made = MadeWalk(store)
         visit = made.visit()
         seen.walk(lambda state: state.tag_id == 11 and state.shown is None)
@@ -134,7 +134,7 @@ def test_a_database_that_is_taken_away_and_comes_back(tmp_path: Path) -> None:
     with watched(tmp_path) as seen:
         seen.walk(lambda state: True)
         file.unlink()
-        seen.unseen("and no database")
+        seen.unseen("but no database")
         file.write_bytes(copy)
         seen.walk(lambda state: True)
 
@@ -211,4 +211,4 @@ def written(folder: Path) -> dict[Path, int]:
 def test_the_end_is_said(tmp_path: Path) -> None:
     seen = Watched(tmp_path)
     seen.follower.close()
-    seen.unseen("not followed any more")
+    seen.unseen("Monitoring has stopped. Reload")

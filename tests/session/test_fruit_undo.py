@@ -71,7 +71,7 @@ def test_only_matches_of_this_cluster_are_taken_back(cluster: Cluster) -> None:
 
     told = [cluster.do(UndoMatch(11)) for _ in range(2)]
     assert told == ["Undone: the match on tag 11."] * 2
-    with pytest.raises(CommandRefusedError, match="No match of tag 11 is left to undo here"):
+    with pytest.raises(CommandRefusedError, match="No match to undo for tag 11. Undo"):
         cluster.do(UndoMatch(11))
     left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
     assert cluster.standing() == [*before, *left]

@@ -68,9 +68,9 @@ def test_fruitlets_are_named_and_measured(walk: Walked) -> None:
         done, _ = walk.after(name(fruitlet, fruit, size), Done)
         said.append(done.message)
     assert said == [
-        "Fruitlet A is called 3, 9.25 mm by caliper.",
-        "Fruitlet B is called 1, 8.50 mm by caliper.",
-        "Fruitlet C is called 2.",
+        "Fruitlet A is named 3, 9.25 mm by caliper.",
+        "Fruitlet B is named 1, 8.50 mm by caliper.",
+        "Fruitlet C is named 2.",
     ]
     database = walk.made.store.database
     assert get_fruit_names(database, reading) == {0: "3", 1: "1", 2: "2"}
@@ -81,7 +81,7 @@ def test_fruitlets_are_named_and_measured(walk: Walked) -> None:
     assert undone.message == "Undone: the fruit's name and the caliper size on tag 11."
     assert get_fruit_names(database, reading) == {0: "3"}
     again, _ = walk.after(name(0, "", 9.5), Done)
-    assert again.message == "Fruitlet A is called 3, 9.50 mm by caliper."
+    assert again.message == "Fruitlet A is named 3, 9.50 mm by caliper."
     assert sizes(walk) == [(11, "3", 9.5)]
 
 
@@ -90,7 +90,7 @@ def test_a_name_of_another_fruitlet_is_asked_about(walk: Walked) -> None:
     name, database = partial(NameFruit, shown.id), walk.made.store.database
     walk.after(name(0, "fl3", 9.25), Done)
     doubt, _ = walk.after(name(1, " 3", 8.5), ConfirmationRequested)
-    assert doubt.message == "A is called 3 already. Is it B that is, and A not?"
+    assert doubt.message == "A is already named 3. Move the name to B?"
     assert get_fruit_names(database, reading) == {0: "3"} and sizes(walk) == [(11, "3", 9.25)]
     walk.after(doubt.confirm, Done)
     assert get_fruit_names(database, reading) == {1: "3"} and sizes(walk) == [(11, "3", 8.5)]
@@ -106,7 +106,7 @@ def test_another_name_for_a_fruitlet_is_asked_about(walk: Walked) -> None:
     walk.after(name(0, "fl3", 9.25), Done)
     walk.after(name(0, "3", 9.0), Done)
     doubt, _ = walk.after(name(0, "fl4", None), ConfirmationRequested)
-    assert doubt.message == "A is called 3 already. Is it called 4 from now on?"
+    assert doubt.message == "A is already named 3. Rename it to 4?"
     assert get_fruit_names(database, reading) == {0: "3"}
     walk.after(doubt.confirm, Done)
     assert get_fruit_names(database, reading) == {0: "4"}
@@ -128,7 +128,8 @@ def test_a_size_far_from_the_cameras_is_asked_about_once(
         return
     doubt, _ = walk.after(command, ConfirmationRequested)
     assert doubt.message == (
-        f"The camera measured {camera_mm:.2f} mm on A. Is it {told_mm:.2f} mm by caliper?"
+        f"The camera measured {camera_mm:.2f} mm for A. Is the caliper size really"
+        f" {told_mm:.2f} mm?"
     )
     assert sizes(walk) == []
     walk.after(doubt.confirm, Done)
@@ -141,16 +142,16 @@ def test_what_makes_no_sense_is_refused(walk: Walked) -> None:
     _, other = second_view(walk)
     here, gone = FruitletRef(reading, 0), FruitletRef(other, 9)
     commands: list[tuple[str, WriteCommand]] = [
-        ("measures between", name(0, "fl1", 0.0)),
-        ("measures between", name(0, "fl1", 101.0)),
-        ("measures between", name(0, "fl1", float("nan"))),
-        ("Choose a fruitlet", name(9, "fl1", 9.0)),
-        ("at most 20 letters", name(0, "x" * 21, 9.0)),
-        ("at most 20 letters", name(0, "\x1b", 9.0)),
-        ("no reading", NameFruit("no picture", 0, "fl1", 9.0)),
-        ("look again", MatchFruit(MatchAnnotation(here, gone))),
-        ("look again", MatchFruit(MatchAnnotation(gone, None, reading))),
-        ("no reading", MatchFruit(MatchAnnotation(here, None, "no reading"))),
+        ("The diameter must be between", name(0, "fl1", 0.0)),
+        ("The diameter must be between", name(0, "fl1", 101.0)),
+        ("The diameter must be between", name(0, "fl1", float("nan"))),
+        ("Select a fruitlet", name(9, "fl1", 9.0)),
+        ("at most 20 characters", name(0, "x" * 21, 9.0)),
+        ("at most 20 characters", name(0, "\x1b", 9.0)),
+        ("not been analyzed", NameFruit("no picture", 0, "fl1", 9.0)),
+        ("Check it again", MatchFruit(MatchAnnotation(here, gone))),
+        ("Check it again", MatchFruit(MatchAnnotation(gone, None, reading))),
+        ("not been analyzed", MatchFruit(MatchAnnotation(here, None, "not been analyzed"))),
         ("two pictures", MatchFruit(MatchAnnotation(here, FruitletRef(reading, 1)))),
     ]
     for words, command in commands:

@@ -113,7 +113,7 @@ def test_every_outcome_has_a_message(outcome: SyncOutcome) -> None:
 
 def test_without_a_place_nothing_begins(laptop: Laptop) -> None:
     home = BackgroundSync(DataFolder(laptop.path, DataKind.FIELD), lambda: None, lambda event: None)
-    with pytest.raises(CommandRefusedError, match="run `fieldcam sync TARGET` once"):
+    with pytest.raises(CommandRefusedError, match="Run `fieldcam sync TARGET` once"):
         home.start()
     home.close()
     assert run_query(laptop.path, summarize_sync).reached_at is None

@@ -88,11 +88,13 @@ def test_without_a_calibration_pictures_wait_and_are_read_with_the_first(walk: H
     assert (state.uncalibrated, state.waiting) == (UNCALIBRATED_MESSAGE, 1)
     # Of the calibration is told as long as it is missing, of the camera until it is opened anew.
     (note,) = state.camera_notes
-    assert "is taken for the left camera" in note
+    assert "as the left camera" in note
     assert walk.analysis.asked == []
     walk.calibrate("nothing: 1\n")
     assert walk.shoot().capture.calibration is None
-    assert walk.heard.next(Changed).state.uncalibrated.startswith("Pictures are saved and wait: ")
+    assert walk.heard.next(Changed).state.uncalibrated.startswith(
+        "Photos are saved but not analyzed"
+    )
     walk.calibrate()
     walk.analysis.outcomes += [read(11), read(11)]
     walk.live.submit(RestartAnalysis())
@@ -106,9 +108,9 @@ def test_a_pulled_plug_costs_one_picture_and_no_walk(walk: HeadWalk) -> None:
     walk.shoot()
     walk.bench.emulated.unplug()
     walk.live.submit(Shoot())
-    assert walk.heard.next(CameraFailed).error.message == "The camera is gone."
+    assert walk.heard.next(CameraFailed).error.message == "The camera was disconnected."
     walk.bench.emulated.plug()
-    assert walk.heard.next(CameraReady).missed == "The camera is gone."
+    assert walk.heard.next(CameraReady).missed == "The camera was disconnected."
     assert walk.shoot().capture.calibration is not None
 
 
@@ -119,7 +121,7 @@ def test_a_head_that_nobody_uses_is_missed_and_found_again(
     for _ in range(2):
         walk.shoot()
         walk.bench.emulated.unplug()
-        assert walk.heard.next(CameraFailed).error.message == "The camera is gone."
+        assert walk.heard.next(CameraFailed).error.message == "The camera was disconnected."
         walk.bench.emulated.plug()
         assert not walk.heard.next(CameraReady).missed
 

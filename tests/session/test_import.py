@@ -139,10 +139,10 @@ def test_a_second_run_adds_nothing(store: Store, folder: Path) -> None:
 
 
 def test_a_pair_without_a_reading_is_analysed_at_the_next_run(store: Store, folder: Path) -> None:
-    failing = FakeAnalyst(error=AnalysisError("The analysis ended in the middle."))
+    failing = FakeAnalyst(error=AnalysisError("The analysis crashed in the middle."))
     outcomes = run(store, folder, failing)
     assert fates(outcomes) == {"added": 3}
-    assert all("not analysed" in outcome.problem for outcome in outcomes)
+    assert all("not analyzed" in outcome.problem for outcome in outcomes)
     before = entries(store)
     run(store, folder, failing)
     assert entries(store) == before
@@ -152,7 +152,7 @@ def test_a_pair_without_a_reading_is_analysed_at_the_next_run(store: Store, fold
 
 def test_an_analysis_that_is_off_ends_the_run(store: Store, folder: Path) -> None:
     with pytest.raises(WorkerStoppedError):
-        run(store, folder, FakeAnalyst(error=WorkerStoppedError("The analysis is off.")))
+        run(store, folder, FakeAnalyst(error=WorkerStoppedError("The analysis has stopped.")))
     assert len(captures(store)) == 1
 
 
@@ -179,7 +179,8 @@ def test_the_same_pictures_under_another_name_are_refused(store: Store, folder: 
     outcomes = run(store, folder, FakeAnalyst(), "South")
     assert fates(outcomes) == {"skipped": 3}
     assert outcomes[0].problem == (
-        "17_1_left.png and 17_1_right.png are stored already, as tag 17 of 2026-05-21, block North."
+        "17_1_left.png and 17_1_right.png are already stored as tag 17 on 2026-05-21 in"
+        " block North."
     )
     for capture in captures(store):
         store.append(Decision(capture, Action.DISCARD))
@@ -201,7 +202,7 @@ def test_the_authors_tree_keeps_its_times(store: Store, tmp_path: Path) -> None:
 Spoil = Callable[[Path], object]
 SPOILT: dict[str, tuple[Spoil, str]] = {
     "empty": (lambda day: (day / "17_1_left.png").write_bytes(b""), "is empty"),
-    "no image": (lambda day: (day / "17_1_left.png").write_text("hello"), "is no PNG"),
+    "no image": (lambda day: (day / "17_1_left.png").write_text("hello"), "is not a PNG"),
     "truncated": (
         lambda day: (day / "17_1_left.png").write_bytes((day / "18_1_left.png").read_bytes()[:99]),
         "is truncated",
@@ -209,7 +210,7 @@ SPOILT: dict[str, tuple[Spoil, str]] = {
     "sizes differ": (lambda day: write_image(day / "17_1_left.png", 7, (48, 62, 3)), "62 x 48"),
     "another camera's": (
         lambda day: [write_image(day / f"17_1_{s}.png", 7, (50, 64, 3)) for s in ("left", "right")],
-        "its calibration 64 x 48",
+        "but the calibration is for 64 x 48",
     ),
     "gone": (lambda day: (day / "17_1_right.png").unlink(), ""),
 }  # fmt: skip
@@ -284,7 +285,7 @@ def test_raw_pairs_are_rectified_by_their_own_file(store: Store, tmp_path: Path)
 def test_a_pair_without_any_calibration_is_one_sentence(store: Store) -> None:
     saved = store.save(raw_pair())
     analyst = CaptureAnalyzer(cast(Pipeline, SeeingPipeline()), None, Settings())
-    with pytest.raises(CalibrationError, match="without a calibration"):
+    with pytest.raises(CalibrationError, match="has no stored calibration"):
         analyst.analyze(saved, Expectation())
 
 
@@ -386,7 +387,7 @@ def test_a_file_that_is_not_the_listed_one_is_skipped(
     (folder / f"{THREE[1]}_right.png").unlink()
     found = read_capture_folder(folder)
     assert [problem.text for problem in found.problems] == [
-        f"18_1_{eye}.png is not here, and {name} lists it." for eye in ("left", "right")
+        f"18_1_{eye}.png is listed in {name} but is missing." for eye in ("left", "right")
     ]
     outcomes = list(
         import_pairs(
@@ -398,7 +399,9 @@ def test_a_file_that_is_not_the_listed_one_is_skipped(
         )
     )
     assert fates(outcomes) == {"added": 1, "skipped": 1}
-    assert outcomes[0].problem.startswith(f"17_1_left.png is not the file that {name} lists")
+    assert outcomes[0].problem.startswith(
+        f"17_1_left.png is corrupted: it does not match its checksum in {name}"
+    )
 
 
 def test_the_good_original_mends_the_damaged_copy(store: Store, folder: Path) -> None:

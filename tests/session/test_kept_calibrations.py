@@ -99,7 +99,10 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
         assert LatestCalibration(walk.store).problem == ""
         checked = check_calibration(data)
         assert checked.health is Health.GOOD
-        assert "baseline 60.00 mm" in checked.text and "rectified already" in checked.text
+        assert (
+            "baseline 60.00 mm" in checked.text
+            and "for images that are already rectified" in checked.text
+        )
         file.write_text("P: [")
         assert LatestCalibration(walk.store).problem
         assert check_calibration(data).health is Health.BAD
@@ -109,8 +112,8 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
     ("serials", "words"),
     [
         (("L", "R"), ""),
-        (("R", "L"), "Left and right were swapped since the camera was calibrated"),
-        (("L", "9"), "The calibration is of another head, L and 9"),
+        (("R", "L"), "The left and right cameras were swapped after calibration. Calibrate"),
+        (("L", "9"), "The calibration is for another camera (L and 9"),
         (None, ""),
     ],
 )
@@ -138,4 +141,4 @@ def test_a_damaged_calibration_is_not_used_and_said(tmp_path: Path) -> None:
         file.write_text("P: [")
         own = LatestCalibration(walk.store)
         assert own.name is None
-        assert own.problem.startswith(f"Pictures are saved and wait: {file}")
+        assert own.problem.startswith(f"Photos are saved but not analyzed: {file}")

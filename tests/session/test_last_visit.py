@@ -58,7 +58,7 @@ def test_each_fruitlet_is_told_what_it_grew_before_anybody_decides(cluster: Revi
     ("pose", "presence", "asked"),
     [
         (TURNED, Presence.FALLEN, ""),
-        (LEAF, Presence.NOT_SEEN, "S, a second view, may decide: 3? hidden."),
+        (LEAF, Presence.NOT_SEEN, "A second view (S) may settle: 3? hidden."),
     ],
     ids=["empty place", "behind a leaf"],
 )
@@ -82,7 +82,7 @@ def test_what_was_told_of_it_stands_there_and_asks_no_more(cluster: Revisited) -
     said = MissingFruitlet(cluster.visit, TAG, cluster.first, GONE, Answer.HIDDEN)
     cluster.made.store.append(said, FruitletMark.on_cluster(MarkKind.HIDDEN, cluster.visit, TAG))
     state, last = cluster.state, cluster.look_back()
-    assert list(format_missing_lines(last)) == ["  3?   8.00 mm: hidden, told by hand"]
+    assert list(format_missing_lines(last)) == ["  3?   8.00 mm: hidden, marked by hand"]
     assert state.shown is not None and format_second_view_hint(last, state.shown, None) == ""
 
 
@@ -131,7 +131,7 @@ def test_a_size_that_is_little_known_near_the_cutoff_is_worth_another_view(
     assert shown is not None
     assert (
         format_second_view_hint(last, shown, 0.25)
-        == "S, a second view, may decide: A near the cutoff."
+        == "A second view (S) may settle: A near the cutoff."
     )
     assert (
         format_second_view_hint(last, shown, 0.9)

@@ -49,9 +49,12 @@ def test_each_new_tag_joins_the_tree_that_is_walked(walk: Walked) -> None:
     take(walk, 5)
     take(walk, 3)
     done, state = walk.after(NextTree(), Done)
-    assert (done.message, state.tree) == ("Tree 2: each tag you take joins the route.", "2")
+    assert (done.message, state.tree) == (
+        "Tree 2: each tag you photograph is added to the route.",
+        "2",
+    )
     refused, _ = walk.after(NextTree(), Refused)
-    assert refused.message == "Tree 2 has no cluster yet."
+    assert refused.message == "Tree 2 has no clusters yet."
     state = take(walk, 8)
     assert places(state) == [("1", 5), ("1", 3), ("2", 8)]
     assert (state.tag_id, state.learning, state.tree) == (None, True, "2")
@@ -61,7 +64,7 @@ def test_tags_of_unknown_trees_have_no_next_tree(walk: Walked) -> None:
     walk.store.append(Cluster(walk.made.block, 5), Cluster(walk.made.block, 6))
     before = walk.start()
     refused, state = walk.after(NextTree(), Refused)
-    sentence = "Nothing says which tree these tags hang in."
+    sentence = "These tags are not assigned to trees."
     assert refused == Refused(sentence, Alternative.ASSIGN_TREES)
     assert (state.tag_id, state.route) == (before.tag_id, before.route)
 
@@ -71,7 +74,7 @@ def test_a_new_tag_shows_its_verdict_and_is_decided_on_like_any_other(walk: Walk
     state = walk.shoot()
     assert state.tag_id is None and state.shown is not None
     refused, _ = walk.after(Accept(), Refused)
-    sentence = "Which tag this picture shows is not known yet."
+    sentence = "This photo's tag is not known yet."
     assert refused == Refused(sentence, Alternative.SET_TAG_OR_RETAKE)
     walk.analysis.waiting[0].set_result(encoded(read(7)))
     assert walk.heard.next(VerdictReady).tag_id == 7
@@ -109,19 +112,19 @@ def test_a_picture_without_a_tag_is_taken_again_or_told_its_tag(walk: Walked) ->
     state = walk.shoot(untagged(no_tag))
     assert state.shown is not None and state.shown.record.retake_of is not None
     done, state = walk.after(Retake(), Done)
-    assert (done.message, state.tag_id) == ("Take it again.", None)
+    assert (done.message, state.tag_id) == ("Retake the photo.", None)
     walk.analysis.outcomes.append(read(9))
     _, state = walk.after(CorrectTag(9), VerdictReady)
     assert (state.tag_id, places(state)) == (9, [("1", 9)])
     refused, _ = walk.after(CorrectTag(587), Refused)
-    assert refused.message == "There is no tag 587: they go from 0 to 586."
+    assert refused.message == "There is no tag 587. Tags range from 0 to 586."
 
 
 def test_a_tag_that_was_taken_already_is_said(walk: Walked) -> None:
     walk.start()
     take(walk, 5)
     state = walk.shoot(read(5))
-    assert (state.tag_id, state.warnings) == (5, ("Tag 5 was taken already on this visit.",))
+    assert (state.tag_id, state.warnings) == (5, ("Tag 5 was already photographed on this visit.",))
     assert places(state) == [("1", 5)]
 
 

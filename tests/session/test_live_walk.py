@@ -198,9 +198,9 @@ def test_a_full_disk_is_found_out_before_the_flash(
 
 def test_a_failed_analysis_keeps_the_picture(walk: Walked) -> None:
     walk.start()
-    walk.analysis.outcomes.append(AnalysisError("The analysis ended in the middle."))
+    walk.analysis.outcomes.append(AnalysisError("The analysis crashed in the middle."))
     trouble, state = walk.after(Shoot(), AnalysisFailed)
-    assert trouble.error.message == "The analysis ended in the middle."
+    assert trouble.error.message == "The analysis crashed in the middle."
     assert state.shown is not None
     assert (state.shown.stage, state.shown.record.failure) == (Stage.FAILED, trouble.error.message)
     assert (state.waiting, state.failed) == (0, 1)
@@ -224,7 +224,7 @@ def test_a_picture_that_was_not_read_in_time_has_a_second_try(walk: Walked) -> N
 def test_pictures_wait_for_an_analysis_that_is_off(walk: Walked) -> None:
     walk.start()
     walk.analysis.status = AnalysisStatus(AnalysisState.STOPPED)
-    walk.analysis.outcomes.append(WorkerStoppedError("The analysis is off."))
+    walk.analysis.outcomes.append(WorkerStoppedError("The analysis has stopped."))
     state = walk.shoot()
     assert (state.waiting, state.analysis.state) == (1, AnalysisState.STOPPED)
     walk.analysis.outcomes.append(read(11))
@@ -275,7 +275,9 @@ def test_fewer_fruitlets_ask_one_question(later: Walked) -> None:
     state = later.shoot(read(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE))
     assert state.missing == 2
     refused, _ = later.after(Accept(), Refused)
-    assert refused == Refused("Fewer fruitlets than last visit.", Alternative.ANSWER_OR_RETAKE)
+    assert refused == Refused(
+        "Fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE
+    )
     done, state = later.after(AnswerQuestion(Answer.HIDDEN), Done)
     assert done.message == "Tag 11 accepted, 2 hidden."
     assert state.tag_id == 12
@@ -290,7 +292,7 @@ def test_an_answer_that_bounces_marks_nothing_on_the_next_cluster(later: Walked)
     later.after(AnswerQuestion(Answer.FALLEN), Done)
     for bounce in (AnswerQuestion(Answer.FALLEN), AnswerQuestion(Answer.HIDDEN)):
         refused, state = later.after(bounce, Refused)
-        assert refused.message == "There is no picture of this cluster yet."
+        assert refused.message == "This cluster has no photo yet."
         assert (state.tag_id, state.marks) == (12, ())
 
 
@@ -308,7 +310,7 @@ def test_on_a_first_visit_nothing_has_fallen(walk: Walked) -> None:
     walk.start()
     walk.shoot(read(11, 3))
     refused, state = walk.after(AnswerQuestion(Answer.FALLEN), Refused)
-    assert "No earlier visit is known" in refused.message and state.marks == ()
+    assert "This cluster has no earlier visit, so" in refused.message and state.marks == ()
 
 
 def test_each_missing_fruitlet_has_an_answer_of_its_own(later: Walked) -> None:
@@ -321,15 +323,15 @@ def test_each_missing_fruitlet_has_an_answer_of_its_own(later: Walked) -> None:
         return ExplainMissing(capture, FruitletRef(earlier, fruitlet), answer)
 
     done, state = later.after(tell(3, Answer.FALLEN), Done)
-    assert done.message == "Told: fallen. 1 fruitlet left to tell."
+    assert done.message == "Marked fallen. 1 fruitlet left to mark."
     assert (state.tag_id, state.missing, state.marked_count) == (11, 2, 1)
     refused, _ = later.after(tell(3, Answer.HIDDEN), Refused)
-    assert refused == Refused("That was told already.", Alternative.UNDO_ANSWER)
+    assert refused == Refused("That fruitlet is already marked.", Alternative.UNDO_ANSWER)
     done, state = later.after(tell(4, Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted: all that is missing is told."
+    assert done.message == "Tag 11 accepted: all missing fruitlets are marked."
     assert state.tag_id == 12
     refused, _ = later.after(tell(2, Answer.HIDDEN), Refused)
-    assert refused == Refused("This picture is decided on already.", Alternative.UNDO_DECISION)
+    assert refused == Refused("This photo is already decided.", Alternative.UNDO_DECISION)
     (*_, visit) = list_cluster_visits(later.store.database, state.route.block, 11)
     assert (visit.fallen, visit.hidden) == (1, 1)
     assert [(place.fruitlet, answer) for place, answer in visit.answers] == [
@@ -348,7 +350,7 @@ def test_a_missing_fruitlet_without_a_place_is_told_too(later: Walked) -> None:
     assert state.shown is not None
     capture = state.shown.id
     done, state = later.after(ExplainMissing(capture, None, Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted: all that is missing is told."
+    assert done.message == "Tag 11 accepted: all missing fruitlets are marked."
     (*_, visit) = list_cluster_visits(later.store.database, state.route.block, 11)
     assert (visit.hidden, visit.answers) == (1, ())
 
@@ -395,7 +397,9 @@ def test_no_more_are_fallen_or_hidden_than_there_were(later: Walked) -> None:
     for _ in range(5):
         later.after(AnswerQuestion(Answer.HIDDEN), Done)
     refused, state = later.after(AnswerQuestion(Answer.HIDDEN), Refused)
-    assert refused.message == "No more: 5 of the 5 last visit are seen or marked already."
+    assert (
+        refused.message == "Cannot mark more: 5 of the last visit's 5 are already seen or marked."
+    )
     assert [mark.count for mark in state.marks] == [1] * 5
 
 
@@ -413,7 +417,7 @@ def test_a_cluster_that_nobody_counted_has_a_bound_too(walk: Walked) -> None:
     walk.shoot()
     for _ in range(MAX_FRUITLETS):
         walk.live.submit(AnswerQuestion(Answer.HIDDEN))
-    assert "of a cluster" in walk.after(AnswerQuestion(Answer.HIDDEN), Refused)[0].message
+    assert "fruitlets" in walk.after(AnswerQuestion(Answer.HIDDEN), Refused)[0].message
 
 
 def test_the_same_fruitlets_are_not_counted_twice(later: Walked) -> None:
@@ -438,7 +442,7 @@ def test_a_wrong_tag_is_said_and_not_accepted(walk: Walked) -> None:
     state = walk.shoot(read(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.shown is not None and state.shown.wrong_tag == 12
     refused, _ = walk.after(Accept(), Refused)
-    assert refused == Refused("Tag 12 was read, 11 is due.", Alternative.RETAKE_OR_SET_TAG)
+    assert refused == Refused("Found tag 12, expected 11.", Alternative.RETAKE_OR_SET_TAG)
     walk.analysis.outcomes.append(read(12))
     _, state = walk.after(CorrectTag(12), VerdictReady)
     assert walk.analysis.asked[-1][1] == Expectation(12)
@@ -452,7 +456,7 @@ def test_a_tag_that_no_card_has_joins_no_route(walk: Walked, tag_id: int) -> Non
     walk.start()
     walk.shoot(read(11))
     refused, state = walk.after(CorrectTag(tag_id), Refused)
-    assert refused.message == f"There is no tag {tag_id}: they go from 0 to 586."
+    assert refused.message == f"There is no tag {tag_id}. Tags range from 0 to 586."
     assert state.route.find_stop(tag_id) is None
 
 
@@ -473,11 +477,11 @@ def test_a_tag_that_is_done_is_said(walk: Walked) -> None:
     walk.shoot(read(11))
     walk.after(Accept(), Done)
     state = walk.shoot(read(11, status=RETAKE, code=ReasonCode.WRONG_TAG))
-    assert state.warnings == ("Tag 11 is done already.",)
+    assert state.warnings == ("Tag 11 is already done.",)
     doubt, _ = walk.after(CorrectTag(11), ConfirmationRequested)
-    assert doubt.message.startswith("Tag 11 is done already")
+    assert doubt.message.startswith("Tag 11 is already done")
     done, _ = walk.after(GoTo(11), Done)
-    assert done.message == "At tag 11, which is done already."
+    assert done.message == "At tag 11, which is already done."
     doubt, _ = walk.after(Shoot(), ConfirmationRequested)
     walk.after(doubt.confirm, Saved)
 
@@ -493,7 +497,7 @@ def test_a_verdict_of_retake_is_kept_only_when_insisted_on(walk: Walked) -> None
 def test_a_second_view_stands_beside_the_first(walk: Walked) -> None:
     walk.start()
     refused, _ = walk.after(SecondView(), Refused)
-    assert refused.message == "There is no picture of this cluster yet."
+    assert refused.message == "This cluster has no photo yet."
     walk.shoot(read(11))
     _, state = walk.after(SecondView(), Saved)
     assert state.shown is not None
@@ -518,9 +522,9 @@ DECISIONS: dict[str, tuple[Command, str]] = {
     "retake": (Retake(), "the decision"),
     "hidden": (AnswerQuestion(Answer.HIDDEN), "the mark"),
     "strike": (Strike(0), "the mark"),
-    "target": (SwitchTarget(), "the choice of the target"),
+    "target": (SwitchTarget(), "the target choice"),
     "note": (WriteNote("a leaf"), "the note"),
-    "skip": (SkipCluster(), "the skipping"),
+    "skip": (SkipCluster(), "the skip"),
 }
 
 
@@ -615,7 +619,9 @@ def test_when_all_is_done_it_is_said(walk: Walked) -> None:
     refused, _ = walk.after(Accept(), Refused)
     assert refused.message.startswith("Skipped: tags 11, 12, 21, 22.")
     doubt, _ = walk.after(Shoot(), ConfirmationRequested)
-    assert doubt.message == ("Skipped: tags 11, 12, 21, 22. Take one that the route does not have?")
+    assert doubt.message == (
+        "Skipped: tags 11, 12, 21, 22. Photograph a cluster that is not on the route?"
+    )
     assert walk.camera.taken == 0
 
 

@@ -41,7 +41,7 @@ from fieldcam.types.events import (
 )
 from fieldcam.types.state import CameraState, WalkState
 
-BUSY = "A picture is being taken: wait until it is saved."
+BUSY = "A photo is being taken. Wait until it is saved."
 
 
 class SlowCamera(ToldCamera):
@@ -111,7 +111,7 @@ def test_presses_do_not_queue(walk: Walked) -> None:
     walk.heard.next(VerdictReady)
     walk.after(Accept(), Done)
     refused, state = walk.after(Accept(), Refused)
-    assert refused.message == "There is no picture of this cluster yet."
+    assert refused.message == "This cluster has no photo yet."
     assert (state.tag_id, [record.tag_id for record in taken(walk)]) == (12, [11])
     stop = state.route.find_stop(11)
     assert stop is not None and stop.state is ClusterState.ACCEPTED
@@ -134,7 +134,7 @@ def test_nothing_is_decided_while_the_picture_is_taken_anew(walk: Walked, name: 
     walk.shoot(read(11))
     with exposing(walk):
         refused, _ = walk.after(DECISIONS[name], Refused)
-        assert refused.message == "A picture is being taken here: decide when it is shown."
+        assert refused.message == "A photo is being taken here. Decide when it appears."
     state = saved(walk)
     assert state.tag_id == 11 and all(record.action is None for record in taken(walk))
 
@@ -179,7 +179,7 @@ def test_moving_on_drops_what_waits(tmp_path: Path, name: str) -> None:
         walk.live.submit(Shoot())
         walk.heard.until(lambda state: state.camera is CameraState.EXPOSING)
         done, state = walk.after(MOVES[name], Done)
-        assert done.message.endswith("The picture of tag 11 that waited was not taken.")
+        assert done.message.endswith("The queued photo of tag 11 was canceled.")
         assert state.camera is not CameraState.EXPOSING
         camera.go_on.set()
         walk.heard.until(lambda state: state.camera is CameraState.READY)

@@ -10,8 +10,8 @@ from fieldcam.tui.text.notices import to_notice
 from fieldcam.types.events import Alternative, Refused
 
 SENTENCES = {
-    ("Fewer fruitlets than last visit.", Alternative.ANSWER_OR_RETAKE): (
-        "Fewer fruitlets than last visit: F fallen, H hidden, or R retake."
+    ("Fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE): (
+        "Fewer fruitlets than on the last visit: F fallen, H hidden, or R retake."
     ),
     ("No fruitlet is missing.", Alternative.MARK_UNSEEN): (
         "No fruitlet is missing: F and H are for those that no picture shows."
@@ -19,20 +19,20 @@ SENTENCES = {
     ("2 fruitlets missing.", Alternative.COMPARE_DAYS): (
         "2 fruitlets missing: T compares the days, F or H there answers."
     ),
-    ("Which tag this picture shows is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
-        "Which tag this picture shows is not known yet: T says it, R retakes."
+    ("This photo's tag is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
+        "This photo's tag is not known yet: T sets it, R retakes."
     ),
-    ("Tag 12 was read, 11 is due.", Alternative.RETAKE_OR_SET_TAG): (
-        "Tag 12 was read, 11 is due: R retakes, T says which it is."
+    ("Found tag 12, expected 11.", Alternative.RETAKE_OR_SET_TAG): (
+        "Found tag 12, expected 11: R retakes, T says which it is."
     ),
-    ("That was told already.", Alternative.UNDO_ANSWER): (
-        "That was told already: U on Walk takes the last answer back."
+    ("That fruitlet is already marked.", Alternative.UNDO_ANSWER): (
+        "That fruitlet is already: U on Walk takes the last answer back."
     ),
-    ("This picture is decided on already.", Alternative.UNDO_DECISION): (
-        "This picture is decided on already: U on Walk takes that back."
+    ("This photo is already decided.", Alternative.UNDO_DECISION): (
+        "This photo is already decided: U on Walk takes that back."
     ),
-    ("Nothing says which tree these tags hang in.", Alternative.ASSIGN_TREES): (
-        "Nothing says which tree these tags hang in: Set-up (E, Route) takes it from a CSV file."
+    ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
+        "These tags are not assigned to trees: Set-up (E, Route) takes it from a CSV file."
     ),
     ("The note is empty.", None): "The note is empty.",
 }

@@ -141,7 +141,7 @@ def test_a_picture_that_fails_stops_no_other_and_is_tried_again(store: Store) ->
     outcomes = read_all(store, read)
     assert len(outcomes) == 4
     assert [(each.capture.id, each.problem) for each in outcomes if each.problem] == [
-        (unlucky.id, "It ended: a library fell over.")
+        (unlucky.id, "The capture crashed every: a library fell over.")
     ]
     assert fetch_rows(store.database, "SELECT id FROM analysis_failure") == []
     assert [each.capture.id for each in read_all(store)] == [unlucky.id]
@@ -186,7 +186,7 @@ def test_the_room_for_pictures_is_left_to_them(
 
 def test_an_answer_that_is_no_reading_is_a_problem(store: Store) -> None:
     outcomes = read_all(store, lambda *_: "{}")
-    assert {each.problem for each in outcomes} == {"This is no stored reading."}
+    assert {each.problem for each in outcomes} == {"The data is not a stored result."}
 
 
 def test_what_is_expected_does_not_depend_on_the_order(store: Store) -> None:

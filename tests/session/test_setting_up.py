@@ -54,9 +54,9 @@ def test_at_first_nothing_is_set_up(told: Told) -> None:
     setup = told.again()
     state = setup.get_state()
     assert (setup.block, setup.visit, setup.operator, state.block) == (None, None, None, None)
-    with pytest.raises(InputError, match="Choose a block first"):
+    with pytest.raises(InputError, match="Choose or create a block first"):
         setup.set_trees(3)
-    with pytest.raises(InputError, match="Choose a block first"):
+    with pytest.raises(InputError, match="Choose or create a block first"):
         setup.undo()
 
 
@@ -197,7 +197,7 @@ def test_trees_numbers_and_sprays(told: Told, north: WalkSetup) -> None:
     assert [(t.label, t.bloom_clusters) for t in state.trees] == [("1", 120), ("2", 95), ("3", 120)]
     assert (state.get_setting(BLOOM), state.get_setting(TARGET)) == (120, 40)
     assert [(s.product, s.rate) for s in state.sprays] == [("Brevis", "2.2 kg/ha")]
-    with pytest.raises(InputError, match="The block has 3 trees already"):
+    with pytest.raises(InputError, match="The block already has 3 trees"):
         north.set_trees(2)
 
 
@@ -245,12 +245,12 @@ def test_a_route_is_one_change(told: Told, north: WalkSetup, tmp_path: Path) -> 
 
 
 CHANGES: dict[str, Callable[[WalkSetup], object]] = {
-    "the block's facts": lambda setup: setup.correct_block("Away", "Fuji", 2025),
+    "the block details": lambda setup: setup.correct_block("Away", "Fuji", 2025),
     "the trees": lambda setup: setup.set_trees(4),
     "the number": lambda setup: setup.set_setting(TARGET, 40),
     "the number that was emptied": lambda setup: setup.set_setting(BLOOM, None),
     "the spray": lambda setup: setup.add_spray(FIRST_DAY, "Brevis", ""),
-    "the visit's day": lambda setup: setup.correct_day(
+    "the visit date": lambda setup: setup.correct_day(
         setup.get_state().visits[0].id, date(2026, 6, 1)
     ),
 }
@@ -281,7 +281,7 @@ def test_undoing_stays_in_its_block(told: Told, north: WalkSetup) -> None:
 
 
 def test_names_of_blocks_are_not_given_twice(north: WalkSetup) -> None:
-    with pytest.raises(InputError, match="There is a block North already"):
+    with pytest.raises(InputError, match="Block North already"):
         north.create_block("North")
     with pytest.raises(InputError, match="There is no block East"):
         north.choose_block("East")

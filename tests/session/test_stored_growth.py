@@ -125,7 +125,7 @@ def test_pictures_that_wait_to_be_read_are_told(capsys: Capture, field: Path) ->
         store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert told["unread_pictures"].startswith("Pictures of 3 clusters are stored and not read (2")
+    assert told["unread_pictures"].startswith("Photos of 3 clusters are not read (2")
 
 
 def test_pictures_that_nobody_accepted_are_told(capsys: Capture, field: Path) -> None:
@@ -140,7 +140,7 @@ def test_pictures_that_nobody_accepted_are_told(capsys: Capture, field: Path) ->
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
     assert told["undecided_pictures"].startswith(
-        "Pictures of 2 clusters are stored and read, but not accepted (2 on"
+        "Photos of 2 clusters are read, but not accepted (2 on"
     )
 
 
@@ -185,7 +185,7 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
     ("options", "says"),
     [
         (["--block", "South"], 'Blocks: "North".'),
-        (["--target", "50"], "--target goes with --calipers"),
+        (["--target", "50"], "--target requires --calipers"),
         (["--report", "page.pdf"], "must end in .html"),
         (["--report", "nowhere/page.html"], "nowhere"),
         (["--associate", "magic"], "magic"),

@@ -25,16 +25,16 @@ def test_girths_and_diameters_with_their_unit(written: str, expected_mm: float) 
 @pytest.mark.parametrize(
     ("written", "why"),
     [
-        ("", "Nothing is no thickness"),
-        ("12.6", "lacks a unit"),
-        ("5 ft", "ft is no unit for a trunk: take mm, cm or in."),
-        ("thick", "is no thickness"),
-        ("cm", "is no thickness"),
-        ("-12 cm", "is no thickness"),
-        ("1,260,5 mm", "is no thickness"),
-        ("12.6 m", "m is no unit"),
-        ("1 cm", "No trunk is 1.0 cm around"),
-        ("900 cm", "No trunk is 900.0 cm around"),
+        ("", "An empty value is not"),
+        ("12.6", "needs a unit"),
+        ("5 ft", "ft is not a valid unit. Use mm, cm or in."),
+        ("thick", "is not"),
+        ("cm", "is not"),
+        ("-12 cm", "is not"),
+        ("1,260,5 mm", "is not"),
+        ("12.6 m", "m is not a valid unit"),
+        ("1 cm", "A girth of 1.0 cm is implausible"),
+        ("900 cm", "A girth of 900.0 cm is implausible"),
     ],
 )
 def test_nothing_is_guessed(written: str, why: str) -> None:
@@ -43,5 +43,5 @@ def test_nothing_is_guessed(written: str, why: str) -> None:
 
 
 def test_what_a_variety_usually_carries_is_only_a_hint() -> None:
-    assert format_typical_load("Royal gala") == " Usual on young Gala trees: 6."
+    assert format_typical_load("Royal gala") == " Typical for young Gala trees: 6."
     assert format_typical_load("Unknown") == ""

@@ -52,7 +52,7 @@ def without_tag(status: Status = Status.ACCEPT) -> AnalysisResult:
 
 def test_each_picture_is_of_another_cluster(free: Walked) -> None:
     state = free.start()
-    assert state.route.without_tags and "Any cluster" in build_banner(state).message
+    assert state.route.without_tags and "Photograph any clusters" in build_banner(state).message
     first = free.shoot(without_tag())
     assert (build_banner(first).headline, format_progress(first).split("  ")[:2]) == (
         "ACCEPT",
@@ -82,10 +82,10 @@ def test_a_bad_picture_is_taken_again_and_a_decision_undone(free: Walked) -> Non
 def test_what_needs_a_tag_says_so(free: Walked) -> None:
     free.start()
     refused, _ = free.after(SecondView(), Refused)
-    assert refused.message == "There is no picture of this cluster yet."
+    assert refused.message == "This cluster has no photo yet."
     free.shoot(without_tag())
     refused, _ = free.after(CorrectTag(17), Refused)
-    assert refused.message == "This block is walked without tags."
+    assert refused.message == "This block has no tags."
 
 
 def test_set_up_says_that_nobody_tagged_a_block(tmp_path: Path) -> None:
@@ -103,7 +103,7 @@ def test_set_up_says_that_nobody_tagged_a_block(tmp_path: Path) -> None:
             lines = driven.app.screen.query_one(OptionList)
             lines.highlighted = lines.get_option_index(Subject.TAGGED.name)
             await driven.press("enter", "down", "enter")
-            assert "none: any clusters" in driven.text
+            assert "no: any clusters" in driven.text
 
         drive(SMALL, script, setup=setup)
 
@@ -152,6 +152,6 @@ def test_the_growth_screen_has_it(field: Path) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(state)
         await driven.press("b", "g")
-        assert "By sizes alone" in driven.text and "without tags" in driven.text
+        assert "A forecast from sizes alone" in driven.text and "without tags" in driven.text
 
     drive(SMALL, script)

@@ -59,7 +59,7 @@ def wrong_visit(setup: WalkSetup) -> str:
 def correct(setup: WalkSetup) -> str:
     visit = wrong_visit(setup)
     said = setup.correct_day(visit, RIGHT, "the battery was flat")
-    assert said == "The visit of 01 Jan 2000 was on 25 May 2026."
+    assert said == "Moved the visit from 01 Jan 2000 to 25 May 2026."
     return visit
 
 
@@ -114,7 +114,7 @@ def test_a_correction_can_be_corrected_and_undone(store: Store, setup: WalkSetup
 def test_two_halves_of_a_day_count_as_one(store: Store, setup: WalkSetup) -> None:
     """As when the clock was put right at noon."""
     said = setup.correct_day(wrong_visit(setup), FIRST_DAY)
-    assert said.endswith("That day has two visits now, which count as one.")
+    assert said.endswith("That day now has two visits, which count as one.")
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block(setup)), {}))
     record = load_block_record(store.database, block(setup), known, Association.GEOMETRY)
     assert [each.days for each in group_visits(record)] == [(FIRST_DAY,)]

@@ -111,7 +111,8 @@ def test_damage_in_the_middle_of_a_walk_stops_no_screen(tmp_path: Path) -> None:
         assert state.waiting == 1
         told = [each.message for each in walk.heard.events if isinstance(each, CorruptionFound)]
         assert told == [
-            "The reading of tag 11 on 21 May 2026, view 1 is damaged. Its picture is read again."
+            "The result for tag 11 on 21 May 2026, view 1 is corrupted. The photo will be"
+            " analyzed again."
         ]
 
 

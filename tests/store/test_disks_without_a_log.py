@@ -49,14 +49,14 @@ def test_the_cause_is_named(tmp_path: Path, code: int) -> None:
     error = sqlite3.OperationalError("disk I/O error")
     error.sqlite_errorcode = code
     with (
-        pytest.raises(StorageError, match="cannot keep SQLite's write-ahead log"),
+        pytest.raises(StorageError, match="does not support SQLite's write-ahead log"),
         translate_sqlite_errors(tmp_path),
     ):
         raise error
 
 
 def test_the_first_opening_says_so(card: Path) -> None:
-    with pytest.raises(StorageError, match="cannot keep SQLite's write-ahead log"):
+    with pytest.raises(StorageError, match="does not support SQLite's write-ahead log"):
         open_store(card, DataKind.FIELD)
     with pytest.raises(StorageError, match="formatted for Linux"):
         check_disk(card)

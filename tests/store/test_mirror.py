@@ -138,7 +138,7 @@ def test_a_database_that_is_not_there_is_said(walk: MadeWalk, server: str) -> No
 
 def test_real_and_simulated_captures_do_not_mix(walk: MadeWalk, address: str) -> None:
     bring(walk, address)
-    with pytest.raises(InputError, match="of field captures and takes no simulated ones"):
+    with pytest.raises(InputError, match="holds field captures and cannot store simulated ones"):
         bring(walk, address, DataKind.SIMULATED)
 
 

@@ -131,7 +131,7 @@ def test_nothing_is_written_where_the_database_is_lost(
     walk_of(tmp_path)
     (tmp_path / DATABASE_NAME).unlink()
     before = contents(tmp_path)
-    with pytest.raises(MissingRowsError, match="holds 6 pictures and no database"):
+    with pytest.raises(MissingRowsError, match="but no database"):
         opened(tmp_path)
     assert contents(tmp_path) == before
 
@@ -142,7 +142,7 @@ def test_a_copy_without_the_log_is_told_and_left_alone(
 ) -> None:
     with crashed(tmp_path / "data", tmp_path / "card") as card:
         before = contents(card)
-        with pytest.raises(MissingRowsError, match="-wal beside it"):
+        with pytest.raises(MissingRowsError, match="-wal next to it"):
             opened(card)
         assert contents(card) == before
         log = tmp_path / "data" / f"{DATABASE_NAME}-wal"
@@ -172,7 +172,7 @@ def test_the_last_rows_of_a_copy_are_missed_too(tmp_path: Path) -> None:
             store.save(raw_pair(200 + n))
         left = shutil.ignore_patterns("*-wal", "*-shm")
         shutil.copytree(tmp_path / "data", tmp_path / "card", ignore=left)
-    with pytest.raises(MissingRowsError, match="has no row for 3 of them"):
+    with pytest.raises(MissingRowsError, match="has no record of 3 of them"):
         open_store(tmp_path / "card", DataKind.FIELD)
 
 
@@ -296,7 +296,7 @@ def test_a_database_of_which_nothing_can_be_read_is_told(tmp_path: Path) -> None
     walk_of(tmp_path)
     (tmp_path / DATABASE_NAME).write_bytes(b"x" * 5000)
     lines = "\n".join(format_recovery(recover(tmp_path)))
-    assert "what was decided, noted, marked and typed in is gone" in lines
+    assert "was unreadable. All decisions, notes, marks and entered values are lost" in lines
     assert "0 lost" not in lines
 
 
@@ -306,7 +306,7 @@ def test_the_command_says_what_it_did(tmp_path: Path, capsys: pytest.CaptureFixt
     with small_store(tmp_path / "other"):
         pass
     assert main(["--data", str(tmp_path), "growth"]) == ExitCode.STORAGE
-    assert "`fieldcam recover` makes new rows" in capsys.readouterr().err
+    assert "fieldcam recover` to rebuild" in capsys.readouterr().err
     assert main(["--data", str(tmp_path), "recover"]) == ExitCode.BAD_INPUT
     assert "--yes" in capsys.readouterr().err
     assert not (tmp_path / DATABASE_NAME).exists()
@@ -314,7 +314,7 @@ def test_the_command_says_what_it_did(tmp_path: Path, capsys: pytest.CaptureFixt
     found = json.loads(capsys.readouterr().out)
     assert (found["pictures_rebuilt"], found["unread"], found["files"]) == (1, 1, [])
     assert main(["--data", str(tmp_path / "other"), "recover", "--yes"]) == ExitCode.OK
-    assert capsys.readouterr().out == "The database is whole.\n"
+    assert capsys.readouterr().out == "The database is intact.\n"
 
 
 @pytest.mark.parametrize(("options", "answer", "recovers"), ASKED)
@@ -336,7 +336,7 @@ def test_whoever_sits_there_is_asked_before_anything_is_written(
         "fieldcam.cli.maintenance._analyze_pending", lambda path: ()
     )  # takes the networks
     assert main(["--data", str(tmp_path), "recover", *options]) == ExitCode.OK
-    assert ("no database: is fieldcam.db" in capsys.readouterr().err) is not bool(options)
+    assert ("no database. Are fieldcam.db" in capsys.readouterr().err) is not bool(options)
     assert (contents(tmp_path) != before) is recovers
 
 
@@ -370,7 +370,9 @@ def test_a_folder_by_the_databases_name_is_told(tmp_path: Path) -> None:
         lambda: open_read_only(tmp_path),
     )
     for way in ways:
-        with pytest.raises(StorageError, match="is a folder, and the database") as told:
+        with pytest.raises(
+            StorageError, match="is a folder, but it should be the database"
+        ) as told:
             way()
         assert "Move this folder away" in told.value.hint
     file.rename(tmp_path / "elsewhere")
@@ -385,7 +387,7 @@ def test_a_foreign_database_is_left_as_it_is(tmp_path: Path) -> None:
         other.execute("CREATE TABLE theirs (x)")
         other.commit()
     before = file.read_bytes()
-    with pytest.raises(StorageError, match="not a database of fieldcam"):
+    with pytest.raises(StorageError, match="not a fieldcam database"):
         small_store(tmp_path)
     assert file.read_bytes() == before
 

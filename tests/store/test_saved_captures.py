@@ -125,7 +125,7 @@ def test_a_damaged_copy_is_not_read(tmp_path: Path) -> None:
         content = bytearray(saved.right.read_bytes())
         content[-1] ^= 1
         saved.right.write_bytes(content)
-        with pytest.raises(ImageReadError, match="right image of this picture is damaged"):
+        with pytest.raises(ImageReadError, match="right image of this photo is corrupted"):
             load_raw(saved)
         store.save(raw_pair())
         load_raw(saved)

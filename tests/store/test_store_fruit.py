@@ -150,14 +150,17 @@ def test_fruit_is_compared_by_name_and_day(walk: MadeWalk) -> None:
 A, B = "one", "other"
 MATCHES = {
     "the last": ([(A, 0, B, 1), (A, 0, B, 2)], [(A, 0, B, 2)]),
-    "of others": ([(A, 0, B, 1), (A, 1, B, 2)], [(A, 0, B, 1), (A, 1, B, 2)]),
+    "pull from one": ([(A, 0, B, 1), (A, 1, B, 2)], [(A, 0, B, 1), (A, 1, B, 2)]),
     "one to one": ([(A, 0, B, 1), (A, 2, B, 1)], [(A, 2, B, 1)]),
     "from the other side": ([(A, 0, B, 1), (B, 1, A, 2)], [(B, 1, A, 2)]),
     "the same from the other side": ([(A, 0, B, 1), (B, 1, A, 0)], [(B, 1, A, 0)]),
-    "not there": ([(A, 0, B, 1), (A, 0, B, None)], [(A, 0, B, None)]),
+    "not exist": ([(A, 0, B, 1), (A, 0, B, None)], [(A, 0, B, None)]),
     "not there, from the other side": ([(A, 0, B, 1), (B, 1, A, None)], [(B, 1, A, None)]),
     "there again": ([(B, 1, A, None), (A, 0, B, 1)], [(A, 0, B, 1)]),
-    "two not there": ([(A, 0, B, None), (A, 1, B, None)], [(A, 0, B, None), (A, 1, B, None)]),
+    "two missing or corrupted there": (
+        [(A, 0, B, None), (A, 1, B, None)],
+        [(A, 0, B, None), (A, 1, B, None)],
+    ),
 }
 
 
@@ -301,9 +304,9 @@ def test_words_on_fruit_are_among_what_was_said(walk: MadeWalk) -> None:
     walk.store.append(size(walk, "fl1", 9.0, tag_id=12), *sayings)
     words = list_annotations(walk.store.database, walk.block, 11)[-3:]
     assert [word.text for word in words] == [
-        "fl1 has 9.00 mm by caliper on 21 May",
-        "fruitlet A is called fl1",
-        "fruitlet C is not in another picture",
+        "fl1 measured 9.00 mm by caliper on 21 May",
+        "fruitlet A is named fl1",
+        "fruitlet C is not in another photo",
     ]
     assert [word.capture for word in words] == [None, a, b]
     assert [word.other_capture for word in words] == [None, None, a]

@@ -63,7 +63,7 @@ def test_a_pair_without_a_row_is_taken_up(tmp_path: Path, monkeypatch: pytest.Mo
         assert saved is not None
         assert (load_raw(saved).left == raw_pair(2).left).all()
         assert load_raw(saved).pixel_format == load_raw(known).pixel_format
-        assert report.messages[0].startswith("Pictures taken up")
+        assert report.messages[0].startswith("Photos recovered after")
         assert [w.saved.key for w in list_pending_captures(store.database)] == [known.key, adopted]
         assert run_startup_check(store).cleanup.captures == ()
 
@@ -82,7 +82,7 @@ def test_a_pair_without_a_row_waits_where_the_disk_is_full(
             patch.setattr(store, "append", full)
             report = run_startup_check(store)
         assert report.cleanup.postponed == 2
-        assert "The disk is full: 2 images" in report.messages[0]
+        assert "The disk is full. 2 images" in report.messages[0]
         assert len(run_startup_check(store).cleanup.captures) == 1
 
 
@@ -150,7 +150,7 @@ def test_a_missing_or_changed_image_is_reported(
 
 
 @pytest.mark.parametrize(
-    ("harm", "what"), [(delete, "missing"), (flip_a_byte, "not what was saved")]
+    ("harm", "what"), [(delete, "missing"), (flip_a_byte, "Corrupted image files")]
 )
 def test_pictures_without_their_files_are_named_by_tag_and_day(
     tmp_path: Path, harm: Callable[[Path], None], what: str
@@ -164,7 +164,7 @@ def test_pictures_without_their_files_are_named_by_tag_and_day(
         (sentence,) = run_startup_check(store).messages
     day = f"{FIRST_DAY:%d %b %Y}"
     assert sentence.startswith(f"Image files that are {what}: 4, of tag 21 of {day}, tag 11 of")
-    assert "Copy them back" in sentence and saved.left.name[:8] not in sentence
+    assert "Restore them" in sentence and saved.left.name[:8] not in sentence
 
 
 def test_only_the_first_of_many_hurt_files_are_named(tmp_path: Path) -> None:
@@ -206,7 +206,7 @@ def test_a_database_of_another_program_is_refused(tmp_path: Path) -> None:
     with sqlite3.connect(tmp_path / "fieldcam.db") as connection:
         connection.execute("CREATE TABLE theirs (x)")
     connection.close()
-    with pytest.raises(StorageError, match="not a database of fieldcam"):
+    with pytest.raises(StorageError, match="not a fieldcam database"):
         small_store(tmp_path)
 
 
@@ -268,7 +268,7 @@ def test_the_gate_and_the_reserve(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         assert not (tmp_path / "objects").exists()
         report = run_startup_check(store)
         assert not report.reserve
-        assert report.messages[-1].endswith("Free some space before the next picture.")
+        assert report.messages[-1].endswith("Free some space before taking the next photo.")
     roomy = DiskSpace(tmp_path, needed=1, reserve=1 << 16)
     assert roomy.ensure_reserve()
     with open_store(tmp_path, DataKind.FIELD, space=DiskSpace(tmp_path, needed=1 << 62)) as store:
@@ -287,7 +287,7 @@ def test_another_process_only_looks(tmp_path: Path) -> None:
         follower = connect_read_only(path)
         store.append(Note("seen at once"))
         assert fetch_rows(follower, "SELECT text FROM note") == [{"text": "seen at once"}]
-        with pytest.raises(StorageError, match="cannot be written"), follower.conn:
+        with pytest.raises(StorageError, match="Cannot write"), follower.conn:
             fetch_rows(follower, "INSERT INTO local_device (device) VALUES ('x') RETURNING device")
         follower.close()
 

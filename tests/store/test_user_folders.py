@@ -84,7 +84,7 @@ def test_a_users_folder_that_cannot_be_one_is_told(
 @pytest.mark.parametrize("command", [["--data", "", "growth"], ["growth", "--data", ""]])
 def test_an_empty_name_is_not_the_current_folder(capsys: Capture, command: list[str]) -> None:
     assert main(command) == ExitCode.BAD_INPUT
-    assert "Argument --data: the folder's name is empty" in capsys.readouterr().err
+    assert "Argument --data: the folder name is empty" in capsys.readouterr().err
 
 
 @pytest.mark.usefixtures("homeless")
@@ -105,8 +105,8 @@ def test_without_a_home_a_defect_is_still_logged(
 @pytest.mark.parametrize(
     ("named", "why"),
     [
-        ("~nosuchuser/x", "No home folder is known for ~nosuchuser"),
-        ("loop/x", "leads to itself"),
+        ("~nosuchuser/x", "Cannot find the home directory for ~nosuchuser"),
+        ("loop/x", "is a symbolic link loop"),
         ("x" * 300, "too long"),
     ],
 )

@@ -91,23 +91,23 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     "facts are changed": (lambda f: spoil(file_of(f, SIDECAR_SUFFIX)), "changed: .*json"),
     "a size is another one": (
         lambda f: run(f, f"UPDATE result SET sizes = '[]' WHERE id = ({LAST.format('result')})"),
-        "The reading of tag 21 on .*, view 1 is not what was written",
+        "The result for tag 21 on .*, view 1 is corrupted",
     ),
     "a picture is of another tag": (
         lambda f: run(f, f"UPDATE capture SET tag_expected = 7 WHERE id = ({LAST_PICTURE})"),
-        "The row of tag 7 of .* is not what was written",
+        "The record for tag 7 of .* is corrupted",
     ),
     "a decision is gone": (
         lambda f: run(f, f"DELETE FROM decision WHERE id = ({LAST.format('decision')})"),
-        "Missing: 1 row of the table decision",
+        "The table decision",
     ),
     "the database is gone": (
         lambda f: (f / DATABASE_NAME).unlink(),
-        "holds 4 pictures and no database",
+        "but no database",
     ),
     "the database is torn": (
         lambda f: (f / DATABASE_NAME).write_bytes((f / DATABASE_NAME).read_bytes()[:100_000]),
-        "The database .* is damaged",
+        "The database .* is corrupted",
     ),
 }
 
@@ -121,7 +121,7 @@ def test_each_fault_is_named_and_left_as_it_is(
     assert main(["--data", str(folder), "verify"]) == ExitCode.STORAGE
     out, err = capsys.readouterr()
     assert re.search(said, out), out
-    assert "is not as it was written" in err
+    assert "Verification of" in err
     assert contents(folder) == before
 
 

@@ -25,9 +25,9 @@ def test_a_key_may_only_use_the_inbox(tmp_path: Path) -> None:
     ("content", "said"),
     {
         "private": ("-----BEGIN OPENSSH PRIVATE KEY-----\nb3B\n", "private key"),
-        "empty": ("", "no public key"),
-        "two": (f"{KEY}\n{KEY}\n", "no public key"),
-        "options before it": (f'command="sh" {KEY}\n', "no public key"),
+        "empty": ("", "not an SSH public key"),
+        "two": (f"{KEY}\n{KEY}\n", "not an SSH public key"),
+        "options before it": (f'command="sh" {KEY}\n', "not an SSH public key"),
         "long": ("x" * 20_000, "too large"),
     }.values(),
 )

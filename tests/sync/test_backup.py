@@ -29,7 +29,7 @@ def test_a_new_machine_gets_everything_from_it(
     copy = tmp_path / "copy"
     for _ in range(2):
         assert back_up(laptop, copy) == ExitCode.OK
-        assert "holds all pictures and rows: 4 files, each read back" in capsys.readouterr().out
+        assert "holds all photos and records: 4 files, all verified" in capsys.readouterr().out
     new = Laptop(tmp_path / "new")
     new.pull(copy)
     assert content(new.path).items() >= content(laptop.path).items()
@@ -62,7 +62,7 @@ def test_a_picture_that_is_damaged_here_is_no_proof(
 def test_the_data_folder_is_no_copy_of_itself(inside: str, laptop: Laptop, capsys: Capture) -> None:
     before = content(laptop.path)
     assert back_up(laptop, laptop.path / inside) == ExitCode.BAD_INPUT
-    assert "lies in the data folder" in capsys.readouterr().err
+    assert "is inside the data folder" in capsys.readouterr().err
     assert content(laptop.path) == before
 
 
@@ -83,6 +83,6 @@ def test_the_places_that_are_away_do_not_hold_up_the_others(
     monkeypatch.setattr("fieldcam.sync.remotes._MEDIA", (tmp_path / "media",))
     laptop.walk(21)
     assert main(["--data", str(laptop.path), "sync"]) == ExitCode.OK
-    assert "is not there. Plug the stick in" in capsys.readouterr().err
+    assert "does not exist. Plug in" in capsys.readouterr().err
     assert not (stick / "fieldcam").exists()
     assert images(tmp_path / "copy") == images(laptop.path)

@@ -30,12 +30,15 @@ def said(kind: str, **values: object) -> Callable[[Lines], object]:
 
 WHOLE: dict[str, tuple[Callable[[Lines], object], str]] = {
     "newer form": (changed(0, schema=99), "newer fieldcam"),
-    "simulated pictures": (changed(0, data="simulated"), "kept apart"),
-    "another device's rows": (changed(0, device="0" * 8), "not those that its name says"),
-    "a path for a file": (said("capture", left_file="../../../etc/passwd"), "no data folder has"),
-    "a number twice": (changed(3, seq=2), "not those that its name says"),
-    "a number left out": (lambda lines: lines.pop(3), "not those that its name says"),
-    "something unknown": (changed(2, more=1), "something else than rows"),
+    "simulated images": (changed(0, data="simulated"), "cannot be mixed with"),
+    "another device's rows": (changed(0, device="0" * 8), "not match its file name"),
+    "a path for a file": (
+        said("capture", left_file="../../../etc/passwd"),
+        "it references invalid file names",
+    ),
+    "a number twice": (changed(3, seq=2), "not match its file name"),
+    "a number ignored because": (lambda lines: lines.pop(3), "not match its file name"),
+    "something unknown": (changed(2, more=1), "contains invalid records"),
 }
 ROW: dict[str, Callable[[Lines], object]] = {
     "unknown table": changed(-1, kind="here"),
@@ -43,7 +46,7 @@ ROW: dict[str, Callable[[Lines], object]] = {
     "SQL for a column": said("capture", **{"view) --": 1}),
     "no time": said("capture", taken_at="yesterday"),
     "no day anywhere": changed(-1, at_utc="9999-12-31T23:59:59+00:00"),
-    "no number": said("capture", view="first"),
+    "not a number": said("capture", view="first"),
     "a number for a day": said("visit", day=-5),
     "a number for a row": said("tree", block=-1),
     "a day that is none": said("visit", day="2026-02-30"),
@@ -58,7 +61,7 @@ ROW: dict[str, Callable[[Lines], object]] = {
     "what a table forbids": said("decision", action="delete"),
     "a reading that was changed": said("result", target_count=99),
     "a reading of nothing": said("result", document="{}", sha256=None),
-    "sizes of nothing": said("result", sizes='[{"id": 0}]', sha256=None),
+    "sizes for nothing": said("result", sizes='[{"id": 0}]', sha256=None),
 }
 
 
@@ -114,7 +117,7 @@ def test_a_row_that_fieldcam_does_not_write_holds_back_only_what_rests_on_it(
         assert not found.refused
         (which,) = found.partial.values()
         number = int(which.removeprefix("row ").partition(":")[0])
-        assert "none that fieldcam writes" in which
+        assert "invalid" in which
     came = content(office.path)
     bad = next(line["id"] for line in harmed[1:] if line["seq"] == number)
     assert bad not in came
@@ -147,6 +150,6 @@ def test_names_and_links_lead_nowhere(inbox: Path, tmp_path: Path) -> None:
     rmtree(inbox / "receipts")
     (inbox / "receipts").symlink_to(tmp_path)
     before = set(tmp_path.iterdir())
-    with pytest.raises(InputError, match="leads out"):
+    with pytest.raises(InputError, match="is a link that points outside"):
         office.ingest(inbox)
     assert set(tmp_path.iterdir()) == before

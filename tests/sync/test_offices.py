@@ -42,13 +42,13 @@ def test_a_second_office_takes_back_nothing_that_the_first_said(
     for database in ("slip/orchard.db", "one/fieldcam.db"):
         arguments = ["office", "ingest", str(inbox), "--db", str(tmp_path / database)]
         assert main(arguments) == ExitCode.OK
-        assert "Another office answered there before" in capsys.readouterr().err
+        assert "This inbox has receipts from another office, so" in capsys.readouterr().err
         laptop.send(inbox)
         (place,) = laptop.standing().targets
         assert (place.confirmed, place.refused) == (2, ())
     office.ingest(inbox)
     assert main(["office", "ingest", str(inbox), "--db", str(office.path)]) == ExitCode.OK
-    assert "Another office" not in capsys.readouterr().err
+    assert "This inbox has receipts from another office" not in capsys.readouterr().err
 
 
 def test_a_folder_answers_for_nobody_whom_it_did_not_admit(tmp_path: Path, laptop: Laptop) -> None:
@@ -100,7 +100,7 @@ def test_a_stick_that_takes_no_writing_is_taken_in(
     with read_only(tmp_path / "inbox") as stick:
         arguments = ["office", "ingest", str(stick), "--db", str(office.path)]
         assert main(arguments) == ExitCode.OK
-        assert "No receipt was left there" in capsys.readouterr().err
+        assert "Could not write the receipts" in capsys.readouterr().err
     assert images(office.path) == images(laptop.path)
 
 
@@ -168,10 +168,10 @@ def test_no_two_laptops_have_one_name(tmp_path: Path, laptop: Laptop, capsys: Ca
 
     for nobody in ("", " "):
         assert name(nobody, "Crew 1") == ExitCode.BAD_INPUT
-        assert "Which device is to be named? `fieldcam office status`" in capsys.readouterr().err
+        assert "No device ID was given. `fieldcam office status`" in capsys.readouterr().err
     assert name(laptop.device, "Crew 1") == name(laptop.device, "Crew 1") == ExitCode.OK
     assert name(other.device, "crew 1") == ExitCode.BAD_INPUT
-    assert f"{laptop.device[:8]} is called Crew 1 already" in capsys.readouterr().err
+    assert f"Device {laptop.device[:8]} is already named Crew 1" in capsys.readouterr().err
     assert name(other.device, "Crew 2") == ExitCode.OK
 
 
@@ -181,7 +181,7 @@ def test_a_data_folder_is_no_inbox_and_an_inbox_no_data_folder(
     inbox, before = tmp_path / "inbox", images(office.path)
     into_inbox = ["office", "ingest", str(inbox), "--db", str(inbox / "orchard.db")]
     assert main(into_inbox) == ExitCode.BAD_INPUT
-    assert "is the inbox. Give the database a folder of its own" in capsys.readouterr().err
+    assert "is the inbox. Put the database in a separate folder" in capsys.readouterr().err
     from_laptop = ["office", "ingest", str(laptop.path), "--db", str(office.path)]
     to_office = ["--data", str(laptop.path), "sync", str(office.path)]
     for arguments in (from_laptop, to_office, [*to_office, "--pull"]):
@@ -235,7 +235,7 @@ def test_a_place_that_nobody_synced_to_is_called_so(
     """As the top of a stick, where the folder on it was meant."""
     for place in (tmp_path, tmp_path / "inbox"):
         assert main(["--data", str(office.path), *command.split(), str(place)]) == ExitCode.OK
-        assert ("No rows of any laptop" in capsys.readouterr().err) == (place == tmp_path)
+        assert ("No laptop" in capsys.readouterr().err) == (place == tmp_path)
 
 
 def test_a_device_that_was_named_is_called_unknown_no_longer(

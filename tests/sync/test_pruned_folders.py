@@ -87,14 +87,14 @@ def test_whoever_reads_images_says_where_they_are(home: Home, capsys: Capture) -
             read_capture(saved)
     capsys.readouterr()
     assert home.run("verify") == ExitCode.OK
-    assert "Kept at the office, and let go here: 4 images" in capsys.readouterr().out
+    assert "Stored only at the office: 4 images" in capsys.readouterr().out
     assert home.run("backup", str(home.copy.with_name("late"))) == ExitCode.OK
-    assert "4 images kept at the office, and not in this copy" in capsys.readouterr().out
+    assert "4 images stored at the office but not in this backup" in capsys.readouterr().out
     assert home.run("sync", str(home.inbox), "--pull") == ExitCode.OK
     assert not images(home.laptop.path)
     assert home.run("sync", str(home.copy.with_name("new"))) == ExitCode.OK
     said = capsys.readouterr().out
-    assert "4 image files not there: kept at the office" in said
+    assert "4 image files missing there: stored at the office" in said
     assert "not whole" not in said
 
 
@@ -109,7 +109,7 @@ def test_the_office_brings_back_what_a_copy_lost_later(
         capsys.readouterr()
         assert home.run("backup", str(home.copy)) == ExitCode.STORAGE
         said = capsys.readouterr()
-        assert "pictures that are here: 3 files, each read back" in said.out
+        assert "pictures that are here: 3 files, all verified" in said.out
         assert re.search(r"tag 1[12] of 21 May 2026: 1 image, at the office \S+$", said.out, re.M)
         assert f"`fieldcam --data OFFICE sync {home.copy}`" in said.err
     assert main(["--data", str(home.office.path), "sync", str(home.copy)]) == ExitCode.OK

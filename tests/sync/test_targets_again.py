@@ -44,7 +44,7 @@ def test_what_lacks_or_differs_there_is_sent_again_and_counted(
     cut.write_bytes(cut.read_bytes()[:-1])
     capsys.readouterr()
     assert sync(laptop, stick) == ExitCode.OK
-    assert "by name and size; 2 more than before" in capsys.readouterr().err
+    assert "by name and size); 2 new" in capsys.readouterr().err
     assert all(
         (stick / file.relative_to(laptop.path)).read_bytes() == file.read_bytes()
         for file in laptop.path.glob("objects/*/*.pgm")
@@ -86,7 +86,7 @@ def test_a_stick_that_is_pulled_leaves_nothing_on_this_disk(tmp_path: Path, lapt
         next(steps)
         stick.rename(tmp_path / "away")
         stick.mkdir()
-        with pytest.raises(RemoteUnreachableError, match="went away meanwhile"):
+        with pytest.raises(RemoteUnreachableError, match="was disconnected during the sync"):
             list(steps)
     assert not list(stick.iterdir())
 
@@ -154,9 +154,9 @@ def test_what_a_killed_copy_left_goes_once_it_is_old(tmp_path: Path, laptop: Lap
 @pytest.mark.parametrize(
     ("number", "said"),
     [
-        (errno.ENOSPC, "{} is full: 0.0 MB of pictures are still to go there"),
-        (errno.EROFS, "{} cannot be written: Read-only file system"),
-        (errno.EIO, "{} cannot be written: Input/output error"),
+        (errno.ENOSPC, "{} is full, and 0.0 MB of photos remain to be synced"),
+        (errno.EROFS, "Cannot write {}: Read-only file system"),
+        (errno.EIO, "Cannot write {}: Input/output error"),
     ],
 )
 def test_a_target_that_takes_nothing_is_named_and_not_remembered(
@@ -231,8 +231,7 @@ def test_what_came_without_its_images_is_neither_sent_nor_waiting(
     lost.unlink()
     assert sync(spare, stick, "--pull") == ExitCode.OK
     assert (
-        "1 picture came without images, and no place is known to have them"
-        in capsys.readouterr().out
+        "1 picture arrived without images, and no known remote has them" in capsys.readouterr().out
     )
     (place,) = spare.standing().targets
     assert (place.sent, place.waiting) == (1, 0)

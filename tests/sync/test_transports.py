@@ -136,16 +136,16 @@ def test_a_host_that_is_not_known_or_not_there_is_told(tmp_path: Path) -> None:
         host, _, key = known.read_text().partition(" ")
         other = (tmp_path / "ssh/laptop.pub").read_text()
         for file, content, said in (
-            (known, "", "key is not known"),
-            (known, f"{host} {other}", "key is another one than before"),
+            (known, "", "key is unknown"),
+            (known, f"{host} {other}", "key has changed. Either"),
             (known, f"{host} {key}", ""),
             (let_in, let_in.read_text().replace("/inbox", "/gone"), "refused: .*does not exist"),
-            (let_in, "", "does not let this laptop in"),
+            (let_in, "", "denied access to this laptop"),
         ):
             file.write_text(content)
             with pytest.raises(RemoteError, match=said) if said else nullcontext():
                 open_remote(name).list("log")
-    with pytest.raises(RemoteUnreachableError, match="cannot be reached"):
+    with pytest.raises(RemoteUnreachableError, match="Cannot reach the object store"):
         open_remote("office:").list("log")
 
 
@@ -162,7 +162,7 @@ def test_only_places_are_targets(tmp_path: Path) -> None:
         normalize_address(str(tmp_path / "file"))
     with pytest.raises(InputError, match="another machine"):
         open_inbox("crew@office:inbox")
-    with pytest.raises(InputError, match="is not there"):
+    with pytest.raises(InputError, match="does not exist"):
         normalize_existing_address(str(tmp_path / "gone"))
     assert normalize_address("-oProxyCommand=x:") == str(Path("-oProxyCommand=x:").absolute())
 

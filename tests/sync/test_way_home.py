@@ -75,8 +75,8 @@ def test_what_lies_on_the_same_disk_is_nowhere_safe(
     inbox.rename(tmp_path / "away")
     assert main(["--data", str(laptop.path), "sync", "--status"]) == ExitCode.OK
     said = capsys.readouterr().out
-    assert "2 confirmed by an office, 0 on no other disk" in said
-    assert "on the same disk as the pictures here, and lost with it" in said
+    assert "2 confirmed by an office, 0 only on this disk" in said
+    assert "on the same disk as the data folder, so it is not a backup" in said
 
 
 def test_partitions_and_volumes_of_one_drive_are_one_disk(

@@ -55,18 +55,18 @@ def test_aim_screen(size: tuple[int, int]) -> None:
 
 
 CUES: dict[str, Cue] = {
-    "Space takes the picture.": GOOD,
-    "Tag 12 is due: bring it into view.": Cue(DUE),
-    "Tag 3, 17 is in view, 12 is due.": Cue(DUE, (3, 17)),
+    "Space takes the photo.": GOOD,
+    "Bring tag 12 into view.": Cue(DUE),
+    "Tag 3, 17 is in view; expected 12.": Cue(DUE, (3, 17)),
     "Tag 12 is in view twice.": Cue(DUE, (DUE, DUE)),
-    "250 mm: go back a little.": good_cue(DUE, 250.0),
-    "640 mm: come closer.": good_cue(DUE, 640.0),
-    "The range is not known: is the camera calibrated?": replace(
+    "250 mm: move back a little.": good_cue(DUE, 250.0),
+    "640 mm: move closer.": good_cue(DUE, 640.0),
+    "The range is unknown. Is the camera calibrated?": replace(
         GOOD, position_mm=None, moved_mm=None
     ),
     "Hold still.": replace(GOOD, moved_mm=30.0),
     "The flash is charging.": replace(GOOD, flash_ready=False),
-    "The analysis is off. Space takes": Cue(DUE, problem="The analysis is off."),
+    "The analysis has stopped. Space takes": Cue(DUE, problem="The analysis has stopped."),
     "Tag 12: no preview yet.": good_cue(11),
 }
 
@@ -87,10 +87,10 @@ def test_the_cue_says_what_to_do_next(sentence: str) -> None:
 
 LEARNING = replace(AIM, tag_id=None, next_tag=None, learning=True)
 NEW_TAGS: dict[str, Cue] = {
-    "Bring a tag into view: it joins the route.": Cue(None),
-    "Several tags are in view: show one of them.": Cue(None, (3, 17)),
-    "250 mm: go back a little.": replace(good_cue(17, 250.0), expected_tag=None),
-    "Tag 17: Space takes the picture, and it joins the route.": replace(
+    "Bring a tag into view to add it to the route.": Cue(None),
+    "Several tags are in view. Show only one.": Cue(None, (3, 17)),
+    "250 mm: move back a little.": replace(good_cue(17, 250.0), expected_tag=None),
+    "Tag 17: Space takes the photo and adds it to the route.": replace(
         good_cue(17), expected_tag=None
     ),
     "A new tag: no preview yet.": good_cue(17),
@@ -110,9 +110,9 @@ def test_a_new_cluster_is_aimed_at_as_a_known_one_is(sentence: str) -> None:
 
 
 STATES: dict[str, WalkState] = {
-    "Taking a new tag: hold still.": replace(LEARNING, camera=CameraState.EXPOSING),
-    "check its cable. It is found by itself.": replace(AIM, camera=CameraState.LOST),
-    "Taking tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
+    "Photographing a new tag: hold still.": replace(LEARNING, camera=CameraState.EXPOSING),
+    "Check its cable; it reconnects automatically.": replace(AIM, camera=CameraState.LOST),
+    "Photographing tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
     "Skipped: tag 22. O goes there.": replace(AIM, tag_id=None, next_tag=None),
 }
 
@@ -176,7 +176,7 @@ def test_a_remotes_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> None:
         for learned in ("z", "escape"):
             driven.app.action_learn_key()
             await driven.settle()
-            assert "Press the remote's button." in driven.text
+            assert "Press the button on the remote." in driven.text
             await driven.press(learned)
         assert "FIELDCAM_SHUTTER_KEYS=z keeps it" in driven.text
         await driven.press("z", "f6", "space")
@@ -213,7 +213,7 @@ def test_it_fires_by_itself_when_that_is_switched_on() -> None:
         assert "Automatic ON: fires when all is good." in driven.text
         await driven.tell(*[seen(GOOD)] * 5)
         assert driven.walk.asked == [Shoot()]
-        assert "Automatic ON, but this one was taken: Space." in driven.text
+        assert "Automatic ON, but already taken: Space." in driven.text
         await driven.press("g")
         assert "Automatic off" in driven.text
 
@@ -250,11 +250,11 @@ def test_a_camera_that_is_lost_and_found_is_said_where_one_aims() -> None:
         trouble = CameraFailed(CameraUnpluggedError("The camera is unplugged.", "Check its cable."))
         await driven.tell(trouble, replace(AIM, camera=CameraState.LOST))
         assert "The camera is unplugged. Check its cable." in driven.text
-        assert "The camera does not answer" in driven.text
+        assert "The camera is not responding" in driven.text
         assert "▀" not in driven.text and "440 mm" not in driven.text
         await driven.tell(CameraReady(missed="The camera is unplugged."), AIM, seen(GOOD))
-        assert "The last picture was not taken: The camera is unplugged." in driven.text
-        assert "Space takes the picture." in driven.text
+        assert "The last photo was not taken: The camera is unplugged." in driven.text
+        assert "Space takes the photo." in driven.text
 
     drive(SMALL, script)
 
@@ -285,7 +285,7 @@ def test_a_cluster_with_a_picture_is_aimed_at_without_firing(tmp_path: Path) -> 
         await driven.tell(state)
         await driven.press("a", "g")
         await driven.tell(*[seen(GOOD)] * 4)
-        assert "this one was taken" in driven.text
+        assert "already taken" in driven.text
 
     assert not drive(SMALL, script).walk.asked
 

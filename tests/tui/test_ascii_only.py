@@ -63,7 +63,7 @@ def test_fuzz_any_text_becomes_ascii_of_its_width(text: str) -> None:
 def test_the_app_in_a_locale_without_utf8(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LC_ALL", "C")
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
-        terminal.wait_for("aim, press Space")
+        terminal.wait_for("aim and press Space")
         assert "##########" in terminal.seen and terminal.seen.isascii()
         terminal.press(UMLAUT_IN_LATIN_1)
         terminal.press("l")

@@ -66,11 +66,11 @@ def test_a_fruitlet_is_picked_by_key_and_measured(at_tag: AtTag) -> None:
         for leave in ("enter", "down"):
             driven.app.screen.query(Input).first().value = "9.x"
             await driven.press(leave)
-            assert "9.x is no number." in driven.text
+            assert "9.x is not a number." in driven.text
             wrong = driven.app.screen.query(Input).first()
             assert wrong.has_focus and wrong.has_class("-wrong")
         await driven.type("9.5")
-        assert "is no number" not in driven.text and not wrong.has_class("-wrong")
+        assert "is not a number" not in driven.text and not wrong.has_class("-wrong")
         assert driven.app.screen.query(Input).last().has_focus
         await driven.press("escape")
         assert not driven.app.screen.query(Input)
@@ -88,7 +88,7 @@ def test_without_a_picture_there_is_nothing_to_measure(at_tag: AtTag) -> None:
         for key in ("c", "m", "k", "left"):
             await driven.tell(Done("Something else."))
             await driven.press(key)
-            assert driven.text.count("There is no picture of this cluster yet.") == 2
+            assert driven.text.count("This cluster has no photo yet.") == 2
             assert not driven.app.screen.query(Input)
 
     assert drive(SMALL, script).walk.asked == []
@@ -108,8 +108,8 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
         )
         await driven.tell(at_tag.state)
         assert 'B  10.00 mm "fl3" 10.25' in driven.text and 'C  11.00 mm "fl4" ' in driven.text
-        assert "Camera less caliper, 1 fruitlet: -0.25 mm; measure 19 more" in driven.text
-        assert "picture 1: fruitlet C" in driven.text
+        assert "Camera minus caliper, 1 fruitlet: -0.25 mm; measure 19 more" in driven.text
+        assert "colors for photo 1: fruitlet C" in driven.text
         await driven.press("down", "c")
         assert driven.app.screen.query(Input).last().value == "fl3"
 
@@ -122,11 +122,11 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
         (None, ""),
         (
             Agreement(1, 0.1, None),
-            "Camera less caliper, 1 fruitlet: +0.10 mm; measure 19 more to judge by it",
+            "Camera minus caliper, 1 fruitlet: +0.10 mm; needs 19 more to be reliable",
         ),
         (
             Agreement(20, -0.12, 0.25),
-            "Camera less caliper, 20 fruitlets: -0.12 mm, spread 0.25, 95 % -0.61 to +0.37",
+            "Camera minus caliper, 20 fruitlets: -0.12 mm, SD 0.25, 95% -0.61 to +0.37",
         ),
     ],
 )

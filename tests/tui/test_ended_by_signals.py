@@ -28,11 +28,11 @@ def test_a_signal_while_a_picture_is_taken(
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
-        terminal.wait_for("aim, press Space")
+        terminal.wait_for("aim and press Space")
         terminal.press(" ")
         terminal.wait_for("hold still")
         os.kill(terminal.pid, number)
-        terminal.wait_for("Finishing the picture that is being taken …")
+        terminal.wait_for("Finishing the current photo …")
         (tmp_path / EXPOSED).touch()
         assert terminal.ended() == 128 + number
         assert terminal.left_on() == []
@@ -59,7 +59,7 @@ def test_a_defect_of_a_screen_is_in_the_log(
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     monkeypatch.setattr(WalkScreen, "action_skip", skip)
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
-        terminal.wait_for("aim, press Space")
+        terminal.wait_for("aim and press Space")
         terminal.press("k")
         assert terminal.ended() == ExitCode.INTERNAL
         assert terminal.left_on() == []
@@ -78,14 +78,14 @@ def test_a_signal_where_the_demo_is_offered() -> None:
 
 def test_the_window_shrinks_while_a_picture_is_taken(tmp_path: Path) -> None:
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
-        terminal.wait_for("aim, press Space")
+        terminal.wait_for("aim and press Space")
         terminal.press(" ")
         terminal.wait_for("hold still")
         resize(terminal, 40, 10)
         terminal.wait_for("one is 40x10.")
         resize(terminal, 120, 40)
         (tmp_path / EXPOSED).touch()
-        terminal.wait_for("It is being read")
+        terminal.wait_for("and being analyzed")
         terminal.press("qy")
         assert terminal.ended() == 0
         assert terminal.left_on() == []
@@ -96,7 +96,7 @@ def test_a_terminal_that_is_closed_ends_the_app(
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     terminal = Terminal(lambda: exit(main(["--data", str(tmp_path)])))
-    terminal.wait_for("aim, press Space")
+    terminal.wait_for("aim and press Space")
     pid = terminal.pid
     os.close(terminal.slave)
     os.close(terminal.master)

@@ -83,7 +83,7 @@ def test_the_phones_layout(tmp_path: Path) -> None:
         "accept": verdict(tmp_path, Status.ACCEPT),
         "confirm": verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3),
         "retake": verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED),
-        "unseen": NoWalk("There is no data folder at /data. Name another with --data."),
+        "unseen": NoWalk("There is no data folder at /data. Choose another folder with --data."),
     }
     for name, text in zip(sights, seen(PHONE, *sights.values()), strict=True):
         check_golden(f"phone-{name}-{PHONE[0]}x{PHONE[1]}", text)
@@ -102,18 +102,18 @@ def test_aiming_and_its_end_turn_the_page() -> None:
     async def script(watching: Watching) -> None:
         assert "Walk   North" in await watching.see(AIM)
         text = await watching.see(preview(good_cue(12, 800.0)))
-        assert "Aim   North" in text and "800 mm: come closer." in text
+        assert "Aim   North" in text and "800 mm: move closer." in text
         assert "Walk   North" in await watching.press("a")
         assert "Walk   North" in await watching.see(preview(good_cue(12)))
         await watching.pilot.click("#do-other_screen")
         assert "READY" not in await watching.see(AIM)
         assert "hold still" not in await watching.text()
-        assert "Space takes the picture." in await watching.text()
+        assert "Space takes the photo." in await watching.text()
         assert "no preview yet" in await watching.see(preview(good_cue(11)))
         assert "The disk is gone." in await watching.see(NoWalk("The disk is gone."))
         assert "no preview yet" in await watching.see(replace(AIM, tag_id=21))
         text = await watching.see(PreviewStopped())
-        assert "Walk   North" in text and "Tag 21: aim, press Space." in text
+        assert "Walk   North" in text and "Tag 21: aim and press Space." in text
 
     watch(PHONE, script)
 
@@ -124,7 +124,7 @@ def test_another_terminal_can_follow_too(tmp_path: Path) -> None:
 
 
 WORDS: dict[str, MonitorUpdate] = {
-    "Tag 12: aim, press Space.": AIM,
+    "Tag 12: aim and press Space.": AIM,
     "Skipped: tag 22.": replace(AIM, tag_id=None, next_tag=None),
     "SIMULATED": AIM,
     "next 21": AIM,
@@ -135,7 +135,7 @@ WORDS: dict[str, MonitorUpdate] = {
 def test_what_is_said_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None:
     words = {
         **WORDS,
-        "Saved. It is being read": replace(AIM, shown=shown_with(tmp_path)),
+        "Saved and being analyzed": replace(AIM, shown=shown_with(tmp_path)),
         "Tag 12 was accepted.": replace(
             AIM, shown=shown_with(tmp_path, read(12), action=Action.ACCEPT)
         ),
@@ -150,13 +150,13 @@ def test_old_numbers_go_when_there_is_nothing_to_see(tmp_path: Path) -> None:
     )
     assert "9.00 mm" in before and "good" in before
     assert "The disk is gone." in gone
-    assert "mm" not in gone and "good" not in gone and "next tag" not in gone
-    assert "aim, press Space" in after
+    assert "mm" not in gone and "good" not in gone and "Next tag" not in gone
+    assert "aim and press Space" in after
 
 
 def test_a_window_that_is_too_small_says_so() -> None:
     (text,) = seen((43, 20), AIM)
-    assert "needs a window of 44x20; this one is 43x20." in " ".join(text.split())
+    assert "needs a window of 44x20, but this one is 43x20." in " ".join(text.split())
 
 
 def test_no_key_changes_anything_but_the_colours(tmp_path: Path) -> None:

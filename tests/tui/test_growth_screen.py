@@ -145,7 +145,7 @@ def test_without_two_visits_there_is_no_forecast(
         async def script(driven: Driven) -> None:
             await driven.tell(state)
             await driven.press("b", "g", "pagedown", "down")
-            assert "No forecast yet" in driven.text and "growth needs two." in driven.text
+            assert "No forecast yet" in driven.text and "growth forecast needs two." in driven.text
             assert "PgDn" not in driven.text and "PgUp" not in driven.text
             again = "Measure it again at least 3 days later."
             twice = "Measure it twice, at least 3 days apart."
@@ -265,7 +265,7 @@ def test_a_look_up_that_dies_is_told(
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
-        assert "a defect of fieldcam itself (StopIteration)" in driven.text
+        assert "internal error (StopIteration)" in driven.text
 
     drive(SMALL, script)
     assert "Traceback" in (tmp_path / "fieldcam/fieldcam.log").read_text()
@@ -278,8 +278,8 @@ def test_rates_and_doubtful_matches_take_the_place_of_words_and_clusters(
     async def script(driven: Driven) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g", "r", "m")
-        assert "what grows faster stays" in driven.text
-        assert "Who may be another one" in driven.text
+        assert "faster fruit will set" in driven.text
+        assert "Uncertain matches" in driven.text
         await driven.press("enter")
         assert "Two days" in driven.text
         await driven.press("b", "g")
@@ -305,7 +305,7 @@ def test_a_doubtful_match_opens_on_its_days(grown: Grown, monkeypatch: pytest.Mo
             await driven.press("down", "down", "enter")
             await driven.press(back)
             listed = driven.app.screen.query_one(OptionList)
-            assert "Who may be another one" in driven.text and listed.highlighted == 2
+            assert "Uncertain matches" in driven.text and listed.highlighted == 2
             await driven.press("up", "up", "enter")
 
     drive(LARGE, script)

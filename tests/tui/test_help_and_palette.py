@@ -59,13 +59,13 @@ def test_help_explains_the_screen_that_it_is_pressed_on(title: str) -> None:
 
 
 PLAIN = (
-    "Accept the picture",
+    "Accept the photo",
     "Undo the last decision",
     "Skip this cluster today",
     "Quit",
     "Theme: day or night",
-    "Retake: take it again",
-    "Note on the picture",
+    "Retake the photo",
+    "Add a note to the photo",
     "Two days",
 )
 
@@ -77,7 +77,7 @@ def test_the_palette_has_every_command_of_the_screen() -> None:
         commands = {each.title: each for each in driven.app.get_system_commands(screen)}
         assert set(PLAIN) <= set(commands)
         own = {binding.tooltip for binding in vars(type(screen))["BINDINGS"] if binding.tooltip}
-        assert {name for name in own if name not in ("Aim through the camera",)} <= set(commands)
+        assert {name for name in own if name not in ("Aim with the live view",)} <= set(commands)
         for name in PLAIN[:3]:
             commands[name].callback()
             await driven.settle()
@@ -108,7 +108,7 @@ def test_quitting_is_not_one_key_beside_another(keys: tuple[str, ...], ended: bo
         driven.app.exit = lambda *args, **kwargs: exits.append(True)  # type: ignore[method-assign]
         await driven.tell(AIM)
         await driven.press(*keys)
-        assert ("End the walk?" in driven.text) is (keys[-1] in ("q", "x"))
+        assert ("Quit the walk?" in driven.text) is (keys[-1] in ("q", "x"))
 
     drive(SMALL, script)
     assert bool(exits) is ended

@@ -43,7 +43,10 @@ def test_the_letters_of_a_note_are_no_commands(key: str) -> None:
         await driven.tell(AIM)
         await burst(driven, f"{key}Some rust\rk1")
 
-    assert drive(SMALL, script).walk.asked == [WriteNote("Some rust"), SkipCluster("Card is gone")]
+    assert drive(SMALL, script).walk.asked == [
+        WriteNote("Some rust"),
+        SkipCluster("Tag is missing"),
+    ]
 
 
 def test_a_question_that_is_asked_again_begins_empty() -> None:
@@ -51,7 +54,7 @@ def test_a_question_that_is_asked_again_begins_empty() -> None:
         await driven.tell(AIM)
         await burst(driven, "nab\rnc\rk1k1k\r")
 
-    skips = map(SkipCluster, ("Card is gone", "Card is gone", ""))
+    skips = map(SkipCluster, ("Tag is missing", "Tag is missing", ""))
     assert drive(SMALL, script).walk.asked == [WriteNote("ab"), WriteNote("c"), *skips]
 
 

@@ -22,12 +22,12 @@ FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))
 EVENTS: list[LiveEvent] = [
     CameraFailed(FORBIDDEN),
     CameraReady(
-        "The camera sent no picture in time.",
+        "The camera sent no image in time.",
         (
-            "SN-40512345 is taken for the left camera, SN-40512346 for the right one:"
-            " camera.toml names none.",
+            "Using SN-40512345 as the left camera and SN-40512346 as the right, because"
+            " camera.toml names neither.",
             "The camera has no feature LineSource. (SN-40512345)",
-            "SN-40512346 is in a USB 2 port or on a USB 2 cable: each picture takes longer.",
+            "SN-40512346 is on a USB 2 port or cable, so each photo takes longer.",
             UNCALIBRATED_MESSAGE,
         ),
     ),

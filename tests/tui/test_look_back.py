@@ -120,11 +120,11 @@ def test_pictures_are_gone_through_in_a_circle(past: Past) -> None:
         assert seen == [
             ("3/3", "accepted"),
             ("2/3", "accepted"),
-            ("1/3", "to be taken again"),
+            ("1/3", "marked for retake"),
             ("3/3", "accepted"),
         ]
         await driven.press("right")
-        assert "Picture 3/3" in driven.text
+        assert "Photo 3/3" in driven.text
 
     drive(SMALL, script)
 
@@ -145,15 +145,15 @@ def test_a_picture_without_a_decision_is_decided_on_walk(past: Past) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(past.state)
         await driven.press("v", "enter")
-        assert "decided on already" in driven.text
+        assert "This photo is already decided" in driven.text
         await driven.tell(replace(past.state, tag_id=22))
-        assert "not decided: Enter goes to Walk" in driven.text
+        assert "undecided: Enter goes to Walk" in driven.text
         await driven.press("enter")
         assert driven.text.startswith(" Walk")
         earlier = replace(past.state.route, visit="another")
         await driven.tell(replace(past.state, tag_id=22, route=earlier))
         await driven.press("v", "enter")
-        assert "This picture is of an earlier visit." in driven.text
+        assert "This photo is from an earlier visit." in driven.text
         await driven.press("x", "enter", "y")
 
     asked = drive(SMALL, script).walk.asked
@@ -166,7 +166,7 @@ def test_what_decides_is_not_cut_in_80_columns(past: Past, view: int) -> None:
     assert record is not None
     longest = replace(record, view=view, retake_of="another", action=None)
     line = format_caption(longest, 12, 12)
-    assert "not decided: Enter goes to Walk" in line[:79]
+    assert "undecided: Enter goes to Walk" in line[:79]
 
 
 def test_what_was_marked_is_shown(past: Past) -> None:
@@ -193,7 +193,7 @@ def test_a_cluster_without_pictures_and_a_block_without_clusters(past: Past) -> 
     async def script(driven: Driven) -> None:
         await driven.tell(replace(past.state, tag_id=21))
         await driven.press("v")
-        assert "There is no picture of this cluster yet." in driven.text
+        assert "This cluster has no photo yet." in driven.text
         assert "Ann: skipped" in driven.text
         await driven.tell(replace(past.state, tag_id=None))
         assert "Tag 22" in driven.text
@@ -214,7 +214,7 @@ def test_the_words_can_be_scrolled(past: Past) -> None:
         assert "Note 19." in driven.text and "Note 2." not in driven.text
         for _ in range(6):
             await driven.press("pagedown")
-        assert "Note 19." not in driven.text and "picture 2: accepted" in driven.text
+        assert "Note 19." not in driven.text and "colors for photo 2: accepted" in driven.text
         for _ in range(6):
             await driven.press("pageup")
         assert "Note 19." in driven.text
@@ -236,7 +236,7 @@ def test_enter_goes_to_a_missing_cluster(past: Past) -> None:
 def test_when_nothing_is_missing_it_is_said(past: Past) -> None:
     stops = tuple(replace(s, state=ClusterState.ACCEPTED) for s in past.state.route.stops)
     route = replace(past.state.route, stops=stops)
-    assert "No cluster is missing." in screen_of(
+    assert "No clusters are missing." in screen_of(
         SMALL, replace(past.state, route=route), "b", "enter"
     )
 
@@ -265,7 +265,7 @@ def test_the_first_sync_asks_where_to(past: Past, monkeypatch: pytest.MonkeyPatc
     async def script(driven: Driven) -> None:
         await driven.tell(past.state)
         await driven.press("i")
-        assert "nothing was synced yet" in driven.text
+        assert "never synced: press" in driven.text
         await driven.press("s")
         await until(driven, "+ ana")
         await driven.press("down", "down", "right")
@@ -274,7 +274,7 @@ def test_the_first_sync_asks_where_to(past: Past, monkeypatch: pytest.MonkeyPatc
         assert driven.text.startswith(" Device")
         await driven.press("s")
         await driven.type("ftp://office")
-        assert "an address of a kind that is not known here" in driven.text
+        assert "an unsupported kind of address" in driven.text
         await driven.type("office:inbox/")
 
     assert drive(SMALL, script).walk.asked == [StartSync(str(stick)), StartSync("office:inbox")]
@@ -358,7 +358,7 @@ def test_growth_is_told_as_exactly_as_it_can_be(
     assert list(format_days([first, first]))[3] == "21 May  5: 11.00 mm"
     leaf = replace(second, day=first.day)
     back = replace(first, day=first.day + timedelta(days=1))
-    assert "(no fruit grows so)" not in "".join(format_days([leaf, back]))
+    assert "implausibly fast)" not in "".join(format_days([leaf, back]))
     monkeypatch.setattr("fieldcam.tui.text.history.MAX_MM_PER_DAY", 0.4)
     assert list(format_days([leaf, back]))[3] == (
         "22 May  5: 11.00 mm, ~+0.50 a day (no fruit grows so)"
@@ -400,4 +400,4 @@ def test_what_needs_a_hand_is_marked() -> None:
     notes = ("EMU-1 is in a USB 2 port.", "EMU-1 is taken for the left camera.")
     assert [fact.text for fact in describe_camera(CameraState.READY, None, notes)][1:] == [*notes]
     assert good[3].text == "no battery"
-    assert good[5].text == "fits: -0.5% off; -0.5% is usual, as white grows into black"
+    assert good[5].text == "OK: -0.5% off; -0.5% is normal because white bleeds into black"

@@ -186,7 +186,7 @@ def test_a_picture_that_is_not_there_says_so_in_its_place(
         state = verdict(tmp_path, Status.ACCEPT)
         await driven.tell(spoiled(state, Path.unlink))
         assert HALF_BLOCK not in driven.text
-        assert "The file of this picture is" in driven.text and "missing." in driven.text
+        assert "This photo's file is" in driven.text and "missing." in driven.text
         assert "backup" in driven.text
         assert " 9.00 mm" in driven.text
         await driven.tell(AIM)

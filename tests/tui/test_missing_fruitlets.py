@@ -69,8 +69,8 @@ def test_two_days_opens_from_confirm_for_the_picture_that_is_not_decided(
         await driven.tell(asked.state())
         assert "2 missing." in driven.text
         await driven.press("2")
-        assert "not decided   2 missing to tell" in driven.text
-        assert "D 12.00" in chosen(driven) and "its place looks empty" in chosen(driven)
+        assert "not decided   2 missing to mark" in driven.text
+        assert "D 12.00" in chosen(driven) and "its spot looks empty" in chosen(driven)
         await driven.press("f", "down", "h")
         await driven.press("up", "up", "h")
         assert "3 is not missing" in driven.text
@@ -94,7 +94,7 @@ def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.Monke
     async def script(driven: Driven) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
-        assert "has no row" in driven.text
+        assert "An unlisted fruitlet without depth is missing: F fallen, H hidden" in driven.text
         await driven.press("h")
 
     asked_for = drive(SMALL, script).walk.asked
@@ -132,8 +132,8 @@ def test_what_was_told_is_shown_and_the_next_one_is_asked_for(asked: Asked) -> N
             FruitletMark.on_cluster(MarkKind.FALLEN, asked.visit, 11),
         )
         await driven.tell(asked.state())
-        assert "not decided   1 missing to tell" in driven.text
-        assert "fallen, told by hand" in driven.text
+        assert "not decided   1 missing to mark" in driven.text
+        assert "fallen, marked by hand" in driven.text
         assert "E 13.00" in chosen(driven) and "missing" in chosen(driven)
         await driven.press("u")
         await driven.tell(Refused("It cannot be."))
@@ -165,7 +165,7 @@ def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.M
     async def script(driven: Driven) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
-        assert "C on 23 May has no depth: it may be any of these" in driven.text
-        assert "C?" in driven.text.split("mm a day")[0]
+        assert "C on 23 May has no depth and may be any of these" in driven.text
+        assert "C?" in driven.text.split("mm/day")[0]
 
     drive(LARGE, script)

@@ -26,36 +26,47 @@ def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
         tmp_path,
         'accept = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "n"\n',
     )
-    assert found.problems == ("keys.toml: next_tree keeps its usual key, since PgDn is Capture.",)
+    assert found.problems == (
+        "keys.toml: next_tree keeps its default key because PgDn is used for Capture.",
+    )
     assert found.keymap == {"accept": "f5", "help": "f1", "note": "r", "retake": "n"}
 
 
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ('acept = "f5"', "There is no command 'acept'. Is accept meant?"),
+        ('acept = "f5"', "There is no command 'acept'. Did you mean accept?"),
         ('xyzzy = "f5"', "There is no command 'xyzzy'. There are aim, accept, retake, "),
-        ('accept = "r"', "accept keeps its usual key, since R is Retake."),
-        ('accept = "f5"\nretake = "f5"', "retake keeps its usual key, since F5 is Accept."),
-        ('note = "q"', "note keeps its usual key, since Q is Quit."),
-        ('retake = "esc"', "retake keeps its usual key, since Esc is Back."),
-        ('capture = "escape"', "capture keeps its usual key, since Esc is Back."),
-        ('note = "ctrl+q"', "note keeps its usual key, since Ctrl+Q is Quit."),
-        ('skip = "space"', "skip keeps its usual key, since Space is Capture."),
-        ('capture = "f5"\nskip = "space"', "skip keeps its usual key, since Space is Capture."),
-        ('accept = "retrun"', "accept keeps its usual key, since there is no key 'retrun'."),
+        ('accept = "r"', "accept keeps its default key because R is used for Retake."),
+        (
+            'accept = "f5"\nretake = "f5"',
+            "retake keeps its default key because F5 is used for Accept.",
+        ),
+        ('note = "q"', "note keeps its default key because Q is used for Quit."),
+        ('retake = "esc"', "retake keeps its default key because Esc is used for Back."),
+        ('capture = "escape"', "capture keeps its default key because Esc is used for Back."),
+        ('note = "ctrl+q"', "note keeps its default key because Ctrl+Q is used for Quit."),
+        ('skip = "space"', "skip keeps its default key because Space is used for Capture."),
+        (
+            'capture = "f5"\nskip = "space"',
+            "skip keeps its default key because Space is used for Capture.",
+        ),
+        ('accept = "retrun"', "accept keeps its default key because there is no key 'retrun'."),
         ('accept = "camera"', "there is no key 'camera'"),
         ('accept = "full stop"', "there is no key 'full stop'"),
         ('accept = ""', "there is no key ''"),
-        ('note = "ctrl+m"', "note keeps its usual key, since Enter is Accept."),
+        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Accept."),
         ("accept = 5", 'accept needs a key in quotes, such as accept = "f5".'),
         ("accept = []", "accept needs a key in quotes"),
         ('quit = "f10"', "There is no command 'quit'."),
-        ('note = "ctrl+p"', "note keeps its usual key, since Ctrl+P is Search for commands."),
-        ('note = "ctrl+c"', "note keeps its usual key, since Ctrl+C is How to end."),
-        ("\n\naccept = ", 'keys.toml: Line 3 is not written as in accept = "f5".'),
-        ("[keys]", "Line 1 is not written as in"),
-        ('accept.key = "f5"', "Line 1 is not written as in"),
+        (
+            'note = "ctrl+p"',
+            "note keeps its default key because Ctrl+P is used for Search for commands.",
+        ),
+        ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to end."),
+        ("\n\naccept = ", 'keys.toml: Line 3 must look like accept = "f5".'),
+        ("[keys]", "Line 1 must look like"),
+        ('accept.key = "f5"', "Line 1 must look like"),
         ("accept = true", 'accept needs a key in quotes, such as accept = "f5".'),
     ],
 )
@@ -72,8 +83,8 @@ def test_a_line_costs_itself_only(tmp_path: Path) -> None:
     found = read(tmp_path, '\ufeffaccept = "f5"\r\naccept = "f6"\nretake\nnote = "f7" # ours\n')
     assert found.keymap == {"accept": "f5", "note": "f7"}
     assert found.problems == (
-        "keys.toml: accept has a key already, so line 2 is not followed.",
-        'keys.toml: Line 3 is not written as in accept = "f5".',
+        "keys.toml: accept already has a key, so line 2 is ignored.",
+        'keys.toml: Line 3 must look like accept = "f5".',
     )
 
 

@@ -22,9 +22,9 @@ def test_the_list_of_the_file_is_used(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("content", "lines", "why"),
     [
-        (b"x\n" * 12, ("x",) * 10, "notes.txt: 2 lines left out, since there is room for 10"),
-        (b"Hail\n" + b"long " * MAX_CHARS, ("Hail",), "1 line left out"),
-        (b"bell \x07 rings\nHail", ("Hail",), "1 line left out"),
+        (b"x\n" * 12, ("x",) * 10, "notes.txt: 2 lines ignored because there is room for 10"),
+        (b"Hail\n" + b"long " * MAX_CHARS, ("Hail",), "1 line ignored because"),
+        (b"bell \x07 rings\nHail", ("Hail",), "1 line ignored because"),
         (b"\xef\xbb\xbfHail", ("Hail",), ""),
         (b"\xff\xfe", USUAL, "cannot be read"),
     ],
@@ -44,7 +44,7 @@ def test_one_key_says_why_a_cluster_is_skipped_or_what_is_to_note(
 ) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     (tmp_path / "fieldcam").mkdir()
-    skips = ["Card is gone", "Bees", *(f"Reason {n}" for n in range(3, 12))]
+    skips = ["Tag is missing", "Bees", *(f"Reason {n}" for n in range(3, 12))]
     (tmp_path / "fieldcam/skips.txt").write_text("\n".join(skips))
     (tmp_path / "fieldcam/notes.txt").write_text("Hail\n")
 
@@ -52,7 +52,7 @@ def test_one_key_says_why_a_cluster_is_skipped_or_what_is_to_note(
         await driven.tell(AIM)
         await driven.press("k")
         assert "2  Bees" in driven.text and "0  Reason 10" in driven.text
-        assert "1 line left out" in driven.text and "Enter: take it" in driven.text
+        assert "1 line ignored because" in driven.text and "Enter: OK" in driven.text
         await driven.press("2")
         await driven.press("k", "escape")
         await driven.press("k", "enter")

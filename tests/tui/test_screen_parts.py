@@ -48,7 +48,7 @@ def test_bars_can_be_read_in_the_sun(theme: Theme) -> None:
 
 def test_one_of_a_thing_is_not_many(tmp_path: Path) -> None:
     one = replace(AIM, previous_count=1)
-    assert build_banner(one).message.endswith("Last visit it had 1 fruitlet.")
+    assert build_banner(one).message.endswith("It had 1 fruitlet on the last visit.")
     assert format_sizes_heading(replace(one, shown=shown_with(tmp_path, read(12, 1)))).startswith(
         "1 fruitlet, last visit 1"
     )
@@ -208,7 +208,7 @@ def test_the_sound_is_chosen_by_name(monkeypatch: pytest.MonkeyPatch, player: st
 def test_a_choice_that_is_not_known_is_told() -> None:
     odd = {"FIELDCAM_SOUND": "foo", "FIELDCAM_PICTURES": "blocks", "FIELDCAM_DATA": "/data"}
     assert [*iter_variable_warnings(odd)] == [
-        "FIELDCAM_SOUND is 'foo', which is not known: it may be bell, none."
+        "FIELDCAM_SOUND has the unknown value 'foo'. Valid values: bell, none."
     ]
     assert (
         len([*iter_variable_warnings({"FIELDCAM_SOUND": "Bell", "FIELDCAM_PICTURES": "png"})]) == 2

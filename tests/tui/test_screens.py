@@ -120,26 +120,26 @@ def test_log_screen(size: tuple[int, int]) -> None:
 def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None:
     saved = replace(AIM, shown=shown_with(tmp_path), waiting=1)
     words = {
-        "Tag 12: aim, press Space. Last visit it had 5 fruitlets.": AIM,
-        "Taking tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
-        "The camera does not answer": replace(AIM, camera=CameraState.LOST),
+        "Tag 12: aim and press Space. It had 5 fruitlets on the last visit.": AIM,
+        "Photographing tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
+        "The camera is not responding": replace(AIM, camera=CameraState.LOST),
         "Skipped: tag 22. O goes there": replace(AIM, tag_id=None, next_tag=None, progress=None),
-        "Saved. It is being read": saved,
-        "The analysis is off: I then R starts it again. It died.": replace(
+        "Saved and being analyzed": saved,
+        "The analysis has stopped. I then R restarts it. It died.": replace(
             saved, analysis=AnalysisStatus(AnalysisState.STOPPED, last_error="It died.")
         ),
-        "The analysis starts again and then reads it": replace(
+        "Saved. It will be analyzed after a restart. You can move on": replace(
             saved, analysis=AnalysisStatus(AnalysisState.RESTARTING)
         ),
         "1 to read, analysis off": replace(
             AIM, waiting=1, analysis=AnalysisStatus(AnalysisState.STOPPED)
         ),
         "1 skipped  1 not read  next 21": replace(AIM, failed=1),
-        "Not read: It hung. I then R reads it again.": replace(
+        "Analysis failed: It hung. I then R tries again.": replace(
             AIM, shown=shown_with(tmp_path, failure="It hung.")
         ),
         "Tag 12 was accepted.": decided(tmp_path, Action.ACCEPT),
-        "Take tag 12 again": decided(tmp_path, Action.RETAKE),
+        "Retake tag 12: press": decided(tmp_path, Action.RETAKE),
     }
     for expected, text in zip(words, screens_of(size, *words.values()), strict=True):
         assert expected in text
@@ -164,9 +164,9 @@ def test_all_is_done_only_where_nothing_was_left_out(size: tuple[int, int]) -> N
         ended(skipped, undecided, skipped, done),
     )
     assert "Skipped: tag 12. O goes there." in left_out and "3/4 taken, 1 skipped" in left_out
-    assert "No cluster of this route needs a picture." in kept and "4/4 taken" in kept
+    assert "No cluster on this route needs a photo." in kept and "4/4 taken" in kept
     assert "skipped" not in kept
-    assert "Skipped: tags 11, 21. Not decided: tag 12." in not_decided
+    assert "Skipped: tags 11, 21. Undecided: tag 12." in not_decided
     assert "2/4 taken, 2 skipped" in not_decided
 
 
@@ -202,8 +202,8 @@ def test_bars_begin_below_each_other(tmp_path: Path) -> None:
 
 def test_warnings_about_the_tag_are_said(tmp_path: Path) -> None:
     wrong = verdict(tmp_path, Status.RETAKE, ReasonCode.WRONG_TAG)
-    text = screen_of(SMALL, replace(wrong, warnings=("Tag 11 is done already.",)))
-    assert "It is wrong_tag. Tag 11 is done already." in text
+    text = screen_of(SMALL, replace(wrong, warnings=("Tag 11 is already done.",)))
+    assert "It is wrong_tag. Tag 11 is already done." in text
     assert "tag BAD" in text and "depth good" in text
 
 
@@ -227,7 +227,7 @@ def test_little_room_is_shown_in_megabytes(free_bytes: int, shown: str) -> None:
 @pytest.mark.parametrize("size", [(40, 10), (79, 24), (80, 23)])
 def test_a_window_that_is_too_small_says_so(size: tuple[int, int]) -> None:
     text = " ".join(screen_of(size, AIM).split())
-    assert text == f"fieldcam needs a window of 80x24; this one is {size[0]}x{size[1]}."
+    assert text == f"fieldcam needs a window of 80x24, but this one is {size[0]}x{size[1]}."
 
 
 def test_a_window_may_grow_and_shrink() -> None:
@@ -238,7 +238,7 @@ def test_a_window_may_grow_and_shrink() -> None:
         assert "needs a window" in driven.text
         await driven.pilot.resize_terminal(120, 40)
         await driven.settle()
-        assert "aim, press Space" in driven.text
+        assert "aim and press Space" in driven.text
 
     drive(SMALL, script)
 
@@ -335,7 +335,7 @@ def test_a_tag_is_not_asked_for_without_a_picture() -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
         await driven.press("t")
-        assert "There is no picture of this cluster yet." in driven.text
+        assert "This cluster has no photo yet." in driven.text
         assert not driven.app.screen.query(Input)
 
     drive(SMALL, script)
@@ -361,14 +361,14 @@ def test_big_buttons_do_what_their_keys_do(size: tuple[int, int], tmp_path: Path
 def test_a_doubt_takes_no_key_that_was_meant_for_the_walk() -> None:
     """Enter twice at one cluster, or Space once too often, keeps nothing that nobody has seen."""
     insisted: list[str] = []
-    doubt = ConfirmationRequested("Keep it all the same?", lambda: insisted.append("yes"))
+    doubt = ConfirmationRequested("Keep it anyway?", lambda: insisted.append("yes"))
 
     async def script(driven: Driven) -> None:
         for answer in ("y", "Y", "n", "escape"):
             await driven.tell(AIM, doubt)
             for key in ("enter", "space", "r", "backspace"):
                 await driven.press(key)
-                assert "Keep it all the same?" in driven.text
+                assert "Keep it anyway?" in driven.text
             await driven.press(answer)
             assert "Keep it" not in driven.text
 
@@ -393,17 +393,15 @@ def test_a_doubt_is_answered_by_mouse_too() -> None:
 
 
 def test_a_question_goes_when_its_picture_has_a_verdict(tmp_path: Path) -> None:
-    doubt = ConfirmationRequested(
-        "There is no verdict on this picture. Keep it all the same?", lambda: None
-    )
+    doubt = ConfirmationRequested("This photo has no verdict. Keep it anyway?", lambda: None)
 
     async def script(driven: Driven) -> None:
         saved = replace(AIM, shown=shown_with(tmp_path))
         await driven.tell(saved, doubt, saved)
-        assert "Keep it all the same?" in driven.text
+        assert "Keep it anyway?" in driven.text
         await driven.tell(verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED))
-        assert "Keep it all the same?" not in driven.text
-        assert "Nothing was done: there is news of the picture." in driven.text
+        assert "Keep it anyway?" not in driven.text
+        assert "Canceled because the photo's status changed." in driven.text
 
     drive(SMALL, script)
 
@@ -412,7 +410,7 @@ def test_a_question_that_is_denied_is_told_so() -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(AIM, ConfirmationRequested("Keep it?", lambda: None))
         await driven.press("escape")
-        assert "Nothing was done." in driven.text
+        assert "Canceled." in driven.text
 
     drive(SMALL, script)
 
@@ -426,7 +424,7 @@ def test_the_verdict_of_an_earlier_picture_is_told_so(tmp_path: Path) -> None:
         told = to_notice(VerdictReady(of, 12, found, 6400.0), state)
         return "" if told is None else told.text
 
-    assert told(earlier) == "An earlier picture of tag 12: RETAKE (6.4 s)."
+    assert told(earlier) == "An earlier photo of tag 12: RETAKE (6.4 s)."
     assert told(SAVED) == "Tag 12: RETAKE (6.4 s)."
 
 
@@ -434,7 +432,7 @@ def test_the_route_goes_to_any_cluster() -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
         await driven.press("o", "down", "enter")
-        assert "aim, press Space" in driven.text
+        assert "aim and press Space" in driven.text
 
     assert drive(SMALL, script).walk.asked == [GoTo(22)]
 
@@ -443,7 +441,7 @@ def test_the_route_has_a_cursor_where_no_cluster_is_due() -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(ended(*[ClusterState.ACCEPTED] * 4))
         await driven.press("o", "enter", "o", "down", "enter", "o", "left", "enter")
-        assert "There is no cluster here: arrows choose one." in driven.text
+        assert "There is no cluster here. Select one with the arrows." in driven.text
         assert "cluster 1" in driven.text
 
     assert drive(SMALL, script).walk.asked == [GoTo(11), GoTo(21)]
@@ -480,8 +478,8 @@ def test_what_was_not_saved_stays_until_something_is() -> None:
 
 def test_trouble_with_the_camera_is_said_and_heard() -> None:
     async def script(driven: Driven) -> None:
-        await driven.tell(CameraFailed(CameraUnpluggedError("No camera answers.", "Plug it in.")))
-        assert "No camera answers. Plug it in." in driven.text
+        await driven.tell(CameraFailed(CameraUnpluggedError("Camera answers.", "Plug it in.")))
+        assert "Camera answers. Plug it in." in driven.text
 
     assert drive(SMALL, script).sound.played == [Tune.BAD]
 
@@ -523,7 +521,7 @@ def test_ctrl_c_says_which_key_ends_the_app(keys: str) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(AIM)
         await driven.press(*keys, "ctrl+c")
-        assert "Q ends the walk" in driven.text
+        assert "Q quits" in driven.text
         assert not driven.app.screen.query("Toast")
 
     drive(SMALL, script)

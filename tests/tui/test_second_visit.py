@@ -59,7 +59,7 @@ def test_the_last_visits_numbers_go_when_there_is_a_picture_of_now(cluster: Revi
     async def script(driven: Driven) -> None:
         await driven.tell(cluster.state)
         await driven.press("x")
-        assert "no picture of this cluster yet" in driven.text
+        assert "This cluster has no photo yet" in driven.text
         await driven.tell(replace(cluster.state, camera=CameraState.EXPOSING))
         assert "LAST VISIT 21 MAY" in driven.text
         cluster.photograph(cluster.visit, later(ring()), TURNED)

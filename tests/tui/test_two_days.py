@@ -87,15 +87,15 @@ def test_one_key_says_who_a_fruitlet_is(walked: Walked) -> None:
     async def script(driven: Driven) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t", "2", "down", "0", "up", "up", "3", "5")
-        assert "not one of each picture" in driven.text
+        assert "A match needs one fruitlet from each photo" in driven.text
         await driven.press("9")
-        assert "There is no fruitlet 9 in these two pictures." in driven.text
+        assert "There is no fruitlet 9 in these two photos." in driven.text
         await driven.press("0", "u", "s")
-        assert "There are no other pictures of these days." in driven.text
+        assert "There are no other photos from these days." in driven.text
         await driven.press("left")
-        assert "This cluster has no pictures of other days." in driven.text
+        assert "This cluster has no photos from other days." in driven.text
         await driven.press("n", "p")
-        assert "Tag 11" in driven.text and "of other days" not in driven.text
+        assert "Tag 11" in driven.text and "on other days" not in driven.text
 
     one, other = walked.one, walked.other
     assert drive(SMALL, script).walk.asked == [
@@ -267,7 +267,7 @@ def test_with_less_than_two_pictures_it_is_said(walked: Walked, tag_id: int) -> 
         await driven.tell(replace(walked.state, tag_id=tag_id))
         await driven.press("v", "t", "left", "s", "down", "1", "0")
         assert f"Tag {tag_id}" in driven.text
-        assert "There are no two accepted pictures of this cluster" in driven.text
+        assert "This cluster does not have two accepted photos" in driven.text
         route = replace(walked.state.route, block="another", stops=())
         await driven.tell(replace(walked.state, tag_id=None, route=route))
         assert "This block has no clusters yet." in driven.text
@@ -323,7 +323,7 @@ def test_growth_that_no_fruitlet_has_is_marked(
     )
     heading, line = format_pair_table([row], (earlier, later), 1)
     assert line.endswith(ends)
-    assert heading.index("mm a day") == line.index(f"{grown_mm / 2:+.2f}")
+    assert heading.index("mm/day") == line.index(f"{grown_mm / 2:+.2f}")
 
 
 def test_what_a_key_says(tmp_path: Path, walked: Walked) -> None:
@@ -400,7 +400,10 @@ def test_every_cluster_with_pictures_is_reached_without_a_route(walked: Walked) 
         await driven.press("t", "2")
         assert "Tag 11   21 May and 23 May" in driven.text
         await driven.press("n")
-        assert "Tag 12" in driven.text and "no two accepted pictures" in driven.text
+        assert (
+            "Tag 12" in driven.text
+            and "This cluster does not have two accepted photos" in driven.text
+        )
         await driven.press("escape")
         assert "Tag 12   1 day, 1 picture" in driven.text
         await driven.press("escape", "v")

@@ -43,9 +43,11 @@ def test_the_sentence_names_all() -> None:
     assert format_summary(SUMMARY) == (
         "Taken 8, retaken 1, skipped 2; missing: 3 fallen, 1 hidden; doubtful: tags 9, 10."
     )
-    assert format_summary(replace(SUMMARY, overridden_tags=())).endswith("doubtful: none.")
-    assert "how many will stay" in format_next_step(SUMMARY)
-    assert "again in some days" in format_next_step(replace(SUMMARY, visited_before=False))
+    assert format_summary(replace(SUMMARY, overridden_tags=())).endswith(
+        "kept against the verdict: none."
+    )
+    assert "predicted fruit set" in format_next_step(SUMMARY)
+    assert "again in" in format_next_step(replace(SUMMARY, visited_before=False))
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])

@@ -75,4 +75,4 @@ def test_a_screen_that_stands_still_is_ended_and_told(tmp_path: Path) -> None:
         check=False,
     )
     assert done.stdout.startswith("running\nThe app failed on "), done
-    assert "It did not answer any more." in done.stdout
+    assert "It stopped responding." in done.stdout

@@ -27,11 +27,11 @@ AT = datetime(2026, 5, 21, 21, 4)
         ("fieldcam-sync.service", "exit-code", "5", "Sending pictures to the office failed"),
         ("fieldcam-sync.service", "exit-code", "5", ExitCode.REMOTE.meaning),
         ("fieldcam-verify.service", "exit-code", "4", ExitCode.STORAGE.meaning),
-        ("fieldcam-verify.service", "exit-code", "203", "exit status was 203"),
-        ("fieldcam-kiosk.service", "watchdog", "ABRT", "did not answer any more"),
+        ("fieldcam-verify.service", "exit-code", "203", "It exited with status 203"),
+        ("fieldcam-kiosk.service", "watchdog", "ABRT", "stopped responding"),
         ("fieldcam-kiosk.service", "signal", "SEGV", "signal SEGV"),
         ("other.service", "", "", "other.service failed on 21 May at 21:04"),
-        (STICK, "", "", "may be pulled out"),
+        (STICK, "", "", "It is safe to remove the USB drive"),
     ],
 )
 def test_each_ending_has_its_sentence(unit: str, result: str, status: str, said: str) -> None:
@@ -65,5 +65,5 @@ def test_the_screen_tells_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
             await driven.pilot.pause(0.1)
             return driven.text
 
-    assert "The USB stick may be pulled out." in asyncio.run(run())
+    assert "It is safe to remove the USB drive." in asyncio.run(run())
     assert pop_unit_messages() == ()

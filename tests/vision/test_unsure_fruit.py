@@ -42,7 +42,7 @@ def test_much_that_may_be_fruit_is_asked_about(changes: dict[str, object]) -> No
     assert verdict.status is Status.CONFIRM
     reasons = [r for r in verdict.reasons if r.code is ReasonCode.UNCERTAIN_FRUIT]
     assert len(reasons) == 1
-    assert "beside the tag may be fruit" in reasons[0].text
+    assert "beside the tag may be unmeasured fruit" in reasons[0].text
 
 
 @pytest.mark.parametrize("flag", [Flag.HIDDEN, Flag.CUT_BY_BORDER, Flag.OUTLIER])

@@ -103,7 +103,7 @@ def test_a_picture_that_is_too_coarse_says_so() -> None:
     coarse = [
         r.text for r in judged(evidence(calibration=HALF_SIZE)).reasons if r.code == "too_coarse"
     ]
-    assert coarse == ["Too coarse: 2.0 of 2.7 pixels a mm. Go nearer, or switch binning off."]
+    assert coarse == ["Low resolution: 2.0 px/mm, need 2.7. Move closer or turn binning off."]
     near = evidence(calibration=HALF_SIZE, tag=make_tag(z_mm=310.0))
     assert "too_coarse" not in codes(near)
     assert "too_coarse" not in codes(evidence(tag=make_tag(z_mm=595.0)))
@@ -113,9 +113,9 @@ def test_a_picture_that_is_too_coarse_says_so() -> None:
     ("changes", "words"),
     [
         ({}, "aim at it, turn it to the camera, clear leaves"),
-        ({"edge_blur_px": 9.0}, "No tag could be read in it."),
-        ({"other_family": "tag25h9"}, "A tag of tag25h9 is in view"),
-        ({"other_family": "tag25h9", "edge_blur_px": 9.0}, "No tag could be read in it."),
+        ({"edge_blur_px": 9.0}, "No tag could be detected in it."),
+        ({"other_family": "tag25h9"}, "Found a tag25h9 tag, but"),
+        ({"other_family": "tag25h9", "edge_blur_px": 9.0}, "No tag could be detected in it."),
     ],
 )
 def test_a_tag_that_was_not_read_is_told_by_its_cause(changes: dict[str, Any], words: str) -> None:
