@@ -255,7 +255,7 @@ def _format_summary(figures: Mapping[str, Any]) -> list[str]:
         format_optional(figures["mae_mm"], ".2f", " mm"),
         format_optional(figures["bias_mm"], "+.2f", " mm"),
     )
-    seen, all_shown = figures["sized_share_well_visible"], figures["sized_share_all"]
+    seen, all_shown = figures["sized_fraction_well_visible"], figures["sized_fraction_all"]
     return [
         f"captures: {figures['stored']} stored, {figures['captures']} analyzed,"
         f" {figures['retakes']} to retake, {figures['undecided']} undecided; sizes:"
@@ -264,7 +264,7 @@ def _format_summary(figures: Mapping[str, Any]) -> list[str]:
         f" {format_optional(figures['p95_mm'], '.2f', ' mm')}",
         f"sized: {format_optional(seen, '.1%')} of the fruitlets at least 60% visible,"
         f" {format_optional(all_shown, '.1%')} of all in view",
-        f"false positives: {format_optional(figures['foreign_share'], '.1%')}",
+        f"false positives: {format_optional(figures['non_target_fraction'], '.1%')}",
     ]
 
 

@@ -46,7 +46,7 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     table.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
     table.add_argument(
-        "--words",
+        "--annotations",
         type=Path,
         metavar="CSV",
         help="also write the annotations: notes, marks and corrections",
@@ -55,7 +55,7 @@ def register(commands: Subparsers[Parser]) -> None:
         "--captures", type=Path, metavar="CSV", help="also write a table of all photos"
     )
     table.add_argument(
-        "--colours",
+        "--colors",
         action="store_true",
         help="add each fruitlet's red/green ratio, which does not measure ripeness",
     )
@@ -88,19 +88,19 @@ def _run_csv(arguments: argparse.Namespace) -> None:
     from fieldcam.io.block_tables import ANNOTATION_COLUMNS, CAPTURE_COLUMNS, FRUITLET_COLUMNS
     from fieldcam.io.output import format_csv_table
 
-    targets = [arguments.out, arguments.words, arguments.captures]
+    targets = [arguments.out, arguments.annotations, arguments.captures]
     check_new_targets((each for each in targets if each is not None), ".csv", CSV_REASON)
     rows: list[TableRow] = []
     annotations: list[TableRow] = []
     captures: list[TableRow] = []
     with open_data(arguments.data) as store:
         colors: ColorLookup = (
-            _make_color_lookup(store) if arguments.colours else lambda capture, result: {}
+            _make_color_lookup(store) if arguments.colors else lambda capture, result: {}
         )
         for block in _select_blocks(arguments, store):
             records = list_block_captures(store.database, block.id)
             rows += iter_fruitlet_rows(store.database, block, records, colors)
-            if arguments.words is not None:
+            if arguments.annotations is not None:
                 annotations += iter_annotation_rows(store.database, block, records)
             if arguments.captures is not None:
                 captures += iter_capture_rows(store.database, block)

@@ -147,11 +147,11 @@ def _count_outcomes(
         "pairs": len(outcomes),
         **{key: by_storage[key] for key in ("added", "known", "skipped")},
         "unpaired": sum(problem.unpaired for problem in found.problems),
-        "analysed": len(statuses),
+        "analyzed": len(statuses),
         "accepted": len(statuses) - retakes - questions,
         "retakes": retakes,
         "unread": sum(each.analysis_failed for each in outcomes),
-        "mended": sum(each.repaired for each in outcomes),
+        "repaired": sum(each.repaired for each in outcomes),
     }
 
 
@@ -161,8 +161,8 @@ def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Ite
         f" added, {counts['known']} already stored, {counts['skipped']} skipped."
     )
     yield (
-        f"Analyzed: {counts['analysed']}; {counts['accepted']} accepted,"
-        f" {counts['analysed'] - counts['accepted'] - counts['retakes']} undecided,"
+        f"Analyzed: {counts['analyzed']}; {counts['accepted']} accepted,"
+        f" {counts['analyzed'] - counts['accepted'] - counts['retakes']} undecided,"
         f" {counts['retakes']} to retake."
     )
     if counts["unread"]:
@@ -171,8 +171,8 @@ def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Ite
             f" {format_count(counts['unread'], 'pair')}. Import the folder again when the"
             " machine is less busy."
         )
-    if counts["mended"]:
-        images = format_count(counts["mended"], "image")
+    if counts["repaired"]:
+        images = format_count(counts["repaired"], "image")
         yield f"Repaired {images} whose copy in the data folder was corrupted."
     if counts["unpaired"]:
         yield (

@@ -87,7 +87,7 @@ def _verification_to_dict(found: VerifyReport) -> dict[str, object]:
         "ok": found.is_ok,
         "files": found.files,
         "rows": found.rows,
-        "kept_elsewhere": found.offloaded,
+        "kept_on_remote": found.offloaded,
         "problems": [
             {"name": each.name, "fault": each.fault, "belongs_to": each.belongs_to}
             for each in found.problems
@@ -175,8 +175,8 @@ def _recovery_to_dict(
         "kept_as": found.backup_name,
         "rows_salvaged": None if repair is None else repair.salvaged,
         "rows_lost": None if repair is None else repair.lost,
-        "pictures_rebuilt": found.capture_count,
-        "damaged_readings": [each.label for each in found.report.corrupt_results],
+        "captures_rebuilt": found.capture_count,
+        "corrupt_results": [each.label for each in found.report.corrupt_results],
         "read": sum(not each.problem for each in outcomes),
         "unread": sum(bool(each.problem) for each in outcomes),
         "files": [

@@ -1,4 +1,4 @@
-"""`fieldcam follow` and `fieldcam serve`: a read-only view of a running walk."""
+"""`fieldcam monitor` and `fieldcam serve`: a read-only view of a running walk."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ DRIVER_VARIABLE = "TEXTUAL_DRIVER"
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `follow` and `serve` commands."""
-    add_command(commands, "follow", "show a running walk in this terminal", _run_follow)
+    add_command(commands, "monitor", "show a running walk in this terminal", _run_monitor)
     serve = add_command(commands, "serve", "show a running walk in a phone's browser", _run_serve)
     serve.add_argument(
         "--host",
@@ -31,10 +31,10 @@ def register(commands: Subparsers[Parser]) -> None:
     serve.add_argument("--port", type=parse_port, default=PORT, metavar="N", help="8000")
 
 
-def _run_follow(arguments: argparse.Namespace) -> None:
+def _run_monitor(arguments: argparse.Namespace) -> None:
     if not (is_terminal() or DRIVER_VARIABLE in os.environ):
         raise InputError(
-            "`fieldcam follow` needs an interactive terminal.",
+            "`fieldcam monitor` needs an interactive terminal.",
             "Use `fieldcam serve` to show the walk in a browser.",
         )
     from fieldcam.tui.monitor_app import run_monitor
@@ -57,7 +57,7 @@ def _run_serve(arguments: argparse.Namespace) -> None:
         redirect_logs(data)
         gate = None if is_loopback(listener) else Gate(_show_code)
         command = (*PYTHON, "-m", "fieldcam", "--data", str(data))
-        run_server(PhoneServer((*command, "follow"), gate), listener)
+        run_server(PhoneServer((*command, "monitor"), gate), listener)
 
 
 def _warn_if_unreadable(data: Path) -> None:

@@ -264,6 +264,8 @@ def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
 def _activation_to_dict(activation: Activation | None) -> dict[str, Any]:
     return {
         "changed": 0 if activation is None else activation.captures,
-        "words_carried": 0 if activation is None else activation.transferred,
-        "words_left": [] if activation is None else [each.name for each in activation.unmatched],
+        "annotations_transferred": 0 if activation is None else activation.transferred,
+        "annotations_not_transferred": []
+        if activation is None
+        else [each.name for each in activation.unmatched],
     }

@@ -232,7 +232,7 @@ def _run_disparity(arguments: argparse.Namespace) -> None:
     _save_disparity(arguments.out, disparity)
     known = _compute_known_fraction(disparity)
     if arguments.json:
-        emit_json({"out": str(arguments.out), "max_disparity": bound, "known_share": known})
+        emit_json({"out": str(arguments.out), "max_disparity": bound, "known_fraction": known})
     else:
         narrate(f"{arguments.out}: {known:.0%} of the pixels have a disparity of at most {bound}.")
 

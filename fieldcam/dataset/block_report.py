@@ -85,7 +85,7 @@ def forecast_stored_block(
     if store.corrupt:
         remedy = "Run `fieldcam recover` to analyze their captures again."
         warning = ForecastWarning(
-            "damaged_readings", f"{format_corrupt_results(store.corrupt)} {remedy}"
+            "corrupt_results", f"{format_corrupt_results(store.corrupt)} {remedy}"
         )
         report = replace(report, warnings=(warning, *report.warnings))
     thumbnails = None

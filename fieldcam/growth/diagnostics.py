@@ -253,9 +253,9 @@ def _warn_missing_data(forecast: Forecast) -> Iterator[ForecastWarning]:
 def capture_warnings(block: BlockRecord) -> Iterator[ForecastWarning]:
     """Yield warnings about captures that are excluded from the forecast."""
     if text := describe_unanalyzed(block):
-        yield ForecastWarning("unread_pictures", text)
+        yield ForecastWarning("unanalyzed_captures", text)
     if text := describe_undecided(block):
-        yield ForecastWarning("undecided_pictures", text)
+        yield ForecastWarning("undecided_captures", text)
 
 
 def _warn_late_additions(forecast: Forecast) -> Iterator[ForecastWarning]:
@@ -314,7 +314,7 @@ def _warn_flagged_fruitlets(forecast: Forecast) -> Iterator[ForecastWarning]:
         yield ForecastWarning("odd_growth", " ".join(messages))
     if uncertain := _find_flagged(forecast, GrowthFlag.MATCH):
         yield ForecastWarning(
-            "doubtful_matches",
+            "uncertain_matches",
             f"The match confidence is below {MIN_MATCH_CONFIDENCE * 100:.0f}% for"
             f" {format_count(len(uncertain), 'fruitlet')}:"
             f" {format_list(list(map(_format_fruitlet, uncertain)))}. Uncertain matches are"

@@ -76,9 +76,9 @@ def summarize_scores(captures: Iterable[ScoredCapture]) -> dict[str, Any]:
         "mae_mm": round_optional(np.abs(errors).mean() if len(errors) else None, 4),
         "bias_mm": round_optional(errors.mean() if len(errors) else None, 4),
         "p95_mm": round_optional(np.quantile(np.abs(errors), 0.95) if len(errors) else None, 4),
-        "sized_share_well_visible": _fraction(_count_sized(visible), len(visible)),
-        "sized_share_all": _fraction(_count_sized(targets), len(targets)),
-        "foreign_share": _fraction(sum(c.false_positives for c in captures), detections),
+        "sized_fraction_well_visible": _fraction(_count_sized(visible), len(visible)),
+        "sized_fraction_all": _fraction(_count_sized(targets), len(targets)),
+        "non_target_fraction": _fraction(sum(c.false_positives for c in captures), detections),
         "retakes": sum(c.result.verdict.status is Status.RETAKE for c in captures),
     }
 

@@ -193,7 +193,7 @@ class FolderLock:
                 raise StorageError(
                     f"Cannot write {path}: {error.strerror}.",
                     "Check the data folder's owner and that its disk is not read-only."
-                    " `fieldcam follow`, `growth`, `evaluate` and `export` work without"
+                    " `fieldcam monitor`, `growth`, `evaluate` and `export` work without"
                     " write access.",
                 ) from error
             raise to_storage_error(path, error) from error

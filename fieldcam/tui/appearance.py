@@ -1,7 +1,7 @@
 """The app's appearance on a terminal: color themes and the way images are drawn.
 
-`FIELDCAM_PICTURES` may be `kitty`, `sixel`, `blocks`, `cells` or `none`. If it is unset, the
-terminal is queried when the `pictures` extra is installed, and half blocks are used otherwise.
+`FIELDCAM_IMAGES` may be `kitty`, `sixel`, `blocks`, `cells` or `none`. If it is unset, the
+terminal is queried when the `images` extra is installed, and half blocks are used otherwise.
 
 Status colors have a contrast of at least 7:1. Green is good, yellow needs an answer, red is bad or
 excluded, and blue is selected or in progress. White and gray are neutral. The 16-color Linux
@@ -93,7 +93,7 @@ OPPOSITE_THEME = {
     CONSOLE_LIGHT.name: CONSOLE.name,
 }
 """The day or night counterpart of each theme."""
-IMAGE_STYLE_VARIABLE = "FIELDCAM_PICTURES"
+IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
 IMAGE_LIBRARY = "textual_image"
 
 
@@ -113,7 +113,7 @@ class ImageStyle(StrEnum):
 
 
 PIXEL_STYLES = (ImageStyle.KITTY, ImageStyle.SIXEL)
-"""The styles that need the `pictures` extra."""
+"""The styles that need the `images` extra."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,8 +169,8 @@ def _load_image_library() -> None:
     """Import the image library, which queries the cell size and so must precede the app."""
     if find_spec(IMAGE_LIBRARY) is None:
         raise MissingExtraError(
-            "Pixel graphics require the `pictures` extra.",
-            f"Install it with `pip install 'fieldcam[pictures]'`, or unset {IMAGE_STYLE_VARIABLE}.",
+            "Pixel graphics require the `images` extra.",
+            f"Install it with `pip install 'fieldcam[images]'`, or unset {IMAGE_STYLE_VARIABLE}.",
         )
     import_module(f"{IMAGE_LIBRARY}.widget")
 

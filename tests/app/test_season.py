@@ -53,7 +53,7 @@ def test_the_frost_does_what_a_second_spray_would_have(folder: Path) -> None:
     assert before_frost and before_frost.interval90_fruit and before_frost.interval90_fruit[0] > 100
     assert grown.growth.recommendation.code is RecommendationCode.ON_TARGET
     codes = {each.code for each in grown.growth.warnings}
-    assert "undecided_pictures" in codes
+    assert "undecided_captures" in codes
     assert not codes & {"few_clusters", "soon_after_spray", "read_otherwise", "tags_changed"}
 
 

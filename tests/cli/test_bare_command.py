@@ -85,11 +85,11 @@ def test_without_a_terminal_nothing_is_drawn_in_its_place(
     followed: list[Path] = []
     monkeypatch.delenv("TEXTUAL_DRIVER", raising=False)
     monkeypatch.setattr("fieldcam.tui.monitor_app.run_monitor", followed.append)
-    assert main(["follow"]) == ExitCode.BAD_INPUT
+    assert main(["monitor"]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
     assert (out, followed) == ("", []) and "needs a terminal" in err
     monkeypatch.setenv("TEXTUAL_DRIVER", "textual.drivers.web_driver:WebDriver")
-    assert main(["follow"]) == ExitCode.OK
+    assert main(["monitor"]) == ExitCode.OK
     assert len(followed) == 1
 
 

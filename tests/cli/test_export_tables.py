@@ -32,7 +32,7 @@ def test_what_was_said_and_taken_stands_in_tables_of_its_own(
         store.sign_in("Ana")
         store.append(Note("Hail in the night.", made.visit()), why="seen on the leaves")
     files = [tmp_path / f"{name}.csv" for name in ("all", "said", "taken")]
-    options = "--block", "North", "--words", files[1], "--captures", files[2]
+    options = "--block", "North", "--annotations", files[1], "--captures", files[2]
     code, _, err = run(capsys, "export", "csv", files[0], "--data", field, *options)
     assert code == ExitCode.OK and all(str(file) in err for file in files)
     readings, said, taken = map(table, files)
@@ -67,12 +67,14 @@ def test_nothing_is_followed_without_tags(
 def test_no_table_takes_another_ones_place(capsys: Capture, field: Path, tmp_path: Path) -> None:
     there = tmp_path / "annotations.csv"
     there.write_text("precious")
-    done = run(capsys, "export", "csv", tmp_path / "all.csv", "--data", field, "--words", there)
+    done = run(
+        capsys, "export", "csv", tmp_path / "all.csv", "--data", field, "--annotations", there
+    )
     assert_one_sentence(*done, ExitCode.BAD_INPUT)
     assert there.read_text() == "precious" and not (tmp_path / "all.csv").exists()
 
 
-@pytest.mark.parametrize("option", ["--words", "--captures"])
+@pytest.mark.parametrize("option", ["--annotations", "--captures"])
 def test_no_table_takes_the_place_of_one_beside_it(
     capsys: Capture, tmp_path: Path, option: str
 ) -> None:

@@ -74,17 +74,17 @@ def test_the_document_counts_and_a_second_run_adds_nothing(
         "known": 0,
         "skipped": 0,
         "unpaired": 0,
-        "analysed": 3,
+        "analyzed": 3,
         "accepted": 3,
         "retakes": 0,
         "to_confirm": [],
         "to_retake": [],
         "problems": [],
         "unread": 0,
-        "mended": 0,
+        "repaired": 0,
     }
     again = document(capsys, folder)
-    assert (again["added"], again["known"], again["analysed"]) == (0, 3, 0)
+    assert (again["added"], again["known"], again["analyzed"]) == (0, 3, 0)
 
 
 def test_days_that_no_season_has_are_asked_about(
@@ -323,7 +323,7 @@ def test_ctrl_c_leaves_what_was_imported(
         patch.setattr(analyst, "analyse", stop)
         assert run(capsys, folder, "--block", "North")[0] == 130
     found = document(capsys, folder)
-    assert (found["added"], found["known"], found["analysed"]) == (2, 1, 3)
+    assert (found["added"], found["known"], found["analyzed"]) == (2, 1, 3)
 
 
 @pytest.mark.slow
@@ -346,7 +346,7 @@ def test_the_real_analysis_reads_a_png(capsys: Capture, tmp_path: Path) -> None:
         capsys, day.parent, "--block", "North", "--data", data, "--json"
     )  # fmt: skip
     assert code == ExitCode.OK
-    assert json.loads(out)["analysed"] == 1
+    assert json.loads(out)["analyzed"] == 1
     database = connect_read_only(data / "fieldcam.db")
     (reading,) = fetch_rows(database, "SELECT tag_read FROM result")
     assert reading["tag_read"] == self_test.TAG_ID

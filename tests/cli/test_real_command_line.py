@@ -78,6 +78,6 @@ def test_disparity_of_a_pair(
     disparity = np.load(out)
     assert disparity.dtype == np.float32
     assert disparity.shape == read_image(folder / "im2.png").shape[:2]
-    assert said["known_share"] == pytest.approx(np.isfinite(disparity).mean())
-    assert 0.5 < said["known_share"] < 1
+    assert said["known_fraction"] == pytest.approx(np.isfinite(disparity).mean())
+    assert 0.5 < said["known_fraction"] < 1
     assert np.nanmin(disparity) > 0 and np.nanmax(disparity) <= 64

@@ -70,9 +70,13 @@ def test_the_document_says_the_same(capsys: Capture, field: Path) -> None:
     assert (found["in_use"], found["changed"]) == (False, 0)
     _, out, _ = run(capsys, "reprocess", "--data", field, "--use", "--json")
     found = json.loads(out)
-    assert (found["in_use"], found["changed"], found["words_carried"]) == (True, 4, 12)
+    assert (found["in_use"], found["changed"], found["annotations_transferred"]) == (True, 4, 12)
     _, out, _ = run(capsys, "reprocess", "--data", field, "--back", "--json")
-    assert json.loads(out) == {"changed": 4, "words_carried": 0, "words_left": []}
+    assert json.loads(out) == {
+        "changed": 4,
+        "annotations_transferred": 0,
+        "annotations_not_transferred": [],
+    }
 
 
 @pytest.mark.parametrize(

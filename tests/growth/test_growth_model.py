@@ -424,7 +424,7 @@ def test_a_doubtful_match_is_marked_and_no_part_of_the_reference(source: SizeSou
     doubts = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
     assert doubts["fast"] == (GrowthFlag.MATCH,)
     assert set(doubts.values()) == {(), (GrowthFlag.MATCH,)}
-    (warning,) = (each for each in find_warnings(found) if each.code == "doubtful_matches")
+    (warning,) = (each for each in find_warnings(found) if each.code == "uncertain_matches")
     assert warning.text.startswith(
         "The match confidence is below 90% for 1 fruitlet: fruitlet fast of cluster 2."
     )

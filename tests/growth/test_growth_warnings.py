@@ -147,7 +147,7 @@ def test_an_empty_first_cell_of_a_table_is_said(source: SizeSource) -> None:
 def test_pictures_that_are_not_read_are_no_missing_measurements() -> None:
     block = replace(made_block(many_clusters()), unanalyzed={on(8): 1, on(12): 6})
     found = compute_forecast(block, on(4), on(8))
-    text = {each.code: each.text for each in find_warnings(found)}["unread_pictures"]
+    text = {each.code: each.text for each in find_warnings(found)}["unanalyzed_captures"]
     assert "Photos of 7 clusters are not read (1 on 2026-05-18" in text
     with pytest.raises(InputError) as refused:
         select_interval(replace(block, visits=block.visits[:1]))

@@ -61,7 +61,7 @@ def test_foreign_readings_are_counted_and_never_scored() -> None:
     assert scored.false_positives == 2
     figures = summarize_scores([scored])
     assert figures["sizes"] == 1
-    assert figures["foreign_share"] == pytest.approx(2 / 3, abs=1e-4)
+    assert figures["non_target_fraction"] == pytest.approx(2 / 3, abs=1e-4)
 
 
 def test_two_readings_of_one_fruitlet_leave_one_foreign() -> None:
@@ -78,13 +78,13 @@ def test_the_summary_counts_what_was_not_sized() -> None:
     figures = summarize_scores([score_capture(reading, truth)])
     assert figures["mae_mm"] == pytest.approx(0.15)
     assert figures["bias_mm"] == pytest.approx(0.05)
-    assert figures["sized_share_well_visible"] == pytest.approx(2 / 3, abs=1e-4)
-    assert figures["sized_share_all"] == pytest.approx(0.5)
+    assert figures["sized_fraction_well_visible"] == pytest.approx(2 / 3, abs=1e-4)
+    assert figures["sized_fraction_all"] == pytest.approx(0.5)
 
 
 def test_an_empty_walk_has_no_figures() -> None:
     figures = summarize_scores([])
-    assert figures["mae_mm"] is None and figures["foreign_share"] is None
+    assert figures["mae_mm"] is None and figures["non_target_fraction"] is None
     retake = score_capture(made_reading(verdict=Verdict(Status.RETAKE)), scene())
     assert summarize_scores([retake])["retakes"] == 1
 

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.browser
 CHROMIUM = shutil.which("chromium") or ""
 UPRIGHT, LYING = (390, 844), (844, 390)
 PATIENCE_S = 60.0
-KEPT = os.environ.get("FIELDCAM_PHONE_PICTURES", "")
+KEPT = os.environ.get("FIELDCAM_PHONE_SCREENSHOTS", "")
 """A folder for the pictures, to be looked at."""
 
 

@@ -125,7 +125,7 @@ def test_pictures_that_wait_to_be_read_are_told(capsys: Capture, field: Path) ->
         store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert told["unread_pictures"].startswith("Photos of 3 clusters are not read (2")
+    assert told["unanalyzed_captures"].startswith("Photos of 3 clusters are not read (2")
 
 
 def test_pictures_that_nobody_accepted_are_told(capsys: Capture, field: Path) -> None:
@@ -139,7 +139,7 @@ def test_pictures_that_nobody_accepted_are_told(capsys: Capture, field: Path) ->
         store.append(Decision(turned_down, Action.DISCARD))
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert told["undecided_pictures"].startswith(
+    assert told["undecided_captures"].startswith(
         "Photos of 2 clusters are read, but not accepted (2 on"
     )
 

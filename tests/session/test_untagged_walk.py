@@ -128,7 +128,7 @@ def test_a_spray_and_pictures_that_wait_are_told_of(capsys: Capture, tmp_path: P
         MadeWalk(store, range(900, 910)).take(last.id, 2 * FIRST_UNTAGGED_ID + 99)
     _, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--json")
     codes = [each["code"] for each in json.loads(out)["warnings"]]
-    assert codes[:2] == ["unread_pictures", "soon_after_spray"]
+    assert codes[:2] == ["unanalyzed_captures", "soon_after_spray"]
 
 
 def test_text_and_page_say_the_same(capsys: Capture, field: Path, tmp_path: Path) -> None:

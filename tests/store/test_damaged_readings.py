@@ -66,8 +66,8 @@ def test_a_damaged_reading_is_left_out_and_named(
     assert main(argv) == ExitCode.OK
     document = json.loads(capsys.readouterr().out)
     warnings = {each["code"]: each["text"] for each in document["warnings"]}
-    assert "tag 11 on 21 May 2026, view 1" in warnings["damaged_readings"]
-    assert "unread_pictures" in warnings
+    assert "tag 11 on 21 May 2026, view 1" in warnings["corrupt_results"]
+    assert "unanalyzed_captures" in warnings
     with small_store(folder) as store:
         report = run_startup_check(store)
         assert any("tag 11 on 21 May 2026, view 1" in each for each in report.messages)

@@ -25,7 +25,7 @@ def test_a_whole_folder_is_looked_at(tmp_path: Path) -> None:
     folder = grown_field(tmp_path / "data")
     with read_only(folder) as place:
         assert pictures(place) == 4
-        with pytest.raises(StorageError, match="`fieldcam follow`"):
+        with pytest.raises(StorageError, match="`fieldcam monitor`"):
             open_store(place, DataKind.FIELD)
 
 

@@ -312,7 +312,7 @@ def test_the_command_says_what_it_did(tmp_path: Path, capsys: pytest.CaptureFixt
     assert not (tmp_path / DATABASE_NAME).exists()
     assert main(["--data", str(tmp_path), "recover", "--yes", "--json"]) == ExitCode.OK
     found = json.loads(capsys.readouterr().out)
-    assert (found["pictures_rebuilt"], found["unread"], found["files"]) == (1, 1, [])
+    assert (found["captures_rebuilt"], found["unread"], found["files"]) == (1, 1, [])
     assert main(["--data", str(tmp_path / "other"), "recover", "--yes"]) == ExitCode.OK
     assert capsys.readouterr().out == "The database is intact.\n"
 

@@ -40,16 +40,16 @@ CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘�
     ("environ", "expected"),
     [
         ({"TERM": "xterm-256color"}, Appearance(ImageStyle.SIXEL)),
-        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "blocks"}, Appearance(ImageStyle.BLOCKS)),
-        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "none"}, Appearance(ImageStyle.NONE)),
-        ({"TERM": "xterm-256color", "FIELDCAM_PICTURES": "odd"}, Appearance(ImageStyle.SIXEL)),
+        ({"TERM": "xterm-256color", "FIELDCAM_IMAGES": "blocks"}, Appearance(ImageStyle.BLOCKS)),
+        ({"TERM": "xterm-256color", "FIELDCAM_IMAGES": "none"}, Appearance(ImageStyle.NONE)),
+        ({"TERM": "xterm-256color", "FIELDCAM_IMAGES": "odd"}, Appearance(ImageStyle.SIXEL)),
         ({"TERM": "linux"}, ON_CONSOLE),
-        ({"TERM": "linux", "FIELDCAM_PICTURES": "sixel"}, ON_CONSOLE),
-        ({"TERM": "linux", "FIELDCAM_PICTURES": "none"}, Appearance(ImageStyle.NONE, CONSOLE.name)),
+        ({"TERM": "linux", "FIELDCAM_IMAGES": "sixel"}, ON_CONSOLE),
+        ({"TERM": "linux", "FIELDCAM_IMAGES": "none"}, Appearance(ImageStyle.NONE, CONSOLE.name)),
         ({"TERM": "xterm", "NO_COLOR": ""}, Appearance(ImageStyle.SIXEL)),
         ({"TERM": "linux", "NO_COLOR": "1"}, COLOURLESS),
         ({"TERM": "dumb"}, COLOURLESS),
-        ({"TERM": "vt100", "FIELDCAM_PICTURES": "kitty"}, COLOURLESS),
+        ({"TERM": "vt100", "FIELDCAM_IMAGES": "kitty"}, COLOURLESS),
     ],
 )
 def test_the_look_follows_the_terminal(
@@ -65,7 +65,7 @@ def test_the_look_follows_the_terminal(
 def test_what_is_asked_for_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(appearance, "find_spec", lambda name: None)
     with pytest.raises(MissingExtraError, match="pictures"):
-        choose_appearance({"TERM": "xterm", "FIELDCAM_PICTURES": "sixel"})
+        choose_appearance({"TERM": "xterm", "FIELDCAM_IMAGES": "sixel"})
 
 
 def test_only_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -206,10 +206,8 @@ def test_the_sound_is_chosen_by_name(monkeypatch: pytest.MonkeyPatch, player: st
 
 
 def test_a_choice_that_is_not_known_is_told() -> None:
-    odd = {"FIELDCAM_SOUND": "foo", "FIELDCAM_PICTURES": "blocks", "FIELDCAM_DATA": "/data"}
+    odd = {"FIELDCAM_SOUND": "foo", "FIELDCAM_IMAGES": "blocks", "FIELDCAM_DATA": "/data"}
     assert [*iter_variable_warnings(odd)] == [
         "FIELDCAM_SOUND has the unknown value 'foo'. Valid values: bell, none."
     ]
-    assert (
-        len([*iter_variable_warnings({"FIELDCAM_SOUND": "Bell", "FIELDCAM_PICTURES": "png"})]) == 2
-    )
+    assert len([*iter_variable_warnings({"FIELDCAM_SOUND": "Bell", "FIELDCAM_IMAGES": "png"})]) == 2

@@ -55,13 +55,13 @@ def test_a_screen_that_stands_still_is_ended_and_told(tmp_path: Path) -> None:
     units, runtime = tmp_path / "config/systemd/user", tmp_path / "run"
     program = Path(sys.executable).with_name("fieldcam")
     runtime.mkdir(mode=0o700)
-    for name in ("fieldcam-console.service", "fieldcam-tell@.service"):
+    for name in ("fieldcam-console.service", "fieldcam-notify@.service"):
         (units / f"{name}.d").mkdir(parents=True)
         shutil.copy(BUNDLED_FOLDER / name, units)
     here = IN_A_TERMINAL.format(program=program, data=tmp_path / "demo", watchdog_s=WATCHDOG_S)
     (units / "fieldcam-console.service.d/here.conf").write_text(here)
-    tells = f"[Service]\nExecStart=\nExecStart={program} systemd tell %i\nPrivateNetwork=no\n"
-    (units / "fieldcam-tell@.service.d/here.conf").write_text(tells)
+    tells = f"[Service]\nExecStart=\nExecStart={program} systemd notify %i\nPrivateNetwork=no\n"
+    (units / "fieldcam-notify@.service.d/here.conf").write_text(tells)
     told = tmp_path / "state/fieldcam/units"
     script = SCRIPT.format(systemd=SYSTEMD, outlived_s=WATCHDOG_S + 5, told=told)
     folders = {"CONFIG_HOME": "config", "RUNTIME_DIR": "run", "STATE_HOME": "state"}

@@ -46,7 +46,7 @@ def test_news_is_told_once_and_the_last_of_each_unit(
     monkeypatch.setenv("MONITOR_SERVICE_RESULT", "timeout")
     assert pop_unit_messages() == ()
     for unit in ("fieldcam-sync.service", "fieldcam-sync.service", STICK):
-        assert main(["systemd", "tell", unit]) == ExitCode.OK
+        assert main(["systemd", "notify", unit]) == ExitCode.OK
     said = capsys.readouterr().out.splitlines()
     assert list(pop_unit_messages()) == said[1:]
     assert pop_unit_messages() == ()

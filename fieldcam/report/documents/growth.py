@@ -229,7 +229,7 @@ def _fruitlet(each: FruitletForecast) -> Json:
         "sizes_mm": {str(day): mm for day, mm in each.sizes_mm.items()},
         "rate_mm_per_day": each.rate_mm_per_day,
         "state": each.state,
-        "doubts": list(each.flags),
+        "flags": list(each.flags),
         "certainty": {
             str(day): seen.confidence
             for day, seen in each.fruitlet.seen_on

@@ -1,4 +1,4 @@
-"""The capture view for terminals with pixel graphics, which needs the `pictures` extra."""
+"""The capture view for terminals with pixel graphics, which needs the `images` extra."""
 
 from collections.abc import Callable
 from functools import partial
