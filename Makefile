@@ -8,7 +8,7 @@ SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info[:2] < (3, 14))
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 	$$p -c '$(SUPPORTED)' >/dev/null 2>&1 && { echo $$p; break; }; done)
 INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
-# One more than there are cores, since tests also wait.
+# One more worker than there are cores, because tests also wait for I/O.
 WORKERS ?= $(shell expr $$(nproc) + 1)
 DEMO_ARGS ?=
 PYTEST_ARGS ?=
@@ -18,7 +18,7 @@ STUDY_ARGS ?=
 COVERAGE_ARGS ?=
 BENCH_ARGS ?=
 
-# Some images and shells set it; then each process of a test would compile fieldcam anew.
+# Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo test lint test-export test-browser test-runtime bench evaluate fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference clean
@@ -85,10 +85,10 @@ growth-speed: $(VENV)/.test-ready
 clean:
 	rm -rf $(VENV) build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
-# An environment that was cut short has no marker file and is made again.
+# An interrupted setup leaves no marker file, so it is repeated.
 $(VENV)/.created:
 	@test -n "$(PYTHON)" || { echo "fieldcam needs Python 3.11, 3.12 or 3.13, and none of them is on the PATH (set PYTHON=/path/to/python3)." >&2; exit 2; }
-	@$(PYTHON) -c 'import ensurepip, venv' 2>/dev/null || { echo "$(PYTHON) cannot make a virtual environment: install the package python3-venv (on Debian and Ubuntu: sudo apt install python3-venv)." >&2; exit 2; }
+	@$(PYTHON) -c 'import ensurepip, venv' 2>/dev/null || { echo "$(PYTHON) cannot create a virtual environment: install the package python3-venv (on Debian and Ubuntu: sudo apt install python3-venv)." >&2; exit 2; }
 	@echo "Setting up $(VENV) with $$($(PYTHON) --version); this takes a minute or two the first time." >&2
 	$(PYTHON) -m venv --clear $(VENV)
 	touch $@
@@ -102,6 +102,6 @@ $(VENV)/.test-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	touch $@ $(VENV)/.demo-ready
 
 $(VENV)/.export-ready: pyproject.toml constraints.txt | $(VENV)/.created
-	@echo "The export extra brings PyTorch: about 5 GB." >&2
+	@echo "Installing the export extra, which includes PyTorch (about 5 GB)." >&2
 	$(INSTALL) '.[simulator,serve,gps,report,cluster,mirror,s3,test,export]'
 	touch $@ $(VENV)/.test-ready $(VENV)/.demo-ready

@@ -192,7 +192,7 @@ class Receiver:
     """A GPS listener whose thread runs from construction until `close`."""
 
     def __init__(self, source: Source, changed: Callable[[], None] = lambda: None) -> None:
-        """Start listening. `changed` is called on that thread when the error or fix state changes."""
+        """Start listening. `changed` runs on that thread when the error or fix changes."""
         self._source, self._changed = source, changed
         self._last: _TimedFix | None = None
         self._accepted: _TimedFix | None = None

@@ -131,7 +131,7 @@ class VirtualCamera:
         """Open the camera, raising CameraUnpluggedError while that fault is active."""
         with self._lock:
             self._check_cable()
-            self._executor = self._executor or ThreadPoolExecutor(1, thread_name_prefix="pictures")
+            self._executor = self._executor or ThreadPoolExecutor(1, thread_name_prefix="render")
             self._prefetch(self._aim, self._next_tag)
         return self
 

@@ -124,7 +124,7 @@ def show_progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item
 def show_analysis_progress(items: Iterable[Item], total: int) -> Iterator[Item]:
     """Show the progress of analyzing captures, announcing the slow start first."""
     narrate(f"Analyzing {format_count(total, 'photo')}. The first waits for the networks to load.")
-    return show_progress(items, total, "picture")
+    return show_progress(items, total, "photo")
 
 
 def show_updates(steps: Iterable[tuple[int, int]], noun: str) -> int:

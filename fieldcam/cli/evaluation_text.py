@@ -94,7 +94,7 @@ def _format_percentages(persist_pct: float | None) -> tuple[str, str]:
 
 def format_fates(fates: FateScore) -> str:
     """Format how often missing fruitlets were classified correctly."""
-    percentage = "" if fates.right_pct is None else f" ({fates.right_pct:.1f} %)"
+    percentage = "" if fates.right_pct is None else f" ({fates.right_pct:.1f}%)"
     cases = format_count(fates.cases, "case")
     return f"Missing fruitlets were classified correctly in {fates.right} of {cases}{percentage}."
 

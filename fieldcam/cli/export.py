@@ -243,7 +243,7 @@ def _iter_captures(
     from fieldcam.dataset.images import load_rectified_left
     from fieldcam.types import cluster_name
 
-    for record in show_progress(records, len(records), "picture"):
+    for record in show_progress(records, len(records), "photo"):
         try:
             reviewed = load_reviewed_capture(store.database, record)
             left = load_rectified_left(store.database, record.id, reviewed.result.calibration)

@@ -36,7 +36,7 @@ def format_growth(growth: GrowthReport, notes: Sequence[str]) -> Iterator[str]:
         return
     yield from ("", "Clusters, most influential first:")
     yield from format_table(
-        [("tag", "tree", "first", "stay", "fall", "fallen", "unsized", "influence")]
+        [("tag", "tree", "first", "set", "drop", "fallen", "unsized", "influence")]
         + [_format_cluster(each) for each in growth.clusters],
         "><>>>>>>",
     )

@@ -107,7 +107,7 @@ def _push(data: Path, target: str) -> None:
 
     transport = open_remote(target)
     with open_store(data) as store:
-        sent = show_updates(push_folder(store.folder, store.database, transport, target), "picture")
+        sent = show_updates(push_folder(store.folder, store.database, transport, target), "photo")
     lacks = load_remote_state(data, target, transport).lacking
     which = "all photos that are intact here" if lacks else "all photos"
     label = target.removesuffix(":")
@@ -157,7 +157,7 @@ def format_status(status: SyncStatus) -> Iterator[str]:
         f" office, {status.waiting:,} only on this disk."
     )
     if status.absent:
-        photos = format_count(status.absent, "picture")
+        photos = format_count(status.absent, "photo")
         yield f"{photos} arrived without images, and no known remote has them."
     yield f"This machine is device {status.device[:8]}."
     seen = set[str]()
@@ -189,7 +189,7 @@ def format_pull_result(found: PullResult) -> Iterator[str]:
     if not found.devices:
         yield "No laptop has synced there. Is this the folder that they sync to?"
     if found.conflicts:
-        rows = format_count(found.conflicts, "row")
+        rows = format_count(found.conflicts, "record")
         yield f"Skipped {rows} because of conflicts with existing ones."
     if found.corrupt:
         images = format_count(len(found.corrupt), "image")

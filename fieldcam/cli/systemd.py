@@ -32,11 +32,11 @@ SYSTEM = Path("/")
 INACCESSIBLE_FOLDERS = (Path("/home"), Path("/root"))
 """The units run as a separate user, who cannot access home folders."""
 NEXT_STEPS = """\
-Nothing runs by itself yet. What is wanted, each with `sudo systemctl enable --now`:
-  fieldcam-kiosk         the app on the whole screen (apt install cage foot seatd xwayland kbd)
-  fieldcam-console       the app on the plain console, in place of the kiosk
-  fieldcam-sync.timer    pictures that wait go home, four times an hour, on mains power
-  fieldcam-verify.timer  every stored picture is checked, once a week"""
+No unit is enabled yet. Enable the ones you want with `sudo systemctl enable --now`:
+  fieldcam-kiosk         run the app full screen (apt install cage foot seatd xwayland kbd)
+  fieldcam-console       run the app on the text console, instead of the kiosk
+  fieldcam-sync.timer    push new photos every 15 minutes, on AC power only
+  fieldcam-verify.timer  verify all stored photos once a week"""
 INACCESSIBLE_WARNING = (
     "Only the camera's udev rule will work, because the units cannot access home folders but need"
 )

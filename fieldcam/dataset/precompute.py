@@ -63,7 +63,7 @@ class Precomputer:
             self._send((state.folder, state.route.block, tag_id))
 
     def _send(self, request: _Request) -> None:
-        """Send a request, restarting the subprocess, which exits with the thread that started it."""
+        """Send a request, restarting the subprocess if its parent thread has ended."""
         with suppress(OSError):
             if self._requests is None or self._process is None or not self._process.is_alive():
                 self._start()

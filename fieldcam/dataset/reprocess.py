@@ -42,7 +42,7 @@ STALL_TIMEOUT_S = 600.0
 """A pool that returns no result for this long is considered dead."""
 MIN_IOU = 0.3
 """The mask overlap at which an annotation is transferred."""
-ACTIVATION_REASON = "another reading of the picture was chosen"
+ACTIVATION_REASON = "another result was activated for this photo"
 
 
 @dataclass(frozen=True, slots=True)

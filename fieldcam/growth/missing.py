@@ -162,9 +162,11 @@ def estimate_fall_probabilities(
 
 
 def classify_absences(
-    visits: Sequence[ClusterVisit], captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices],
+    visits: Sequence[ClusterVisit],
+    captures: Sequence[PreparedView],
+    fruitlets: Sequence[PointIndices],
     chances: FallProbabilities,
-) -> list[dict[int, Presence]]:  # fmt: skip
+) -> list[dict[int, Presence]]:
     """Classify each absence as FALLEN or NOT_SEEN. The operator's marks take precedence."""
     found: list[dict[int, Presence]] = [{} for _ in fruitlets]
     last_seen = [max(captures[k].visit for k in indices) for indices in fruitlets]
@@ -200,9 +202,11 @@ def _decide_fallen(visit: ClusterVisit, chances: Sequence[float]) -> list[bool]:
 
 
 def _estimate_for_fruitlet(
-    visits: Sequence[ClusterVisit], captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices],
+    visits: Sequence[ClusterVisit],
+    captures: Sequence[PreparedView],
+    fruitlets: Sequence[PointIndices],
     indices: PointIndices,
-) -> dict[int, float]:  # fmt: skip
+) -> dict[int, float]:
     seen_on = sorted({captures[k].visit for k in indices})
     after = range(seen_on[-1] + 1, len(visits))
     gaps = {k: 0.0 for k in range(seen_on[0], seen_on[-1]) if k not in seen_on}

@@ -77,10 +77,6 @@ def _format_dates(days: Sequence[date]) -> str:
     return ", ".join(map(str, days))
 
 
-def _lie(days: Sequence[date]) -> str:
-    return "lies" if len(days) == 1 else "lie"
-
-
 def find_last_spray(sprays: Sequence[SprayRecord], until: date) -> SprayRecord | None:
     """Return the last spray on or before a day, or None if there was none."""
     past = [spray for spray in sprays if spray.sprayed_on <= until]

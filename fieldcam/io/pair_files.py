@@ -31,7 +31,7 @@ class PairFiles:
 
     @property
     def pixel_format(self) -> PixelFormat:
-        """The pixel format. A PGM counts as grayscale because it does not record a Bayer pattern."""
+        """The pixel format. A PGM counts as grayscale, since it records no Bayer pattern."""
         return PixelFormat.MONO8 if self.left.suffix == ".pgm" else PixelFormat.RGB8
 
 

@@ -144,10 +144,10 @@ def _size_row(visit: str, score: SizingScore) -> list[str]:
     return [
         visit,
         f"{score.measured:,}",
-        _format_number(score.sized_pct, 1, " %"),
+        _format_number(score.sized_pct, 1, "%"),
         f"{score.outliers:,}",
         _format_number(score.mae_mm, 3),
-        _format_number(score.mape_pct, 1, " %"),
+        _format_number(score.mape_pct, 1, "%"),
         _format_number(score.r2, 3),
         NO_VALUE
         if agreed is None or agreed.reportable_bias_mm is None
@@ -173,8 +173,12 @@ def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
         affix = f", {each.name}" if len(found.result_sets) > 1 else ""
         known = aapd(each.known_persist_pct, found.persist_pct)
         yield [
-            f"known (by name){affix}", *_format_set_and_drop(each.known_persist_pct), _format_number(known, 1), "", "",
-        ]  # fmt: skip
+            f"known (by name){affix}",
+            *_format_set_and_drop(each.known_persist_pct),
+            _format_number(known, 1),
+            "",
+            "",
+        ]
         yield from (_end_to_end_row(found, run, affix) for run in each.tracking)
 
 
@@ -183,15 +187,15 @@ def _end_to_end_row(found: Evaluation, run: TrackingScore, affix: str) -> list[s
         f"{METHOD_LABELS[run.method]}{affix}",
         *_format_set_and_drop(run.persist_pct),
         _format_number(aapd(run.persist_pct, found.persist_pct), 1),
-        _format_number(run.association.precision_pct, 1, " %"),
-        _format_number(run.association.recall_pct, 1, " %"),
+        _format_number(run.association.precision_pct, 1, "%"),
+        _format_number(run.association.recall_pct, 1, "%"),
     ]
 
 
 def _format_set_and_drop(pct: float | None) -> tuple[str, str]:
     if pct is None:
         return NO_VALUE, NO_VALUE
-    return f"{pct:.1f} %", f"{100 - pct:.1f} %"
+    return f"{pct:.1f}%", f"{100 - pct:.1f}%"
 
 
 def _fate_section(found: Sequence[Evaluation]) -> Html:
@@ -215,7 +219,7 @@ def _fate_rows(fates: FateScore) -> Iterator[list[str]]:
         ("not seen (still on the tree)", fates.not_seen, fates.not_seen_but_fell),
     ):
         accuracy = reportable_pct(right, right + wrong)
-        yield [label, str(right + wrong), str(right), _format_number(accuracy, 1, " %")]
+        yield [label, str(right + wrong), str(right), _format_number(accuracy, 1, "%")]
 
 
 def _time_section(found: Sequence[Evaluation]) -> Html:

@@ -69,7 +69,7 @@ RECOMMENDATION_CLASSES = {
 PRINTED_CLUSTERS = 6
 """The number of clusters printed, as set by the `first-on-paper` CSS rule."""
 STATE_LABELS = {
-    FruitletState.PERSIST: "stays",
+    FruitletState.PERSIST: "will set",
     FruitletState.ABSCISE: "will drop",
     FruitletState.FALLEN: "dropped",
     FruitletState.NOT_SEEN: "unsized",

@@ -24,7 +24,7 @@ def escape(text: str) -> Html:
     """Escape text as HTML, keeping a percent sign with its number. `Html` passes through."""
     if isinstance(text, Html):
         return text
-    return Html(html.escape(text).replace(" %", "\N{NO-BREAK SPACE}%"))
+    return Html(html.escape(text))
 
 
 def render_page(title: str, parts: Iterable[str], simulated: bool = False) -> str:

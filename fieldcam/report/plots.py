@@ -116,7 +116,7 @@ def _to_inline_svg(svg: str, size_in: tuple[float, float], alt_text: str) -> Htm
 
 
 _BARS = {
-    "stays": ((FruitletState.PERSIST,), GOOD, ""),
+    "will set": ((FruitletState.PERSIST,), GOOD, ""),
     "will drop": ((FruitletState.ABSCISE,), BAD, "///"),
     "not counted": ((FruitletState.NEW, FruitletState.IGNORED), QUIET, "..."),
 }

@@ -135,7 +135,7 @@ def _format_tree_label(tree: TreeForecast) -> str:
     if tree.crop is not None:
         return f"{tree.label}: {tree.crop.fruit:.0f}"
     set_pct = tree.counts.set_pct
-    return tree.label if set_pct is None else f"{tree.label}: {set_pct:.0f} %"
+    return tree.label if set_pct is None else f"{tree.label}: {set_pct:.0f}%"
 
 
 def _draw_scale(axes: Axes, extent_m: float) -> None:

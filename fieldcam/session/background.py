@@ -103,7 +103,7 @@ class BackgroundSync:
         if not targets:
             raise CommandRefusedError("No remote is set up yet. Run `fieldcam sync TARGET` once.")
         self.state = SyncProgress(running=True, target=targets[0])
-        self._thread = threading.Thread(target=self._run, args=[targets], name="home", daemon=True)
+        self._thread = threading.Thread(target=self._run, args=[targets], name="sync", daemon=True)
         self._thread.start()
         return "Sync started."
 

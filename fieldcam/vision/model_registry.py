@@ -300,13 +300,21 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
     if threshold >= 1:
         raise ModelError(f"The {model.role} network's score_threshold must be below 1.")
     return SegmentationModel(
-        model.role, model.path, model.sha256, model.origin, model.metadata,
+        model.role,
+        model.path,
+        model.sha256,
+        model.origin,
+        model.metadata,
         score_threshold=threshold,
         scale=_get_positive(model, "scale") if "scale" in model.metadata else 1.0,
-        edge_bias_px=_require_finite(model, "edge_bias_px", model.metadata.get("edge_bias_px", 0.0)),
-        max_width_sd=_get_positive(model, "max_width_sd") if "max_width_sd" in model.metadata else math.inf,
+        edge_bias_px=_require_finite(
+            model, "edge_bias_px", model.metadata.get("edge_bias_px", 0.0)
+        ),
+        max_width_sd=_get_positive(model, "max_width_sd")
+        if "max_width_sd" in model.metadata
+        else math.inf,
         uncertainty=_parse_uncertainty(model),
-    )  # fmt: skip
+    )
 
 
 def _parse_uncertainty(model: ModelFile) -> Uncertainty:

@@ -127,7 +127,7 @@ def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iter
 def judge_missed_fruit(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Iterator[Finding]:
     """Ask the operator to count if too much of the target cluster may be unmeasured."""
     if len(unsure_px) > MAX_UNCERTAIN_RATIO * len(evidence.target):
-        places = format_count(len(unsure_px), "place")
+        places = format_count(len(unsure_px), "spot")
         where = "in the cluster" if evidence.tag is None else "near the tag"
         text = f"{places} {where} may be unmeasured fruit: check the count."
         yield confirm(ReasonCode.UNCERTAIN_FRUIT, text)
@@ -346,11 +346,10 @@ def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
 
 def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
     if _is_too_dark(quality):
-        what = "picture" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
+        what = "photo" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
         yield retake(
             ReasonCode.TOO_DARK,
-            f"The {'photo' if what == 'picture' else what} is too dark: move closer or check"
-            " the flash.",
+            f"The {what} is too dark: move closer or check the flash.",
         )
     elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
         yield retake(ReasonCode.TOO_DARK, "The right image is too dark: check its lens and flash.")

@@ -120,7 +120,7 @@ class PhoneServer:
         if self.gate is not None and typed:
             token = await self.gate.admit(typed[0], request.remote or "")
         if token is None:
-            wrong = _read_page("code.html").replace("<!-- said -->", "Wrong code.")
+            wrong = _read_page("code.html").replace("<!-- message -->", "Wrong code.")
             return web.Response(text=wrong, content_type="text/html", status=403)
         answer = web.Response(status=303, headers={"Location": "/"})
         answer.set_cookie(

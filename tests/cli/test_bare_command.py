@@ -381,7 +381,7 @@ def test_what_writes_takes_its_own_key(
     asked: type[RecoverPrompt | MissingImagesPrompt], key: str, wanted: bool | None
 ) -> None:
     async def press() -> bool | None:
-        offer = asked("3 pictures and no database.")
+        offer = asked("3 photos and no database.")
         async with offer.run_test(size=(80, 24)) as pilot:
             await pilot.press("enter", "space")
             assert offer.return_value is None

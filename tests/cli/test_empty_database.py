@@ -42,7 +42,7 @@ def test_every_command_says_the_same(
 ) -> None:
     given = command.format(other=tmp_path).split()
     assert main(["--data", str(folder), *given]) == ExitCode.STORAGE
-    assert "contains 2 pictures, but fieldcam.db has no record of any" in capsys.readouterr().err
+    assert "contains 2 photos, but fieldcam.db has no record of any" in capsys.readouterr().err
     assert not (folder / DATABASE_NAME).stat().st_size
 
 

@@ -93,7 +93,7 @@ def test_a_person_reads_tables_and_the_files_are_written(
 def test_a_share_of_few_missing_fruitlets_is_not_stated() -> None:
     few, enough = format_fates(FateScore(3, 0, 1, 0)), format_fates(FateScore(8, 1, 1, 0))
     assert few.endswith("were classified correctly in 4 of 4 cases.")
-    assert enough.endswith("were classified correctly in 9 of 10 cases (90.0 %).")
+    assert enough.endswith("were classified correctly in 9 of 10 cases (90.0%).")
 
 
 def test_sizes_typed_at_the_tag_that_the_table_has_otherwise_are_told(

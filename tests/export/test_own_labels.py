@@ -101,7 +101,7 @@ def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
         (label(segmentation={"size": [SIDE, SIDE], "counts": "12"}), "or are damaged"),
         (label(segmentation={"size": [SIDE, SIDE], "counts": "1ooo1"}), "or are damaged"),
         (label(image_id=9), "of no picture"),
-        (label(), "1 pictures are missing"),
+        (label(), "1 photos are missing"),
     ],
 )
 def test_what_cannot_be_is_told_and_the_rest_goes_on(

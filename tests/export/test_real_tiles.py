@@ -86,7 +86,7 @@ def test_empty_labels_are_said_to_mean_no_fruit(
 ) -> None:
     _tile(tmp_path, "a_1", "")
     assert len(real_tiles.read_tiles(tmp_path)) == 1
-    assert "without fruit: 1 picture, first a_1.png" in capsys.readouterr().err
+    assert "without fruit: 1 photo, first a_1.png" in capsys.readouterr().err
 
 
 def test_tiles_of_one_photograph_stay_together(tmp_path: Path) -> None:

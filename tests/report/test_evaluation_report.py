@@ -141,4 +141,4 @@ def test_a_share_of_few_missing_fruitlets_is_not_stated() -> None:
         return words_of(render_evaluation_page([found]))
 
     assert "fallen 3 3 \N{EN DASH}" in shown(FateScore(3, 0, 1, 0))
-    assert "fallen 12 9 75.0 %" in shown(FateScore(9, 3, 1, 0))
+    assert "fallen 12 9 75.0%" in shown(FateScore(9, 3, 1, 0))

@@ -213,7 +213,7 @@ def test_a_block_that_was_read_in_two_ways_is_warned_of(store: Store) -> None:
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block.id), {}))
     found = build_block_report(store.database, block.id, known)
     (text,) = (each.text for each in found.warnings if each.code == "read_otherwise")
-    assert "(1 picture)" in text
+    assert "(1 photo)" in text
     activate_results(store, pictures)
     assert count_analyzed_differently(store.database, block.id) == 0
 

@@ -230,9 +230,7 @@ def test_what_came_without_its_images_is_neither_sent_nor_waiting(
     kept = lost.read_bytes()
     lost.unlink()
     assert sync(spare, stick, "--pull") == ExitCode.OK
-    assert (
-        "1 picture arrived without images, and no known remote has them" in capsys.readouterr().out
-    )
+    assert "1 photo arrived without images, and no known remote has them" in capsys.readouterr().out
     (place,) = spare.standing().targets
     assert (place.sent, place.waiting) == (1, 0)
     lost.write_bytes(kept)

@@ -588,14 +588,14 @@ def test_the_day_of_a_visit_is_corrected(north: WalkSetup, store: Store) -> None
     async def script(driven: Driven) -> None:
         await driven.press("e")
         await choose(driven, Subject.VISITS)
-        assert "2026-05-21  0 pictures" in driven.text
+        assert "2026-05-21  0 photos" in driven.text
         await driven.press("enter")
         for text in ("2026-05-19", "a flat battery"):
             await driven.type(text)
         assert "Moved the visit from 21 May 2026 to 19 May 2026." in driven.text
         assert "Days of its visits          1, last 2026-05-19, 1 corrected" in driven.text
         await choose(driven, Subject.VISITS)
-        assert "2026-05-19  0 pictures   was 2026-05-21 (Ana): a flat" in driven.text
+        assert "2026-05-19  0 photos   was 2026-05-21 (Ana): a flat" in driven.text
 
     north.sign_in("Ana")
     drive(SMALL, script, setup=north)

@@ -391,9 +391,9 @@ def test_every_cluster_with_pictures_is_reached_without_a_route(walked: Walked) 
     async def script(driven: Driven) -> None:
         await driven.tell(state)
         await driven.press("v")
-        assert "Tag 11   2 days, 2 pictures" in driven.text
+        assert "Tag 11   2 days, 2 photos" in driven.text
         await driven.press("n")
-        assert "Tag 12   1 day, 1 picture" in driven.text
+        assert "Tag 12   1 day, 1 photo" in driven.text
         await driven.press("p", "c")
         await driven.type("9.5")
         await driven.type("fl3")
@@ -405,7 +405,7 @@ def test_every_cluster_with_pictures_is_reached_without_a_route(walked: Walked) 
             and "This cluster does not have two accepted photos" in driven.text
         )
         await driven.press("escape")
-        assert "Tag 12   1 day, 1 picture" in driven.text
+        assert "Tag 12   1 day, 1 photo" in driven.text
         await driven.press("escape", "v")
         assert "Tag 11" in driven.text
 

@@ -156,9 +156,9 @@ class EvaluationGuard:
 def _make_refusal_error(node: str, query: str, error: CameraRefusedError) -> CameraRefusedError:
     if not error.reason:
         return CameraRefusedError(f"{node}: {error.message}", error.hint)
-    action = "set" if query == SETTING else "tell"
+    action = "set" if query == SETTING else "read"
     return CameraRefusedError(
-        f"The camera refused to {'set' if action == 'set' else 'read'} {node}: {error.reason}.",
+        f"The camera refused to {action} {node}: {error.reason}.",
         error.hint,
         error.reason,
     )
@@ -344,7 +344,7 @@ class Feature:
         return self._scope.numeric(name, self.name)
 
     def _number_under(self, tag: str) -> Number | None:
-        """Return the number in `tag` or in the node that p`tag` names, or None if neither exists."""
+        """Return the number in `tag` or in the node that p`tag` names, or None."""
         node = self._element.first(f"p{tag}")
         if node is not None:
             return self._numeric(node.text).number()

@@ -197,7 +197,7 @@ class UsbStereoRig:
         self._streaming, self._light, self._flashed_s = False, Lighting.FLASH, float("-inf")
         self._triggers = 0
         self._watch: ShutterWatch | None = None
-        self._pool = ThreadPoolExecutor(MAX_CAMERAS, thread_name_prefix="eye")
+        self._pool = ThreadPoolExecutor(MAX_CAMERAS, thread_name_prefix="camera")
         self._thread_errors: list[Exception] = []
         self._idle_timer = IdleTimer(
             settings.rest_after_s, self._go_idle, self._thread_errors.append

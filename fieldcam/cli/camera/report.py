@@ -21,50 +21,50 @@ if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.probe import CameraReport, Survey, UsbDevice
 
 README = """\
-What is in this bundle
-----------------------
-versions.txt        of fieldcam, Python, the kernel and libusb
-probe.json          everything below in one document
-usb/PORT.bin        a device's descriptors as bytes: device, configurations; then the
-                    binary object store, where it gives one
-usb/PORT.txt        the same for reading
-cameras/PORT/       of each USB3 Vision camera: its registers, its GenICam file
-                    (description.xml), its features with their present values, and
-                    what it refused (problems.txt)
-
-PORT is the socket as Linux names it: 2-1.3 is socket 3 of a hub in socket 1 of bus 2.
-
-What it tells about you
+Contents of this bundle
 -----------------------
-Names, serial numbers and ids of the USB devices that could be a camera; a phone or a
-webcam may be among them. A camera's user-defined name, where somebody gave it one. The
-versions of your kernel and libraries. No pictures, no files, nothing of hubs,
-keyboards, disks and the like.
+versions.txt        versions of fieldcam, Python, the kernel and libusb
+probe.json          everything below, as one JSON document
+usb/PORT.bin        a device's raw descriptors: device, configurations and, if present,
+                    the binary object store
+usb/PORT.txt        the same descriptors, decoded
+cameras/PORT/       for each USB3 Vision camera: its registers, its GenICam file
+                    (description.xml), its features with their current values, and
+                    the requests that it refused (problems.txt)
 
-What it cannot tell: how the camera is triggered
-------------------------------------------------
-If the camera is not a USB3 Vision camera, a record of the bus while its own program
-takes one picture is needed too. On Linux:
+PORT is Linux's name for the socket: 2-1.3 is socket 3 of a hub in socket 1 of bus 2.
+
+Privacy
+-------
+The bundle contains the names, serial numbers and IDs of USB devices that may be cameras,
+which can include a phone or a webcam. It also contains each camera's user-defined name and
+the versions of your kernel and libraries. It contains no images, no files of yours, and
+nothing about hubs, keyboards or disks.
+
+Recording how the camera is triggered
+-------------------------------------
+If the camera is not a USB3 Vision camera, we also need a recording of the USB traffic
+while the vendor's program takes one photo. On Linux:
 
 1. Install tshark (Debian, Ubuntu: sudo apt install tshark), and run: sudo modprobe usbmon
-2. A record holds ALL that goes over a bus, keystrokes of a USB keyboard too. Unplug
-   everything else from the camera's bus, type nothing secret, and end it by Ctrl+C.
-3. Find the bus of the camera: BUS is the number before the dash in PORT.
-4. How it starts. Unplug the camera, then:
+2. A recording contains ALL traffic on the bus, including keystrokes of a USB keyboard.
+   Unplug everything else from that bus and type nothing secret. Stop with Ctrl+C.
+3. Find the camera's bus: BUS is the number before the dash in PORT.
+4. Record the startup. Unplug the camera, then run:
        sudo tshark -i usbmonBUS -w start.pcapng
-   Plug it in, wait 5 seconds, open its own program, wait for the first picture, end.
-5. One trigger. With the program open and nothing moving:
+   Plug it in, wait 5 seconds, open the vendor's program, wait for an image, and stop.
+5. Record one trigger. With the program open and idle, run:
        sudo tshark -i usbmonBUS -w trigger.pcapng
-   Wait 5 seconds, take ONE picture, wait 5 seconds, end.
-6. The same again with another exposure time, into exposure.pcapng, and with the head's
-   own button instead of the program, into button.pcapng.
+   Wait 5 seconds, take ONE photo, wait 5 seconds, and stop.
+6. Repeat step 5 with a different exposure time (exposure.pcapng), and with the camera's
+   shutter button instead of the program (button.pcapng).
 
-On Windows, where the camera's own program may only run: install Wireshark with USBPcap,
-choose the USBPcap interface that the camera is on, and record the same four things.
+If the vendor's program runs only on Windows, install Wireshark with USBPcap, select the
+USBPcap interface that the camera is on, and make the same four recordings.
 
-Send with the records: this bundle; which exposure times were set; the pictures that the
-program saved. Long transfers are cut in a record. That does no harm: their lengths,
-their order and their beginnings are what is needed.
+Send the recordings together with this bundle, the exposure times you used, and the images
+that the program saved. Long transfers are truncated in a recording, which is fine: only
+their lengths, order and first bytes matter.
 """
 
 

@@ -14,9 +14,9 @@ from fieldcam.io.tables.dates import is_date_like
 from fieldcam.io.tables.sheets import Sheet, SheetRow, normalize_label, parse_whole_number, quote
 
 UNITS = {
-    "cm": "centimetres",
+    "cm": "centimeters",
     **dict.fromkeys(("in", "inch", "inches", '"', "\u2033"), "inches"),
-    **dict.fromkeys(("um", "\u00b5m", "\u03bcm"), "micrometres"),
+    **dict.fromkeys(("um", "\u00b5m", "\u03bcm"), "micrometers"),
 }
 """The names of the length units other than mm that headers may contain."""
 _ANY_UNIT = "|".join(("mm", *UNITS))

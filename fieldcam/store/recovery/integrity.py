@@ -241,7 +241,7 @@ _HINT = (
 
 
 def _format_missing_rows(path: Path, file: Path, lost: int, images: int) -> str:
-    photos = format_count((images + 1) // 2, "picture")
+    photos = format_count((images + 1) // 2, "photo")
     log = get_wal_path(file).name
     if not file.is_file():
         return (

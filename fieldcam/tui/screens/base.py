@@ -95,7 +95,7 @@ class FullScreen(Screen[None]):
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""
-        for line in self.query("#said").results(PlainText):
+        for line in self.query("#message").results(PlainText):
             line.update(notice.text)
             line.set_class(notice.bad, "-bad")
 

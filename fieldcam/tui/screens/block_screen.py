@@ -62,7 +62,7 @@ class BlockScreen(Page):
                 yield PlainText(id="missing-heading")
                 yield OptionList(id="missing", markup=False)
         yield PlainText(id="counts")
-        yield PlainText(id="said")
+        yield PlainText(id="message")
 
     def show(self, state: WalkState) -> None:
         """Display a new state and load the block's days."""

@@ -67,8 +67,8 @@ class ClusterScreen(ClusterPage):
         Binding("c", "caliper", "Size", tooltip="Enter a caliper size"),
         Binding("t", "app.two_days", "Days", tooltip="Two days: match fruitlets"),
         Binding("u", "undo", "Undo", tooltip="Undo the last size or name"),
-        Binding("pageup", "scroll_words(-1)", "Scroll up", show=False, tooltip="Scroll up"),
-        Binding("pagedown", "scroll_words(1)", "Scroll down", show=False, tooltip="Scroll down"),
+        Binding("pageup", "scroll_details(-1)", "Scroll up", show=False, tooltip="Scroll up"),
+        Binding("pagedown", "scroll_details(1)", "Scroll down", show=False, tooltip="Scroll down"),
     ]
 
     def __init__(
@@ -92,9 +92,9 @@ class ClusterScreen(ClusterPage):
         yield PlainText(id="agreement")
         with Horizontal(id="past"):
             yield DaysView()
-            with ScrollPanel(id="words"):
-                yield PlainText(id="word-lines")
-        yield PlainText(id="said")
+            with ScrollPanel(id="details"):
+                yield PlainText(id="detail-lines")
+        yield PlainText(id="message")
 
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the history."""
@@ -191,9 +191,9 @@ class ClusterScreen(ClusterPage):
         if self.tag_id is not None:
             self.walk.submit(UndoFruit(self.tag_id))
 
-    def action_scroll_words(self, by: int) -> None:
+    def action_scroll_details(self, by: int) -> None:
         """Scroll the annotations by one page."""
-        panel = self.query_one("#words", ScrollPanel)
+        panel = self.query_one("#details", ScrollPanel)
         panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
     def _highlight_selected(self) -> None:
@@ -236,7 +236,7 @@ class ClusterScreen(ClusterPage):
         parts = [
             cluster_name(self.tag_id).capitalize(),
             "" if stop is None or not stop.tree_label else f"tree {stop.tree_label}",
-            f"{format_count(days, 'day')}, {format_count(captures, 'picture')}",
+            f"{format_count(days, 'day')}, {format_count(captures, 'photo')}",
         ]
         return "   ".join(filter(None, parts))
 
@@ -261,7 +261,7 @@ class ClusterScreen(ClusterPage):
         newest_first = [
             format_annotation(annotation, numbers) for annotation in reversed(history.annotations)
         ]
-        self.query_one("#word-lines", PlainText).update("\n".join(newest_first))
+        self.query_one("#detail-lines", PlainText).update("\n".join(newest_first))
 
 
 def _parse_measurement(size: str, fruit: str) -> tuple[float | None, str]:

@@ -49,11 +49,11 @@ class DeviceScreen(Page):
     CSS_PATH = "device_screen.tcss"
     TITLE = "Device"
     about = "Device: status of the camera, calibration, networks, disk and analysis."
-    DATA_ACTIONS = frozenset({"restart", "bring_home"})
+    DATA_ACTIONS = frozenset({"restart", "sync_now"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,i", "app.pop_screen", "Back", tooltip="Back"),
         Binding("r", "restart", "Restart analysis", tooltip="Restart the analysis"),
-        Binding("s", "bring_home", "Sync", tooltip="Sync photos to a remote"),
+        Binding("s", "sync_now", "Sync", tooltip="Sync photos to a remote"),
     ]
 
     def __init__(
@@ -70,7 +70,7 @@ class DeviceScreen(Page):
         """Yield the status list."""
         with VerticalScroll(id="facts"):
             yield PlainText(id="fact-lines")
-        yield PlainText(id="said")
+        yield PlainText(id="message")
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -85,7 +85,7 @@ class DeviceScreen(Page):
         """Restart the analysis worker."""
         self.walk.submit(RestartAnalysis())
 
-    def action_bring_home(self) -> None:
+    def action_sync_now(self) -> None:
         """Start a sync, asking for the remote the first time."""
         if self._never_synced:
             start = next((folder for folder in MEDIA_FOLDERS if any(folder.glob("*"))), None)

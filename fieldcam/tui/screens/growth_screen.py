@@ -98,22 +98,22 @@ class GrowthScreen(Page):
         yield PlainText(id="verdict")
         yield PlainText(id="numbers")
         with Horizontal(id="rest"):
-            with Vertical(id="words"):
-                with ScrollPanel(id="told"):
-                    yield PlainText(id="told-lines")
+            with Vertical(id="details"):
+                with ScrollPanel(id="report"):
+                    yield PlainText(id="report-lines")
                 yield PlainText(id="more")
             with Vertical(id="influence"):
                 yield PlainText(CLUSTERS_HINT, id="without")
                 yield PlainText(id="columns")
                 yield OptionList(id="clusters", markup=False, compact=True)
-        yield PlainText(id="said")
+        yield PlainText(id="message")
 
     def on_mount(self) -> None:
         super().on_mount()
         self.query_one("#influence").display = False
         for part in ("scroll_y", "virtual_size", "room"):
-            self.watch(self.query_one("#told"), part, self._schedule_scroll_hint)
-        self.watch(self.query_one("#told"), "room", self._fit_rates, init=False)
+            self.watch(self.query_one("#report"), part, self._schedule_scroll_hint)
+        self.watch(self.query_one("#report"), "room", self._fit_rates, init=False)
 
     def show(self, state: WalkState) -> None:
         """Display a new state and recompute the forecast."""
@@ -154,11 +154,11 @@ class GrowthScreen(Page):
     def _redraw(self) -> None:
         if isinstance(self._growth, GrowthReport):
             self._show_report(self._growth)
-            self.query_one("#told", ScrollPanel).scroll_home(animate=False)
+            self.query_one("#report", ScrollPanel).scroll_home(animate=False)
 
     def action_scroll(self, by: int) -> None:
         """Scroll the text by one page."""
-        panel = self.query_one("#told", ScrollPanel)
+        panel = self.query_one("#report", ScrollPanel)
         panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
     def _post_progress(
@@ -183,7 +183,7 @@ class GrowthScreen(Page):
             self._show_report(outcome.growth)
             return
         texts = {"#heading": ["No forecast yet"], "#verdict": [outcome.problem]}
-        self._show_parts({**texts, "#numbers": [], "#told-lines": []})
+        self._show_parts({**texts, "#numbers": [], "#report-lines": []})
         self.query_one("#influence").display = False
 
     def _show_untagged(self, growth: UntaggedReport) -> None:
@@ -193,7 +193,7 @@ class GrowthScreen(Page):
                 "#heading": [format_untagged_heading(growth)],
                 "#verdict": format_verdict(growth, self.size.width - 2),
                 "#numbers": untagged_lines(growth),
-                "#told-lines": format_untagged_warnings(growth),
+                "#report-lines": format_untagged_warnings(growth),
             }
         )
         self.query_one("#influence").display = False
@@ -223,13 +223,13 @@ class GrowthScreen(Page):
             self._show_list(CLUSTERS_HINT, lines, [each.tag_id for each in growth.clusters])
 
     def _show_details(self, growth: GrowthReport) -> None:
-        panel = self.query_one("#told", ScrollPanel)
+        panel = self.query_one("#report", ScrollPanel)
         lines = (
             format_rates(growth, panel.size.width - 2, panel.size.height)
             if self._rates
             else format_details(growth)
         )
-        self._show_parts({"#told-lines": lines})
+        self._show_parts({"#report-lines": lines})
 
     def _show_list(self, about: str, table: Iterable[str], tags: Sequence[int]) -> None:
         columns, *lines = table
@@ -261,7 +261,7 @@ class GrowthScreen(Page):
         self.call_after_refresh(self._show_scroll_hint)
 
     def _show_scroll_hint(self) -> None:
-        panel = self.query_one("#told", ScrollPanel)
+        panel = self.query_one("#report", ScrollPanel)
         above = round(panel.scroll_y)
         self.query_one("#more", PlainText).update(
             format_scroll_hint(panel.max_scroll_y - above, above)

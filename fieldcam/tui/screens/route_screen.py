@@ -31,7 +31,7 @@ STATE_COLORS = {
 }
 STATE_LABELS = {
     ClusterState.TODO: "to do",
-    ClusterState.WAITING: "reading",
+    ClusterState.WAITING: "pending",
     ClusterState.UNDECIDED: "decide",
     ClusterState.RETAKE: "RETAKE",
     ClusterState.ACCEPTED: "done",

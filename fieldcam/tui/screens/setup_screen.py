@@ -41,7 +41,7 @@ class SetUpScreen(FullScreen):
         """Yield the settings and buttons."""
         yield OptionList(id="subjects", markup=False)
         yield PlainText(HINT, id="hint")
-        yield PlainText(id="said")
+        yield PlainText(id="message")
         with Horizontal(id="buttons"):
             yield BigButton("CHANGE  Enter", action="screen.change", classes="-busy")
             yield BigButton("UNDO  U", action="screen.undo")

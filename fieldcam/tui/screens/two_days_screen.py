@@ -105,7 +105,7 @@ class TwoDaysScreen(ClusterPage):
         with ScrollPanel(id="pairs"):
             yield PlainText(LOADING, id="pair-lines")
         yield PlainText(HINT, id="hint")
-        yield PlainText(id="said")
+        yield PlainText(id="message")
 
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the comparison."""

@@ -113,7 +113,7 @@ class WalkScreen(CapturePage):
             yield create_capture_view(self.image_style)
             yield SizesView(id="sizes")
             yield DaysView()
-        yield PlainText(id="said")
+        yield PlainText(id="message")
         yield PlainText(id="progress")
         yield BigButtons(id="buttons")
 
@@ -201,7 +201,7 @@ class WalkScreen(CapturePage):
 
     def submit(self, message: str, command: Command) -> None:
         """Submit a command and acknowledge it at once, since the walk replies after committing."""
-        headline = self.query_one("#said", PlainText)
+        headline = self.query_one("#message", PlainText)
         headline.update(message)
         headline.remove_class("-bad")
         super().submit(message, command)
@@ -254,7 +254,7 @@ class WalkScreen(CapturePage):
 
     def action_note(self) -> None:
         """Ask for a note on the capture or visit."""
-        subject = "picture" if self.state and self.state.shown else "visit"
+        subject = "photo" if self.state and self.state.shown else "visit"
         asked = PresetDialog(f"Note on this {subject}:", load_presets(PresetList.NOTES))
         self.app.push_screen(asked.get_cached(self.app), self._save_note)
 

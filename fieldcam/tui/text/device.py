@@ -68,7 +68,7 @@ def describe_disk(disk: Disk) -> StatusLine:
 def describe_sync(summary: SyncSummary, sync: SyncProgress) -> Iterator[StatusLine]:
     """Yield the numbers of unsynced and confirmed captures, and the last sync."""
     photos = f"{summary.waiting:,} of {format_count(summary.captures, 'photo')} only on this disk"
-    yield StatusLine("home", f"{photos}; {summary.confirmed:,} confirmed by an office")
+    yield StatusLine("sync", f"{photos}; {summary.confirmed:,} confirmed by an office")
     if sync.running:
         yield StatusLine("", f"syncing to {sync.target}: {sync.done:,} of {sync.total:,}")
     elif sync.error:
@@ -98,7 +98,7 @@ def describe_battery(batteries: Sequence[Battery]) -> StatusLine:
     """Return the charge and status of the batteries."""
     if not batteries:
         return StatusLine("battery", "no battery")
-    text = ", ".join(f"{battery.percent} % {battery.status}".rstrip() for battery in batteries)
+    text = ", ".join(f"{battery.percent}% {battery.status}".rstrip() for battery in batteries)
     return StatusLine("battery", text, is_battery_low(batteries))
 
 
@@ -114,7 +114,7 @@ def describe_calibration(uncalibrated: str, sizes: TagSizes | None) -> Iterator[
         yield StatusLine("calibration", f"checked after {MIN_CAPTURES} photos with a tag")
         return
     measured = f"tag printed {sizes.printed_mm:g} mm, measured {sizes.measured_mm:.2f} mm"
-    photos = format_count(len(sizes.errors), "picture")
+    photos = format_count(len(sizes.errors), "photo")
     yield StatusLine("calibration", f"{measured} in {photos}", sizes.drifted)
     if sizes.drifted:
         text = (

@@ -19,7 +19,7 @@ from fieldcam.tui.text.glyphs import BLOCK
 
 MAX_TREE_CHARS = 6
 """The number of characters of a tree label that fit."""
-CLUSTER_COLUMNS = ("tag", "tree", "first", "stay", "fall", "without")
+CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "no size")
 MATCH_COLUMNS = ("tag", "tree", "fruit", "", "sure")
 MATCHES_HINT = "Uncertain matches. Enter shows both days, to correct the match."
 CLUSTERS_HINT = "without: the forecast without that tag. Enter shows its photos."
@@ -78,7 +78,7 @@ def _align_columns(table: Sequence[Sequence[str]]) -> Iterator[str]:
 
 def format_match_table(matches: Sequence[UncertainMatch]) -> Iterator[str]:
     """Format a table of the block's uncertain matches."""
-    states = {FruitletState.PERSIST: "stays", FruitletState.ABSCISE: "falls"}
+    states = {FruitletState.PERSIST: "sets", FruitletState.ABSCISE: "drops"}
     rows = (
         (
             str(each.tag_id),

@@ -86,7 +86,7 @@ def format_block_details(block: BlockSummary) -> str:
 
 def format_visit(visit: VisitSummary, correction: DayCorrection | None = None) -> str:
     """Format a visit, with its original date, author and reason if it was corrected."""
-    line = f"{visit.day}  {format_count(visit.captures, 'picture')}"
+    line = f"{visit.day}  {format_count(visit.captures, 'photo')}"
     if correction is None:
         return line
     who, reason = (

@@ -139,7 +139,7 @@ class MachineView(Horizontal):
     def _show(self, now: datetime, found: Sequence[Battery]) -> None:
         self.query_one("#clock", PlainText).update(f"{now:%H:%M}")
         battery = self.query_one("#battery", PlainText)
-        battery.update(" ".join(["bat", *(f"{each.percent} %" for each in found)]))
+        battery.update(" ".join(["bat", *(f"{each.percent}%" for each in found)]))
         battery.display = bool(found)
         battery.set_class(is_battery_low(found), "-bad")
 

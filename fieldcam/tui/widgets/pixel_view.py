@@ -27,7 +27,7 @@ class PixelCaptureView(CaptureView):
         self._image = SixelImage() if image_style is ImageStyle.SIXEL else TGPImage()
 
     def compose(self) -> ComposeResult:
-        yield PlainText(id="words")
+        yield PlainText(id="details")
         yield self._image
 
     def prepare(self, content: Painted | str) -> Callable[[], None]:
@@ -39,7 +39,7 @@ class PixelCaptureView(CaptureView):
         )
 
     def _show_content(self, image: Image.Image | None, text: str) -> None:
-        label = self.query_one("#words", PlainText)
+        label = self.query_one("#details", PlainText)
         label.display = bool(text)
         label.update(text)
         self._image.image = image

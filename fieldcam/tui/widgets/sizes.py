@@ -50,7 +50,7 @@ class SizesView(PlainText):
         more: Mapping[int, str] | None = None,
         below: Iterable[str] = (),
     ) -> None:
-        """Display a result. `more` is appended to sizes by fruitlet ID, and `below` follows them."""
+        """Display a result. `more` extends the sizes by fruitlet ID; `below` follows them."""
         self._heading, self._result = heading, result
         self._more, self._below = more or {}, tuple(below)
         self._redraw()

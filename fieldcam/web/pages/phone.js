@@ -1,6 +1,6 @@
 "use strict";
 
-// The columns that the layouts are made for: upright, and lying on its side.
+// The terminal widths that the layouts are designed for, in portrait and landscape.
 const COLUMNS = { upright: 48, lying: 100 };
 const CELL_WIDTH_EM = 0.6;
 const ASK_MS = 3000;
@@ -8,9 +8,9 @@ const ASK_MS = 3000;
 const upright = matchMedia("(orientation: portrait)");
 const startTerminals = window.onload;
 
-// textual.js starts what it finds in the page when that is loaded, with these settings.
+// textual.js reads these settings when the page has loaded.
 window.onload = async (event) => {
-  // A letter that is measured before its font is there has the wrong width.
+  // Wait for the font, or the character width is measured wrongly.
   await document.fonts.load("16px 'Roboto Mono'");
   const terminal = document.querySelector(".textual-terminal");
   const columns = upright.matches ? COLUMNS.upright : COLUMNS.lying;
@@ -24,13 +24,13 @@ window.onload = async (event) => {
 };
 upright.addEventListener("change", () => location.reload());
 
-// What is shown must not look like now when the laptop is out of reach.
+// Mark the screen as stale when the laptop is unreachable.
 async function ask() {
   let status = 0;
   try {
     status = (await fetch("/here", { signal: AbortSignal.timeout(ASK_MS) })).status;
   } catch {
-    // No answer is status 0.
+    // A network error gives status 0.
   }
   document.body.classList.toggle("-gone", status !== 204);
   const closed = document.body.classList.contains("-closed");
