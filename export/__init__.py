@@ -1,1 +1,1 @@
-"""Training of the two networks and their conversion to ONNX; never imported by fieldcam."""
+"""Tools that train, convert and evaluate the networks. fieldcam never imports them."""

@@ -1,9 +1,9 @@
-"""What each correction of the sizing is worth, from the paper's recipe to the default.
+"""Ablation study of the sizing corrections, from the paper's method to the default.
 
-`python -m export.ablation [--folder DIR] [--pairs N] [--networks-once]` runs the
-shipped networks on rendered pairs, sizes the same masks and disparities in every
-way, and prints a Markdown table. The last rows, which `--networks-once` leaves
-out, are other ways through the whole pipeline and run the networks again.
+`python -m export evaluate-ablation [--folder DIR] [--pairs N] [--networks-once]` runs the bundled
+networks on rendered pairs, sizes the same masks and disparities with every variant, and prints a
+Markdown table. The last rows use other pipeline settings and run the networks again;
+`--networks-once` omits them.
 """
 
 import argparse
@@ -42,7 +42,7 @@ LABELS = {
     "center_depth": "depth of the centre",
     "perspective": "perspective",
 }
-"""The corrections in the order in which they are switched on."""
+"""Table labels of the corrections, in the order in which they are enabled."""
 DEFAULT = "all of them: the default"
 OTHER_WAYS = {
     "`--stereo sgbm`": Settings(stereo=Matcher.SGBM),
@@ -52,7 +52,7 @@ OTHER_WAYS = {
 
 
 class ObservedPipeline(Pipeline):
-    """The pipeline; keeps what the last pair's sizes were made from."""
+    """A pipeline that keeps the sizing observations of the most recent pair."""
 
     observed: Sequence[Observation]
 
@@ -62,7 +62,7 @@ class ObservedPipeline(Pipeline):
 
 
 def ways(parameters: SizingParameters) -> dict[str, Sizing]:
-    """Each way of sizing the same observations, by its label."""
+    """Return the sizing variants to compare, keyed by table label."""
 
     def with_some(corrections: Corrections) -> Sizing:
         return lambda observed: size_fruitlet(observed, parameters, corrections)
@@ -80,7 +80,7 @@ def ways(parameters: SizingParameters) -> dict[str, Sizing]:
 
 
 def measure(folders: Sequence[Path], settings: Mapping[str, Settings]) -> Rows:
-    """Outcomes of all pairs for each way of sizing and each way through the pipeline."""
+    """Return the outcomes of all pairs for each sizing variant and pipeline setting."""
     pipeline = ObservedPipeline.from_models(find_models())
     sizings = ways(pipeline.parameters.sizing)
     rows: Rows = {label: [] for label in (*sizings, *settings)}
@@ -98,14 +98,14 @@ def measure(folders: Sequence[Path], settings: Mapping[str, Settings]) -> Rows:
 
 
 def analyse(pipeline: Pipeline, folder: Path, settings: Settings) -> Outcome:
-    """What the pipeline says about a rendered pair's folder."""
+    """Run the pipeline on the rendered pair in `folder`."""
     pair, expectation = RenderedPair.load(folder), Expectation(read_truth(folder)["tag"])
     reading = pipeline.analyze(pair.eyes, pair.calibration, expectation, settings)
     return Outcome.of(folder, result_document(reading))
 
 
 def with_sizes(outcome: Outcome, sizes: Iterable[SizedOutline]) -> Outcome:
-    """The same outcome with other sizes of the same fruitlets."""
+    """Return a copy of the outcome with the fruitlet diameters replaced."""
     fruitlets = [
         reported | {"diameter_mm": size.diameter_mm}
         for reported, size in zip(outcome.report["fruitlets"], sizes, strict=True)
@@ -114,7 +114,7 @@ def with_sizes(outcome: Outcome, sizes: Iterable[SizedOutline]) -> Outcome:
 
 
 def table(rows: Rows) -> Iterator[str]:
-    """Markdown; errors in mm."""
+    """Yield the lines of the Markdown table, with errors in millimeters."""
     common = _common(rows)
     yield (
         f"| sizing | sizes | MAE | bias | 95 % within | MAE on the {len(common)} that every row "
@@ -132,7 +132,7 @@ def table(rows: Rows) -> Iterator[str]:
 
 
 def _common(rows: Rows) -> set[tuple[str, int]]:
-    """Pair and true fruitlet of those that every row sizes."""
+    """Return the (pair name, true fruitlet index) keys that every variant sizes."""
     return set.intersection(*(set(_errors(outcomes)) for outcomes in rows.values()))
 
 
@@ -141,6 +141,7 @@ def _errors(outcomes: Sequence[Outcome]) -> dict[tuple[str, int], float]:
 
 
 def main() -> None:
+    """Run the ablation study and print its table."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=VALIDATION)
     parser.add_argument("--pairs", type=int, help="only the first N")

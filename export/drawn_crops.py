@@ -1,9 +1,8 @@
-"""Training windows drawn in two dimensions, for what rendered orchards lack.
+"""Draw synthetic 2D training windows that cover what the rendered orchards lack.
 
-Night with flash, and daylight with green clutter, fruit of the leaves' colour
-and crowds. Each window is a shard with `image`, `labels` and `whole`:
-
-    python -m export.drawn_crops --out DIR --count 1200 --seed 1
+They show night scenes with flash, and daylight scenes with green clutter, leaf-colored fruit and
+crowded fruit. Each window is saved as a shard with `image`, `labels` and `whole`. Run `python -m
+export draw-crops --out DIR --count 1200 --seed 1`.
 """
 
 import argparse
@@ -36,32 +35,33 @@ MAX_FRUIT = 60
 
 @dataclass(slots=True, eq=False)
 class Canvas:
-    """The picture while it is painted, far things first."""
+    """An image that is being painted from back to front."""
 
     image: F32
     labels: ImageU8
     front: BoolMask
-    """(H, W) what was painted over the backdrop."""
+    """(H, W) mask of the pixels painted over the backdrop."""
     whole: list[BoolMask] = field(default_factory=list)
 
     @property
     def side(self) -> int:
-        """Pixels of one side."""
+        """The side length in pixels."""
         return len(self.image)
 
     @property
     def region(self) -> Region:
+        """The region that covers the whole canvas."""
         return Region.whole(self.side, self.side)
 
     def shadow(self, sprite: Sprite, dx: int, dy: int, depth: float) -> None:
-        """Darkens what lies behind a sprite, beside it."""
+        """Paint a sprite's drop shadow, offset by (dx, dy) pixels."""
         soft = cv2.GaussianBlur(np.pad(sprite.alpha, 6), (0, 0), 2.5)
         cast = Sprite(sprite.x - 6 + dx, sprite.y - 6 + dy, np.asarray(soft), sprite.colour)
         seen = cast.region.intersect(self.region)
         self.image[seen.slices] *= 1.0 - depth * cast.alpha[seen.slices_in(cast.region)][..., None]
 
     def paint(self, sprite: Sprite, fruit: bool = False) -> None:
-        """Lays a sprite over the picture; a fruit gets the next label."""
+        """Composite a sprite onto the image, giving it the next label if it is a fruit."""
         seen = sprite.region.intersect(self.region)
         shown = seen.slices_in(sprite.region)
         alpha = sprite.alpha[shown]
@@ -77,7 +77,7 @@ class Canvas:
         self.front[seen.slices] |= covered
 
     def window(self) -> Window:
-        """The finished picture."""
+        """Return the finished image with its labels."""
         image = np.clip(self.image, 0, 255).astype(np.uint8)
         shape = (0, *self.labels.shape)
         whole = np.stack(self.whole) if self.whole else np.zeros(shape, bool)
@@ -86,7 +86,7 @@ class Canvas:
 
 @dataclass(frozen=True, slots=True)
 class Scene:
-    """What one window is about."""
+    """The lighting, colors and fruit parameters of one window."""
 
     daylight: bool
     light: Light
@@ -111,7 +111,7 @@ def _light(daylight: bool, rng: np.random.Generator) -> Light:
 
 
 def random_scene(rng: np.random.Generator) -> Scene:
-    """Season, hour and crowding of one window."""
+    """Sample the season, time of day and fruit density of one window."""
     daylight = bool(rng.random() < 0.55)
     leaf_hue = rng.uniform(70, 135)
     similar = rng.random() < 0.6
@@ -178,7 +178,7 @@ def _paint_twig(canvas: Canvas, scene: Scene, rng: np.random.Generator) -> None:
 
 
 def _fruit_spots(scene: Scene, rng: np.random.Generator) -> list[tuple[float, float]]:
-    """Centres in a few bunches that touch and overlap."""
+    """Sample fruit centers in a few bunches that touch and overlap."""
     spots: list[tuple[float, float]] = []
     while len(spots) < scene.count:
         x, y = rng.uniform(0, WINDOW_PX, 2)
@@ -228,7 +228,7 @@ def _paint_sepals(
     colour: Colour,
     rng: np.random.Generator,
 ) -> None:
-    """Flower remains that stick out over the outline; they are not fruit."""
+    """Paint sepals that stick out past the fruit's outline and are not labeled as fruit."""
     side = rng.uniform(0, 2 * np.pi)
     root = (spot[0] + radius * float(np.cos(side)), spot[1] + radius * float(np.sin(side)))
     tone = colour * float(rng.uniform(0.4, 1.2))
@@ -237,12 +237,12 @@ def _paint_sepals(
 
 
 def draw_window(rng: np.random.Generator) -> Window:
-    """One random window."""
+    """Draw one random window."""
     return draw_canvas(rng).window()
 
 
 def draw_canvas(rng: np.random.Generator) -> Canvas:
-    """One random window with its front."""
+    """Draw one random window and return its canvas, including the foreground mask."""
     scene = random_scene(rng)
     distance = Distance.draw(scene.daylight, scene.leaf_hue, rng)
     backdrop = draw_backdrop(WINDOW_PX, distance, rng)
@@ -266,7 +266,7 @@ def draw_canvas(rng: np.random.Generator) -> Canvas:
 
 
 def save_canvas(canvas: Canvas, path: Path) -> None:
-    """Writes a shard under a temporary name, then renames it."""
+    """Write the canvas atomically as a shard."""
     window = canvas.window()
     part = path.with_suffix(".part")
     with part.open("wb") as stream:
@@ -281,7 +281,7 @@ def save_canvas(canvas: Canvas, path: Path) -> None:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Writes `--count` windows of consecutive seeds; those present stay."""
+    """Write `--count` windows with consecutive seeds, keeping any that already exist."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--out", type=Path, required=True)
     parser.add_argument("--count", type=int, default=1200)

@@ -1,8 +1,8 @@
-"""Measures `fieldcam size` on rendered pairs that nothing was trained or tuned on.
+"""Measure the accuracy of `fieldcam size` on held-out rendered pairs.
 
-`python -m export.evaluate [--folder DIR] [-- --method paper]` renders the
-validation orchard where it is missing, runs the command on each pair and prints
-the figures that belong together; what follows `--` is passed on to it.
+`python -m export evaluate-sizes [--folder DIR] [-- --method paper]` renders any missing pairs of
+the validation orchard, runs the command on each pair and prints the summary metrics. Arguments
+after `--` are passed to `fieldcam size`. These pairs were not used for training or tuning.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ SAME_BOX_IOU = 0.3
 
 @dataclass(frozen=True, slots=True)
 class Figures:
-    """What is said about a set of pairs, always together."""
+    """Summary metrics for a set of pairs, which are always reported together."""
 
     pairs: int
     sizes: int
@@ -38,9 +38,9 @@ class Figures:
     p95_mm: float
     above_1_mm_share: float
     within_1_sd_share: float
-    """Of the sizes with a standard deviation; 0.68 if it is true."""
+    """Fraction within one stated standard deviation; 0.68 if these are well calibrated."""
     within_95_share: float
-    """Within 1.96 standard deviations."""
+    """Fraction within 1.96 standard deviations."""
     sized_share_well_visible: float
     sized_share_living: float
     foreign_share: float
@@ -51,23 +51,23 @@ class Figures:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """One pair's report beside its truth."""
+    """The report for one pair, together with its ground truth."""
 
     name: str
     truth: Json
     report: Json
     partners: tuple[int | None, ...]
-    """For each reading in the target: the true fruitlet's index."""
+    """For each detection in the target cluster, the index of the matching true fruitlet."""
 
     @classmethod
     def of(cls, folder: Path, report: Json) -> Outcome:
-        """What `fieldcam size --json` says about a rendered pair's folder, beside its truth."""
+        """Match the output of `fieldcam size --json` to the ground truth in `folder`."""
         truth = read_truth(folder)
         return cls(folder.name, truth, report, _partners(report, truth))
 
     @property
     def errors_mm(self) -> dict[int, float]:
-        """By the true fruitlet's index."""
+        """The signed diameter errors, keyed by true fruitlet index."""
         return {
             k: f["diameter_mm"] - self.truth["fruitlets"][k]["diameter_mm"]
             for f, k in zip(self.target, self.partners, strict=True)
@@ -76,7 +76,7 @@ class Outcome:
 
     @property
     def errors_in_sds(self) -> list[float]:
-        """Absolute errors in stated standard deviations, where one is stated."""
+        """The absolute errors in units of the stated standard deviation, where there is one."""
         errors = self.errors_mm
         return [
             abs(errors[k]) / f["sd_mm"]
@@ -86,25 +86,27 @@ class Outcome:
 
     @property
     def target(self) -> list[Json]:
+        """The reported fruitlets in the target cluster."""
         return [f for f in self.report["fruitlets"] if f["in_target"]]
 
     @property
     def foreign(self) -> int:
+        """The number of target detections that match no fruitlet of the true cluster."""
         return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.partners)
 
     @property
     def target_right(self) -> bool:
-        """The target holds a fruitlet of the cluster and no foreign one."""
+        """Whether the target cluster is non-empty and has no false positives."""
         return bool(self.target) and self.foreign == 0
 
 
 def measure(folders: Iterable[Path], extra: Sequence[str]) -> list[Outcome]:
-    """Run `fieldcam size` on each capture's folder."""
+    """Run `fieldcam size` on each capture folder."""
     return [_outcome(folder, extra) for folder in folders]
 
 
 def figures(outcomes: Sequence[Outcome]) -> Figures:
-    """Sum up; every size given out counts, whatever its fruitlet's visibility."""
+    """Compute the metrics over all reported sizes, regardless of fruitlet visibility."""
     errors = np.array([e for o in outcomes for e in o.errors_mm.values()])
     in_sds = np.array([e for o in outcomes for e in o.errors_in_sds] or [np.nan])
     living = [
@@ -150,7 +152,7 @@ def _outcome(folder: Path, extra: Sequence[str]) -> Outcome:
 
 
 def _partners(report: Json, truth: Json) -> tuple[int | None, ...]:
-    """Best overlaps first, no true fruitlet twice."""
+    """Match detections to true fruitlets one to one, greedily by box IoU."""
     target = [f for f in report["fruitlets"] if f["in_target"]]
     overlaps = sorted(
         (
@@ -178,6 +180,7 @@ def _box_iou(a: Sequence[float], b: Sequence[float]) -> float:
 
 
 def main() -> None:
+    """Evaluate the pairs and print the metrics as JSON."""
     own, _, passed_on = " ".join(sys.argv[1:]).partition(" -- ")
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=VALIDATION)

@@ -1,8 +1,8 @@
-"""How good masks and disparity are on rendered pairs that nothing was trained on.
+"""Measure mask and disparity quality on held-out rendered pairs.
 
-`python -m export.evaluate_stages [--folder DIR]` runs the shipped networks as
-`fieldcam size` does and prints a Markdown table: mask IoU of the found fruitlets,
-and disparity error on fruitlets' pixels that both eyes see, for both matchers.
+`python -m export evaluate-stages [--folder DIR]` runs the bundled networks as `fieldcam size` does
+and prints a Markdown table. It shows the mask IoU of the detected fruitlets and, for both matchers,
+the disparity error on fruitlet pixels that are visible to both cameras.
 """
 
 import argparse
@@ -25,7 +25,7 @@ Floats = npt.NDArray[np.float64]
 
 
 def mask_ious(reading: AnalysisResult, truth: PixelTruth) -> Iterator[float]:
-    """Best overlap of each true fruitlet with a found one, 0 to 1."""
+    """Yield the best IoU (0 to 1) of each true fruitlet with any detected mask."""
     shown = [fruitlet.mask.crop_to(truth.region) for fruitlet in reading.fruitlets]
     for k in range(1, int(truth.fruit.max(initial=0)) + 1):
         true = truth.fruit == k
@@ -34,7 +34,7 @@ def mask_ious(reading: AnalysisResult, truth: PixelTruth) -> Iterator[float]:
 
 
 def disparity_errors(reading: AnalysisResult, truth: PixelTruth) -> Floats:
-    """Signed errors in px on fruitlets' pixels that both eyes see; NaN where unknown."""
+    """Return signed errors (px) on fruit pixels seen by both cameras; NaN if unknown."""
     assert reading.window is not None
     found = reading.window.crop_to(truth.region)
     chosen = (truth.fruit > 0) & truth.matched
@@ -42,7 +42,7 @@ def disparity_errors(reading: AnalysisResult, truth: PixelTruth) -> Floats:
 
 
 def table(ious: Floats, errors: dict[Matcher, Floats]) -> Iterator[str]:
-    """Markdown."""
+    """Yield the lines of the Markdown table."""
     found = ious[ious >= FOUND_IOU]
     yield "| measure | value |"
     yield "| --- | ---: |"
@@ -57,6 +57,7 @@ def table(ious: Floats, errors: dict[Matcher, Floats]) -> Iterator[str]:
 
 
 def measure(folders: Sequence[Path]) -> tuple[Floats, dict[Matcher, Floats]]:
+    """Return the mask IoUs and each matcher's disparity errors over all pairs."""
     pipeline = Pipeline.from_models(find_models())
     ious: list[float] = []
     errors: dict[Matcher, list[Floats]] = {matcher: [] for matcher in Matcher}
@@ -76,6 +77,7 @@ def measure(folders: Sequence[Path]) -> tuple[Floats, dict[Matcher, Floats]]:
 
 
 def main() -> None:
+    """Evaluate the pairs and print the table."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=VALIDATION)
     folder = parser.parse_args().folder

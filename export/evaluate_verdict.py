@@ -1,9 +1,9 @@
-"""How often the verdict is right on pairs that the simulator spoiled, and on good ones.
+"""Measure how often the verdict is correct on good pairs and on simulated faults.
 
-`python -m export.evaluate_verdict [--clusters N] [--workers N] [--minutes M]` renders
-each cluster once good and once for each fault at each severity into a folder
-where they are kept, judges every pair with the expected tag and prints a table in
-Markdown. Seeds from 8,000,000 on are for this only: no threshold was set on them.
+`python -m export evaluate-verdict [--clusters N] [--workers N] [--minutes M]` renders each cluster
+once without a fault and once for each fault and severity, caches the pairs, analyzes them with the
+expected tag and prints a Markdown table. Seeds from 8,000,000 up are reserved for evaluation; no
+threshold was tuned on them.
 """
 
 import argparse
@@ -41,10 +41,10 @@ SEED = 8_000_101
 FRAMED = "tag_in_view.json"
 SAME_CENTER_PX = 15.0
 BAD_SIZE_MM = 0.5
-"""The 95th percentile that good pairs are held to."""
+"""The 95th-percentile error that good pairs must meet."""
 
 EXTREMES_FIRST = (1, 5, 3, 2, 4)
-"""So that a run that is cut short still spans all severities."""
+"""Severities ordered so that an interrupted run still covers the whole range."""
 
 RIGHT_REASONS = {
     FaultKind.DARK: {ReasonCode.TOO_DARK},
@@ -63,7 +63,7 @@ RIGHT_REASONS = {
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What the verdict said about one pair, and what it should have said."""
+    """The actual and the expected verdict for one pair."""
 
     name: str
     fault: FaultKind
@@ -72,22 +72,24 @@ class Outcome:
     reasons: tuple[ReasonCode, ...]
     right_reasons: tuple[ReasonCode, ...]
     worst_error_mm: float | None
-    """Of the sizes given out; None where there is none."""
+    """The largest error among the reported sizes, or None if none was reported."""
 
     @property
     def retake(self) -> bool:
+        """Whether the verdict was RETAKE."""
         return self.status is Status.RETAKE
 
     @property
     def right(self) -> bool:
-        """RETAKE, for a reason that is the true one."""
+        """Whether the verdict was RETAKE for a correct reason."""
         return self.retake and bool(set(self.reasons) & set(self.right_reasons))
 
 
 class SpoiledOrder(Order):
-    """An order that shares one look at a cluster among all faults that leave it as it is."""
+    """A render job that reuses one rendering for all faults that keep the framing."""
 
     def render(self) -> SimulatedCapture:
+        """Render the capture and apply the fault."""
         if self.faults.kind in FRAMING:
             return super().render()
         return develop_capture(
@@ -101,7 +103,7 @@ def _good_look(seed: int, clusters: int, index: int, day: float) -> StereoViews:
 
 
 def orders(clusters: int, good: int) -> Iterator[Order]:
-    """Cluster by cluster; `good` of them, spoiled or not, are also taken without a fault."""
+    """Yield faulty jobs for `clusters` clusters and fault-free jobs for `good` clusters."""
     for number in range(max(clusters, good)):
         plain = SpoiledOrder(SEED + number, 1, 0, DAYS[number % len(DAYS)])
         if number < good:
@@ -113,7 +115,7 @@ def orders(clusters: int, good: int) -> Iterator[Order]:
 
 
 def examine(order: Order) -> Outcome:
-    """Render a pair where it is missing, and judge it."""
+    """Render a pair unless it is cached, and evaluate its verdict."""
     cv2.setNumThreads(1)
     folder = CACHE / order.name
     if not (folder / FRAMED).exists():
@@ -134,7 +136,7 @@ def examine(order: Order) -> Outcome:
 
 
 def right_reasons(fault: FaultKind, framed: bool) -> set[ReasonCode]:
-    """What the verdict may say; a tag that the border cuts is also no tag."""
+    """Return the acceptable reasons; a tag cut off by the border may count as missing."""
     right = set(RIGHT_REASONS.get(fault, set()))
     if fault is FaultKind.CUT_BY_BORDER and not framed:
         right.add(ReasonCode.NO_TAG)
@@ -142,7 +144,7 @@ def right_reasons(fault: FaultKind, framed: bool) -> set[ReasonCode]:
 
 
 def tag_in_view(order: Order) -> bool:
-    """Whether both eyes see the whole card."""
+    """Return whether the whole tag card is visible in both images."""
     block = BlockPlan.plan(order.seed, order.clusters)
     plan, calibration = block.clusters[order.index], get_calibration(block)
     scene = build_scene(plan, order.day)
@@ -174,7 +176,7 @@ def _worst_error_mm(reading: AnalysisResult, truth: Sequence[dict[str, Any]]) ->
 
 
 def summary(outcomes: Iterable[Outcome]) -> list[dict[str, Any]]:
-    """One row for each fault and severity, then one for each fault, good pairs first."""
+    """Return table rows per fault and severity, with per-fault totals and good pairs first."""
     groups: dict[tuple[str, str], list[Outcome]] = defaultdict(list)
     for outcome in outcomes:
         if outcome.fault is not FaultKind.NONE:
@@ -208,7 +210,7 @@ def _share(values: Iterable[bool]) -> float:
 
 
 def markdown(rows: Sequence[dict[str, Any]]) -> str:
-    """The table, by fault and severity."""
+    """Format the rows as a Markdown table."""
     lines = [
         "| fault | severity | pairs | RETAKE | RETAKE, right reason | CONFIRM | ACCEPT "
         "| accepted with a size off by > 0.5 mm |",
@@ -226,7 +228,7 @@ def markdown(rows: Sequence[dict[str, Any]]) -> str:
 
 
 def run(wanted: Sequence[Order], workers: int, minutes: float) -> list[Outcome]:
-    """Outcomes of as many orders as fit into the time."""
+    """Evaluate as many jobs as fit within the time limit."""
     deadline = time.monotonic() + 60 * minutes
     done = []
     with get_context("spawn").Pool(workers) as pool:
@@ -239,6 +241,7 @@ def run(wanted: Sequence[Order], workers: int, minutes: float) -> list[Outcome]:
 
 
 def main() -> None:
+    """Run the evaluation, save report.json and print the table."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--clusters", type=int, default=4, help="clusters to spoil")
     parser.add_argument("--good", type=int, default=20, help="clusters to take without a fault")

@@ -1,11 +1,10 @@
-"""Writes a Mask R-CNN checkpoint as the ONNX file that the app loads.
+"""Convert a Mask R-CNN checkpoint to the ONNX file that fieldcam loads.
 
-    python -m export.export_segmentation CHECKPOINT --out models_onnx
+Run `python -m export convert-segmentation CHECKPOINT --out models_onnx`.
 
-The graph takes `image` (3, H, W) RGB 0..255 of any size and gives `boxes`
-(N, 4), `scores` (N,), `mask_boxes` (N, 4) and `mask_logits` (N, C, M, M).
-Boxes are in pixel-edge coordinates: pixel i covers i to i + 1. Networks of
-torchvision and Detectron2 go through `export.stock_mask_rcnn`.
+The graph takes `image` (3, H, W), RGB 0..255, of any size and returns `boxes` (N, 4), `scores`
+(N,), `mask_boxes` (N, 4) and `mask_logits` (N, C, M, M). Boxes use pixel-edge coordinates: pixel i
+spans i to i + 1. For torchvision and Detectron2 networks, use `python -m export import-mask-rcnn`.
 """
 
 import argparse
@@ -32,10 +31,10 @@ from fieldcam.vision.segmentation import MIN_FAINT_SCORE, SIGNATURE
 
 OPSET = 17
 SCORE_THRESHOLD = 0.8
-"""On 48 rendered pairs kept for tuning 99 % of the well-visible target fruitlets lie above it."""
+"""On 48 rendered tuning pairs, 99% of clearly visible target fruitlets score above this."""
 OUTPUTS = ("boxes", "scores", "mask_boxes", "mask_logits")
 CERTAINTY = ("visible_fractions", "width_sds")
-"""What our network gives beside these: (N,) each."""
+"""Additional outputs of fieldcam's own network, each of shape (N,)."""
 TRACE_SIZE = (224, 256)
 PARITY_SIZES = ((224, 256), (512, 512), (301, 415))
 BOX_TOLERANCE_PX = 0.02
@@ -45,15 +44,15 @@ Outputs = tuple[Tensor, ...]
 
 
 class Graph(nn.Module):
-    """A network with the graph's inputs and outputs."""
+    """A network wrapped to have the inputs and outputs of the ONNX graph."""
 
     channels: int
-    """Of its masks."""
+    """The number of mask channels."""
     outputs: tuple[str, ...]
 
 
 class FruitletGraph(Graph):
-    """Our own."""
+    """The export wrapper for `FruitletMaskRCNN`."""
 
     channels = 2
     outputs = (*OUTPUTS, *CERTAINTY)
@@ -61,18 +60,18 @@ class FruitletGraph(Graph):
     def __init__(self, model: FruitletMaskRCNN) -> None:
         super().__init__()
         self.model = model
-        # No masks for what the app would not look at.
+        # Skip the masks of detections that fieldcam would ignore.
         model.box_heads.score_thresh = MIN_FAINT_SCORE
 
     def forward(self, image: Tensor) -> Outputs:
-        """Boxes, scores, mask windows, mask logits and certainty of one image."""
+        """Return boxes, scores, mask boxes, mask logits and certainty for one image."""
         seen = self.model.detect(image)
         certainty = seen.visible_fractions, seen.width_sds
         return seen.boxes, seen.scores, seen.mask_boxes, seen.mask_logits, *certainty
 
 
 def write_onnx(graph: Graph, path: Path) -> None:
-    """Traces the graph and writes it; height, width and detections stay free."""
+    """Trace and save the graph, with dynamic height, width and detection count."""
     graph.eval()
     image = torch.rand(3, *TRACE_SIZE) * 255
     torch.onnx.export(
@@ -89,14 +88,14 @@ def write_onnx(graph: Graph, path: Path) -> None:
 
 
 def run_exported(path: Path, images: Iterable[Tensor]) -> Iterator[list[npt.NDArray[np.float32]]]:
-    """All outputs of each image (3, H, W) in the graph's order, as the app gets them."""
+    """Run the ONNX file as fieldcam does and yield the outputs for each (3, H, W) image."""
     network = OnnxModel(path, SIGNATURE)
     return (list(network.run({"image": image.numpy()}).values()) for image in images)
 
 
 @torch.no_grad()
 def parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, float]:
-    """Largest differences between PyTorch and onnxruntime over the images."""
+    """Return the largest differences between PyTorch and onnxruntime on the images."""
     measures = ("boxes_px", "scores", "boxes_px", "logits", "certainty", "certainty")
     worst = dict.fromkeys(measures[: len(graph.outputs)], 0.0)
     for image, theirs in zip(images, run_exported(path, images), strict=True):
@@ -110,7 +109,7 @@ def parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, floa
 
 
 def check_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, float]:
-    """The differences, refused where they are more than rounding."""
+    """Return the largest differences, raising ValueError if they exceed rounding error."""
     worst = parity(graph, path, images)
     if worst["boxes_px"] > BOX_TOLERANCE_PX or worst["logits"] > LOGIT_TOLERANCE:
         raise ValueError(f"the ONNX graph differs from PyTorch: {worst}")
@@ -118,7 +117,7 @@ def check_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str
 
 
 def parity_images() -> list[Tensor]:
-    """Drawn fruit in pictures of several sizes."""
+    """Draw synthetic test images of several sizes."""
     images = []
     for seed, (height, width) in enumerate(PARITY_SIZES):
         drawn = draw_window(np.random.default_rng(seed)).image[:height, :width]
@@ -127,7 +126,7 @@ def parity_images() -> list[Tensor]:
 
 
 def manifest_entry(graph: Graph, about: dict[str, Any]) -> dict[str, Any]:
-    """What the app and its reader want to know about the file."""
+    """Build the manifest entry that describes the graph."""
     return {
         "input": {"name": "image", "layout": "CHW", "colour": "RGB", "range": [0, 255]},
         "box_origin": "pixel edge: pixel i covers i to i + 1",
@@ -138,7 +137,7 @@ def manifest_entry(graph: Graph, about: dict[str, Any]) -> dict[str, Any]:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Exports, proves parity, writes the file and its manifest entry."""
+    """Export the checkpoint, check parity, and write the file and its manifest entry."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

@@ -1,7 +1,8 @@
-"""Turns a stereo checkpoint into the ONNX file that the app loads, and proves parity.
+"""Convert a stereo checkpoint to the ONNX file that fieldcam loads, and check parity.
 
-`python -m export.export_stereo CHECKPOINT --out models_onnx` takes a checkpoint of
-`export.train_stereo`; those of RAFT-Stereo's authors go through `export.raft_stereo`.
+`python -m export convert-stereo CHECKPOINT --out models_onnx` takes a checkpoint written by
+`train-stereo`. For checkpoints from the RAFT-Stereo authors, use `python -m export
+import-raft-stereo`.
 """
 
 import argparse
@@ -31,13 +32,13 @@ PARITY_SIZES = ((96, 128), (192, 160), (352, 352))
 
 
 class ParityError(FieldcamError):
-    """The ONNX file does not compute what the network computes."""
+    """The outputs of the ONNX file differ from those of the PyTorch network."""
 
 
 class _Inference(nn.Module):
-    """The graph's two inputs and outputs, with the number of iterations fixed.
+    """An export wrapper with two inputs, two outputs and a fixed number of iterations.
 
-    Its confidence is at least 0 where the network's own is at least `least_confidence`.
+    The confidence is shifted so that 0 corresponds to a network logit of `min_confidence`.
     """
 
     def __init__(self, network: RaftStereo, iterations: int, least_confidence: float = 0.0) -> None:
@@ -52,7 +53,7 @@ class _Inference(nn.Module):
 
 
 def multiple_of(config: RaftConfig) -> int:
-    """Heights and widths of the input must be multiples of this, as the authors pad too."""
+    """Return the required multiple of the input size, matching the authors' padding."""
     return max(16, int(config.factor * 2 ** (config.n_gru_layers - 1)) * 2)
 
 
@@ -64,10 +65,12 @@ def export_onnx(
     limit_px: float = PARITY_PX,
     sizes: Sequence[tuple[int, int]] = PARITY_SIZES,
 ) -> float:
-    """Writes `path`; by how much it differs from the network on several (height, width).
+    """Write the ONNX file and return its largest difference from the network.
+
+    The difference is measured on pairs of each (height, width) in `sizes`.
 
     Raises:
-        ParityError: the two differ by `limit_px` or more.
+        ParityError: If the difference is `limit_px` or more.
     """
     graph = _Inference(network, iterations, least_confidence).eval()
     names = ("left", "right", "disparity", "confidence")
@@ -91,7 +94,7 @@ def export_onnx(
 
 
 def parity_px(graph: nn.Module, path: Path, size: tuple[int, int]) -> float:
-    """Largest difference of disparity or confidence between the file and the network."""
+    """Return the largest disparity or confidence difference between file and network."""
     left, right = _random_pair(*size)
     with torch.no_grad():
         expected = graph(left, right)
@@ -101,7 +104,7 @@ def parity_px(graph: nn.Module, path: Path, size: tuple[int, int]) -> float:
 
 
 def _random_pair(height: int, width: int) -> tuple[Tensor, Tensor]:
-    """A smooth random picture and the same moved by 5 px."""
+    """Return a smooth random image and a copy shifted by 5 px."""
     generator = torch.Generator().manual_seed(height + width)
     coarse = torch.rand((1, 3, height // 8, width // 8), generator=generator)
     left = 255 * nn.functional.interpolate(coarse, (height, width), mode="bicubic").clamp(0, 1)
@@ -111,7 +114,7 @@ def _random_pair(height: int, width: int) -> tuple[Tensor, Tensor]:
 def manifest_entry(
     config: RaftConfig, iterations: int, parity: float, about: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """What the app and a reader of the manifest need to know of one file."""
+    """Build the manifest entry that describes a stereo network."""
     return {
         "input": {"names": ["left", "right"], "layout": "1,3,h,w", "range": "RGB 0..255"},
         "search_px": SEARCH_PX,
@@ -126,7 +129,7 @@ def manifest_entry(
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Writes the file and its manifest entry, and prints the entry."""
+    """Write the ONNX file and its manifest entry, and print the entry."""
     return run_command(lambda: _export(_parser().parse_args(arguments)))
 
 

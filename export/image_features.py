@@ -1,10 +1,10 @@
-"""Weights to begin with: features learnt from photographs, and the mask branch of a network.
+"""Build initial weights from pretrained features and an existing mask branch.
 
-    python -m export.image_features OUT.safetensors [--masks WEIGHTS.safetensors]
+Run `python -m export init-weights OUT.safetensors [--masks WEIGHTS.safetensors]`.
 
-The features are those of timm's ResNet-18 (ImageNet, Apache-2.0), fetched from
-the model hub. They expect pixels less their mean by channel; ours come less one
-mean, so the difference goes into the first layer.
+The features are timm's ResNet-18 (ImageNet, Apache-2.0), downloaded from the Hugging Face Hub. They
+expect per-channel normalization, while our network uses one mean for all channels, so the
+difference is folded into the first layer.
 """
 
 import argparse
@@ -22,11 +22,11 @@ from export.segmentation.state import save_weights
 REPOSITORY = "timm/resnet18.a1_in1k"
 MEAN = (123.675, 116.28, 103.53)
 SCALE = (58.395, 57.12, 57.375)
-"""Of the pixels that these features were learnt from, RGB 0..255."""
+"""Normalization of the pretraining images, in RGB 0..255."""
 
 
 def for_our_pixels(weights: dict[str, Tensor]) -> dict[str, Tensor]:
-    """The same features of pixels less PIXEL_MEAN over PIXEL_SCALE."""
+    """Adapt the first layer to inputs normalized with PIXEL_MEAN and PIXEL_SCALE."""
     mean, scale = torch.tensor(MEAN), torch.tensor(SCALE)
     kernel = weights["conv1.weight"]
     shift = (kernel.sum(dim=(2, 3)) * ((PIXEL_MEAN - mean) / scale)).sum(dim=1)
@@ -38,7 +38,7 @@ def for_our_pixels(weights: dict[str, Tensor]) -> dict[str, Tensor]:
 
 
 def begin(features: dict[str, Tensor], masks: dict[str, Tensor]) -> FruitletMaskRCNN:
-    """A network that sees as `features` do and draws masks as the one with `masks` does."""
+    """Build a network with the given backbone features and mask branch weights."""
     model = FruitletMaskRCNN()
     trunk = model.backbone.state_dict()
     trunk |= {name: value for name, value in features.items() if name in trunk}
@@ -49,6 +49,7 @@ def begin(features: dict[str, Tensor], masks: dict[str, Tensor]) -> FruitletMask
 
 
 def main() -> None:
+    """Download the features and write the initial weights."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("out", type=Path)
     parser.add_argument("--masks", type=Path, help="a network whose mask branch is taken over")

@@ -1,4 +1,4 @@
-"""What happens to the weights of either network while it learns."""
+"""The optimizer and weight-averaging utilities shared by both networks."""
 
 import math
 
@@ -8,21 +8,22 @@ from torch.optim import AdamW
 
 MOMENTUM = 0.95
 MIN_MATRIX_SIDE = 16
-"""Narrower layers give a network's outputs, whose directions are not alike in weight."""
+"""Narrower layers are output layers, whose directions are not equally important."""
 ADAM_STEP = 0.2
-"""Root mean square of AdamW's steps in units of the rate, so that one rate serves both."""
+"""RMS of an AdamW step in units of the learning rate, so that one rate suits both updates."""
 NEWTON_SCHULZ = (3.4445, -4.7750, 2.0315)
 
 
 class Muon(AdamW):
-    """Orthogonalised momentum for matrices and kernels (Jordan et al. 2024), AdamW for the rest.
+    """Orthogonalized momentum (Jordan et al. 2024) for matrices and kernels, else AdamW.
 
-    PyTorch's own takes no kernels, and reckons in bfloat16, which most processors do slowly.
+    PyTorch's implementation does not accept convolution kernels and computes in bfloat16, which is
+    slow on most CPUs.
     """
 
     @torch.no_grad()
     def step(self, closure: None = None) -> None:  # type: ignore[override]
-        """One update; it uses up the gradients of matrices and kernels."""
+        """Perform one update, clearing the gradients of matrices and kernels."""
         for group in self.param_groups:
             for weights in group["params"]:
                 if weights.grad is not None and _is_matrix(weights):
@@ -34,7 +35,7 @@ class Muon(AdamW):
     def _direction(self, weights: Tensor, gradient: Tensor) -> Tensor:
         state = self.state[weights]
         if not state:
-            # AdamW looks for a step in every state that it loads.
+            # AdamW expects a `step` entry in every state that it loads.
             state.update(step=torch.zeros(()), momentum=torch.zeros_like(weights))
         momentum = state["momentum"].lerp_(gradient, 1 - MOMENTUM)
         matrix = orthogonalised(gradient.lerp(momentum, MOMENTUM).flatten(1))
@@ -46,7 +47,10 @@ def _is_matrix(weights: Tensor) -> bool:
 
 
 def orthogonalised(matrix: Tensor) -> Tensor:
-    """(R, C) with the same singular vectors, and singular values of about 0.7 to 1.2."""
+    """Return an (R, C) matrix with the same singular vectors and singular values near 1.
+
+    The Newton-Schulz iteration leaves the singular values between about 0.7 and 1.2.
+    """
     if matrix.shape[0] > matrix.shape[1]:
         return orthogonalised(matrix.T).T
     first, third, fifth = NEWTON_SCHULZ
@@ -58,7 +62,7 @@ def orthogonalised(matrix: Tensor) -> Tensor:
 
 
 def fix_norms(model: nn.Module) -> None:
-    """Keeps the statistics of all batch normalisations as they are while training."""
+    """Freeze the running statistics of all batch normalization layers."""
     for part in model.modules():
         if isinstance(part, nn.BatchNorm2d):
             part.eval()
@@ -66,7 +70,7 @@ def fix_norms(model: nn.Module) -> None:
 
 @torch.no_grad()
 def update_average(average: nn.Module, model: nn.Module, updates: int, decay: float) -> None:
-    """Moves the averaged weights towards the current ones, faster at first than `decay` says."""
+    """Update the exponential moving average of the weights, with a lower decay at first."""
     kept_share = min(decay, (1 + updates) / (10 + updates))
     current = model.state_dict()
     for name, kept in average.state_dict().items():

@@ -1,4 +1,4 @@
-"""The manifest beside networks, which the app reads: one entry for each of them."""
+"""Writing of the model manifest, which has one entry per network."""
 
 import json
 from collections.abc import Mapping
@@ -11,7 +11,7 @@ from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA
 
 
 def update_manifest(network: Path, role: str, facts: Mapping[str, Any]) -> None:
-    """Names a file as the network for a role, with what is known of it; other roles stay."""
+    """Register a network file and its metadata for a role, keeping the other roles."""
     path = network.with_name(MANIFEST_NAME)
     manifest = json.loads(path.read_text("utf-8")) if path.exists() else {"schema": MANIFEST_SCHEMA}
     named = {"file": network.name, "sha256": sha256(network.read_bytes()).hexdigest()}
@@ -20,6 +20,6 @@ def update_manifest(network: Path, role: str, facts: Mapping[str, Any]) -> None:
 
 
 def json_bytes(facts: Mapping[str, Any]) -> bytes:
-    """With null for a figure that is no number, since JSON has neither NaN nor Infinity."""
+    """Encode metadata as JSON, writing null for NaN and infinity, which JSON lacks."""
     finite = json.loads(json.dumps(facts), parse_constant=lambda _: None)
     return json.dumps(finite, indent=2).encode() + b"\n"

@@ -1,6 +1,7 @@
-"""What the commands for a lab's own weights share: their errors, and the files they leave.
+"""Helpers shared by the commands that train or import custom weights.
 
-Those that train hold some of the lab's data back, and tell what the network is worth on it.
+They cover error reporting, output files and the held-out split on which a fine-tuned network is
+measured.
 """
 
 import argparse
@@ -22,23 +23,23 @@ from fieldcam.io.atomic import to_storage_error, write_durably
 from fieldcam.vision.model_registry import get_sidecar_path
 
 WEIGHTS = Path(__file__).parent / "weights"
-"""Of the shipped networks, to begin with."""
+"""The weights of the bundled networks, which are the default starting point."""
 FRESH = "fresh"
-"""Said in their place: begin with none."""
+"""The value of `--start` that means training from scratch."""
 MEASURED = 6
-"""How often validation is looked at in a stage that takes all its time."""
+"""The number of validations in a stage that uses its full time budget."""
 Item = TypeVar("Item")
 
 
 def run_command(command: Callable[[], None]) -> int:
-    """Its exit status; what is wrong with the input is told in a sentence."""
+    """Run a command, print any expected error as a message, and return the exit status."""
     try:
         with catch_warnings():
-            simplefilter("ignore")  # PyTorch has much to say to its own developers
+            simplefilter("ignore")  # PyTorch emits many warnings meant for its own developers
             command()
     except FieldcamError as error:
         return _told(error)
-    except OSError as error:  # of the temporary folder, where graphs are tried
+    except OSError as error:  # from the temporary folder, where graphs are tested
         return _told(to_storage_error(Path(error.filename or gettempdir()), error))
     return ExitCode.OK
 
@@ -49,9 +50,9 @@ def _told(error: FieldcamError) -> int:
 
 
 def hand_over(built: Path, out: Path, facts: Mapping[str, Any]) -> Path:
-    """Puts a proven network and its description, which `fieldcam models add` reads, in place.
+    """Install a verified network and the sidecar that `fieldcam models add` reads.
 
-    `out` is the ONNX file, or the folder that it goes to.
+    `out` is the ONNX file to write, or the folder to write it to.
     """
     target = out if out.suffix == ".onnx" else out / built.name
     write_durably(target, built.read_bytes())
@@ -60,7 +61,7 @@ def hand_over(built: Path, out: Path, facts: Mapping[str, Any]) -> Path:
 
 
 def add_held_back(group: argparse._ArgumentGroup, noun: str) -> None:
-    """Arguments that say what a network is measured on."""
+    """Add the arguments that select the validation fold."""
     group.add_argument("--folds", type=parse_positive_count, default=5, metavar="N",
                        help=f"one {noun} of so many is held back (%(default)s)")  # fmt: skip
     group.add_argument("--fold", type=parse_positive_count, default=1, metavar="K",
@@ -105,7 +106,7 @@ def keep_to_fold(checkpoint: Path, train: Iterable[str], held_back: Iterable[str
 def compared(
     noun: str, before: Mapping[str, float | None], after: Mapping[str, float | None]
 ) -> str:
-    """A table of what was known of the network that a run began with, and of what it made."""
+    """Format a table of validation metrics before and after training."""
     rows = [(f"on held-back {noun}", "before", "after")]
     rows += [
         (what, format_optional(before.get(what), ".2f"), format_optional(figure, ".2f"))

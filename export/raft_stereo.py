@@ -1,10 +1,10 @@
-"""Turns a checkpoint of RAFT-Stereo's authors into the ONNX file that the app loads.
+"""Convert a checkpoint from the RAFT-Stereo authors to an ONNX file for fieldcam.
 
-    python -m export.raft_stereo CHECKPOINT OUT
-    fieldcam models add stereo OUT/stereo.onnx
+Run `python -m export import-raft-stereo CHECKPOINT OUT`, then `fieldcam models add stereo
+OUT/stereo.onnx`.
 
-How the network was built is read off the names and shapes of its parameters. The graph takes
-pairs of any height and width, and is compared with PyTorch before anything is written.
+The architecture is inferred from the names and shapes of the parameters. The graph accepts pairs of
+any size and is compared with PyTorch before anything is written.
 """
 
 import argparse
@@ -24,18 +24,18 @@ from export.stereo.data import SEARCH_PX
 from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count
 
 LIMIT_PX = 0.05
-"""Rounding grows with each iteration."""
+"""The parity limit, which allows for rounding error that grows with each iteration."""
 ITERATIONS, FAST_ITERATIONS = 32, 7
-"""What the authors run their networks with, and their real-time one."""
+"""The authors' iteration counts for their standard and real-time networks."""
 SIZES = ((96, 128), (192, 160))
-"""Heights and widths of the pairs that parity is proven on."""
+"""The (height, width) of the pairs used to check parity."""
 
 
 def load_public(path: Path, slow_fast_gru: bool | None = None) -> RaftStereo:
-    """The network of a published checkpoint, ready for inference.
+    """Load a published checkpoint as a network in evaluation mode.
 
     Raises:
-        WeightsError: the file cannot be read, or holds another network.
+        WeightsError: If the file cannot be read or contains a different network.
     """
     weights = read_weights(path)
     try:
@@ -54,7 +54,7 @@ def _built(weights: Mapping[str, Tensor], config: RaftConfig) -> RaftStereo:
 
 
 def described(config: RaftConfig) -> str:
-    """How a network was built, for whoever knows the authors' options."""
+    """Describe the architecture in terms of the authors' options."""
     backbone = "one backbone" if config.shared_backbone else "two backbones"
     fast = ", the coarse ones twice as often" if config.slow_fast_gru else ""
     return (
@@ -64,7 +64,7 @@ def described(config: RaftConfig) -> str:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Exports, proves parity, writes the file and its description."""
+    """Convert the checkpoint, check parity, and write the ONNX file and its sidecar."""
     return run_command(lambda: _export(_parser().parse_args(argv)))
 
 

@@ -1,11 +1,11 @@
-"""Renders whole pairs of the simulated orchard into a folder, with their truth.
+"""Render full stereo pairs of the simulated orchard with their ground truth.
 
-`python -m export.render_orchard --out DIR --seed 7000001 --blocks 7 --clusters 10`
-writes one folder for each capture: left.png, right.png, calibration.yml (as the
-authors' camera dumps it) and truth.json. Captures that exist are kept.
+`python -m export render-orchard --out DIR --seed 7000001 --blocks 7 --clusters 10` writes one
+folder per capture with left.png, right.png, calibration.yml (in the format of the authors' camera)
+and truth.json. Existing captures are kept.
 
-Seeds from 7,000,000 on are for the published figures only; seeds from 6,000,000
-on are for choosing thresholds and corrections.
+Seeds from 7,000,000 up are reserved for published results. Seeds from 6,000,000 up are for tuning
+thresholds and corrections.
 """
 
 import argparse
@@ -31,13 +31,12 @@ from fieldcam.types import ImageU8
 DAYS = (0.0, 2.0, 4.0)
 TUNING, VALIDATION = Path("export/.cache/tuning"), Path("export/.cache/validation")
 SEASONS = {TUNING: (6_000_001, 8, 6), VALIDATION: (7_000_001, 7, 9)}
-"""Rendered where they are missing: those to choose thresholds and corrections on, and those of the
-published figures."""
+"""The (seed, blocks, clusters) of the tuning and validation sets, rendered on demand."""
 
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """Which capture to render."""
+    """The parameters of one capture to render."""
 
     seed: int
     clusters: int
@@ -47,6 +46,7 @@ class Order:
 
     @property
     def name(self) -> str:
+        """The name of the capture's folder."""
         fault = (
             ""
             if self.faults.kind is FaultKind.NONE
@@ -55,19 +55,20 @@ class Order:
         return f"{self.seed}_{self.index:02d}_day{self.day:g}{fault}"
 
     def render(self) -> SimulatedCapture:
+        """Render the capture."""
         block = BlockPlan.plan(self.seed, self.clusters)
         return render_capture(block, self.index, self.day, faults=self.faults)
 
 
 def season(seed: int, blocks: int, clusters: int) -> Iterator[Order]:
-    """Each cluster of some blocks once, on days that take turns."""
+    """Yield one job per cluster of each block, cycling through the days."""
     for block in range(blocks):
         for index in range(clusters):
             yield Order(seed + block, clusters, index, DAYS[(block + index) % len(DAYS)])
 
 
 def write(order: Order, folder: Path) -> None:
-    """Render one capture into `folder`, unless it is there already."""
+    """Render one capture into `folder` unless it already exists."""
     if (folder / "truth.json").exists():
         return
     folder.mkdir(parents=True, exist_ok=True)
@@ -88,7 +89,7 @@ def write(order: Order, folder: Path) -> None:
 
 
 def pairs_in(folder: Path) -> Iterator[Path]:
-    """The folders of its pairs, those of SEASONS rendered where they are missing."""
+    """Yield the pair folders in `folder`, rendering missing ones of the standard sets."""
     if folder not in SEASONS:
         yield from sorted(path.parent for path in folder.glob("*/truth.json"))
         return
@@ -121,7 +122,7 @@ def _fruitlet(fruitlet: TrueFruitlet) -> dict[str, object]:
 
 
 def _fruit_map(done: SimulatedCapture) -> ImageU8:
-    """Visible pixels of fruitlet k (from 1) over the whole left image."""
+    """Return a label map of the left image, with k at the visible pixels of fruitlet k - 1."""
     labels = np.zeros(done.raw.left.shape[:2], np.uint8)
     for k, fruitlet in enumerate(done.truth.fruitlets, 1):
         labels[fruitlet.visible.region.slices][fruitlet.visible.window] = k
@@ -129,7 +130,7 @@ def _fruit_map(done: SimulatedCapture) -> ImageU8:
 
 
 def _target_window(done: SimulatedCapture) -> tuple[slice, slice]:
-    """Rows and columns around the target's visible fruitlets."""
+    """Return the row and column slices around the visible target fruitlets."""
     boxes = np.array([f.box_px for f in done.truth.target] or [(0.0, 0.0, 8.0, 8.0)])
     x0, y0 = np.maximum(boxes[:, :2].min(axis=0) - 40, 0).astype(int)
     x1, y1 = (boxes[:, 2:].max(axis=0) + 40).astype(int)
@@ -142,6 +143,7 @@ def _write_image(path: Path, image: ImageU8) -> None:
 
 
 def main() -> None:
+    """Render the requested blocks."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--out", type=Path, required=True)
     parser.add_argument("--seed", type=int, required=True)

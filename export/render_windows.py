@@ -1,11 +1,11 @@
-"""Renders the windows of the simulated orchard that both networks train on.
+"""Render the windows of the simulated orchard on which both networks are trained.
 
-One file for each window, named by its seed: `python -m export.render_windows
---out DIR --first 0 --count 1000`. A file that exists is not rendered again.
-With `--close` they are small and of the left eye alone: several times as many
-fruitlets in the same time, for the masks.
-Seeds below 1,000,000 are for training, those from 9,000,000 on for validation
-while training; the published figures come from blocks of their own.
+`python -m export render-windows --out DIR --first 0 --count 1000` writes one file per window, named
+by its seed, and skips existing files. With `--close`, windows are small and show only the left
+image, which yields several times as many fruitlets for mask training in the same time.
+
+Seeds below 1,000,000 are for training, and seeds from 9,000,000 up are for validation during
+training. Published results use separate blocks.
 """
 
 import argparse
@@ -37,7 +37,7 @@ Framing = Callable[[np.random.Generator, Renderer, RandomExposure], Arrays]
 
 
 def scene_windows(seed: int, wild: bool, framing: Framing) -> Iterator[Arrays]:
-    """All windows of one random scene, as their files hold them."""
+    """Yield the shard arrays for every window of one random scene."""
     rng = np.random.default_rng([seed, 77])
     block = BlockPlan.plan(seed, 1)
     plan = wild_plan(seed) if wild else block.clusters[0]
@@ -54,7 +54,7 @@ def scene_windows(seed: int, wild: bool, framing: Framing) -> Iterator[Arrays]:
 
 
 def stereo_window(rng: np.random.Generator, renderer: Renderer, shot: RandomExposure) -> Arrays:
-    """Some fruitlets and what is around them, through both eyes."""
+    """Render a few fruitlets and their surroundings with both cameras."""
     camera = renderer.calibration
     center_px, range_mm = _interest(rng, renderer)
     region = _square(center_px + rng.uniform(-150, 150, 2), SIDE_PX, camera)
@@ -71,7 +71,7 @@ def stereo_window(rng: np.random.Generator, renderer: Renderer, shot: RandomExpo
 
 
 def close_up(rng: np.random.Generator, renderer: Renderer, shot: RandomExposure) -> Arrays:
-    """One cluster through the left eye."""
+    """Render one cluster with the left camera."""
     camera = renderer.calibration
     center_px, _ = _interest(rng, renderer)
     region = _square(center_px + rng.uniform(-20, 20, 2), CLOSE_SIDE_PX, camera)
@@ -102,7 +102,7 @@ def _truth(renderer: Renderer, left: CameraView) -> Arrays:
 
 
 def _interest(rng: np.random.Generator, renderer: Renderer) -> tuple[F32, float]:
-    """Image place and range of what the window looks at: fruitlets, or the tag."""
+    """Choose a fruitlet or the tag to center on; return its pixel position and range."""
     choices = [f for f in renderer.scene.fruitlets if _in_sight(f, renderer)]
     point = renderer.scene.tag_center_mm
     if choices and rng.random() < 0.9:
@@ -112,7 +112,7 @@ def _interest(rng: np.random.Generator, renderer: Renderer) -> tuple[F32, float]
 
 
 def _in_sight(fruitlet: SceneFruitlet, renderer: Renderer) -> bool:
-    """Whether its middle is in the left image, with nothing far before it."""
+    """Return whether the fruitlet's center is in the left image with no distant occluder."""
     center_mm, camera = renderer.pose.apply(fruitlet.center_mm), renderer.calibration
     place_px = camera.project(center_mm)
     before_mm = center_mm * (1 - fruitlet.diameter_mm / center_mm[2])
@@ -121,6 +121,7 @@ def _in_sight(fruitlet: SceneFruitlet, renderer: Renderer) -> bool:
 
 
 def main() -> None:
+    """Render the requested scenes."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--out", type=Path, required=True)
     parser.add_argument("--first", type=int, default=0)
@@ -140,7 +141,7 @@ def main() -> None:
             continue
         for index, window in enumerate(scene_windows(seed, arguments.wild, framing)):
             path = arguments.out / f"{seed}_{index}.npz"
-            half = path.with_suffix(".part")  # so that a reader never sees half a window
+            half = path.with_suffix(".part")  # readers must never see a partial file
             with half.open("wb") as file:
                 np.savez(file, **window)
             half.rename(path)

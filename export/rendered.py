@@ -1,4 +1,4 @@
-"""Pairs of the simulated orchard as `export.render_orchard` leaves them, a folder for each."""
+"""Loaders for the capture folders written by `python -m export render-orchard`."""
 
 import json
 from dataclasses import dataclass
@@ -17,30 +17,32 @@ Json = dict[str, Any]
 
 @dataclass(frozen=True, slots=True, eq=False)
 class RenderedPair:
-    """Two images and the camera that took them."""
+    """A rendered stereo pair and its calibration."""
 
     eyes: StereoPair
     calibration: Calibration
 
     @classmethod
     def load(cls, folder: Path) -> Self:
+        """Load the pair from its folder."""
         eyes = StereoPair(*read_pair(folder / "left.png", folder / "right.png"))
         return cls(eyes, load_rectified(folder / "calibration.yml"))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class PixelTruth:
-    """What is really there in the window around a target."""
+    """Per-pixel ground truth in the window around a target cluster."""
 
     region: Region
     disparity_px: FloatMap
     matched: BoolMask
-    """The other eye sees it too."""
+    """Pixels that are also visible to the right camera."""
     fruit: npt.NDArray[np.integer]
-    """0 none, k the visible pixels of fruitlet k - 1."""
+    """Label map: 0 for background, k for the visible pixels of fruitlet k - 1."""
 
     @classmethod
     def load(cls, folder: Path) -> Self:
+        """Load the ground truth from a capture folder."""
         with np.load(folder / "disparity.npz") as saved:
             x0, y0 = int(saved["x0"]), int(saved["y0"])
             height, width = saved["fruit"].shape
@@ -49,6 +51,6 @@ class PixelTruth:
 
 
 def read_truth(folder: Path) -> Json:
-    """The tag, and each fruitlet with its size."""
+    """Read the true tag and fruitlets, with their sizes, from a capture folder."""
     truth: Json = json.loads((folder / "truth.json").read_text())
     return truth

@@ -1,11 +1,11 @@
-"""Turns a Mask R-CNN of torchvision or Detectron2 into the ONNX file that the app loads.
+"""Convert a torchvision or Detectron2 Mask R-CNN to an ONNX file for fieldcam.
 
-    python -m export.stock_mask_rcnn CHECKPOINT OUT [--config CONFIG.yaml]
-    fieldcam models add segmentation OUT/segmentation.onnx
+Run `python -m export import-mask-rcnn CHECKPOINT OUT [--config CONFIG.yaml]`, then `fieldcam models
+add segmentation OUT/segmentation.onnx`.
 
-Detectron2 keeps colours, anchors and thresholds in the config.yaml that it writes beside its
-weights; for torchvision they are its own, or named. The graph takes pictures of any size, and
-is compared with PyTorch before anything is written.
+Detectron2 stores the color normalization, anchors and thresholds in the config.yaml next to its
+weights. For torchvision, the defaults are used unless `--config` overrides them. The graph accepts
+images of any size and is compared with PyTorch before anything is written.
 """
 
 import argparse
@@ -30,11 +30,11 @@ from fieldcam.cli.arguments import Parser, parse_positive_number
 from fieldcam.errors import InputError
 
 CAMERA_PX = (1080, 1440)
-"""Shorter and longer side of the pictures, which these networks resize for themselves."""
+"""The shorter and longer sides of the camera images, which these networks resize."""
 SCORE_THRESHOLD = 0.4
-"""The paper's authors' at inference."""
+"""The threshold that the paper's authors use at inference."""
 FOR_EVALUATION = 0.05
-"""Down to this score both programs report boxes; it is meant for precision-recall curves."""
+"""The default threshold of both frameworks, which is meant for precision-recall curves."""
 ASSUMED = (
     "Weights do not tell anchors, colours and thresholds: torchvision's defaults were taken"
     " (anchors of 32 to 512 px). --config names others."
@@ -57,7 +57,7 @@ def load_network(path: Path, config: Path | None, from_coco: bool) -> Generalize
         else:
             made_with = read_arguments(config) if config else Arguments()
             network = build_torchvision(weights, made_with, from_coco)
-        with torch.no_grad():  # parts that do not fit each other show only now
+        with torch.no_grad():  # mismatched parts fail only when the network runs
             StockGraph(network)(torch.zeros(3, 64, 64))
     except (LookupError, ValueError, RuntimeError) as problem:
         raise WeightsError(
@@ -91,9 +91,9 @@ def fruitlet_classes(kinds: int, names: Sequence[str], fruitlets: Sequence[str])
 
 
 def scale_seen(network: GeneralizedRCNN) -> float:
-    """Pixels that the network gets for one of the camera's."""
+    """Return the factor by which the network resizes the camera images."""
     resizing = network.transform
-    if not resizing.min_size[0]:  # how Detectron2 says that it does not resize
+    if not resizing.min_size[0]:  # Detectron2 uses 0 to disable resizing
         return 1.0
     shorter, longer = CAMERA_PX
     return float(min(resizing.min_size[0] / shorter, resizing.max_size / longer))
@@ -121,7 +121,7 @@ def export_proven(graph: StockGraph, path: Path) -> Agreement:
 
 
 def _without_threshold(graph: StockGraph, path: Path, images: Sequence[Tensor]) -> Agreement:
-    """The same of boxes with any score, for a network that knows no drawn fruitlets."""
+    """Measure agreement with no score threshold, for networks that miss synthetic fruit."""
     heads = graph.model.roi_heads
     usual, heads.score_thresh = heads.score_thresh, 0.0
     write_onnx(graph, path)
@@ -131,7 +131,7 @@ def _without_threshold(graph: StockGraph, path: Path, images: Sequence[Tensor]) 
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Exports, proves parity, writes the file and its description."""
+    """Convert the checkpoint, check parity, and write the ONNX file and its sidecar."""
     return run_command(lambda: _export(_parser().parse_args(argv)))
 
 

@@ -1,9 +1,9 @@
-"""Pairs of looks that no network was trained on, to see whether the verdict notices.
+"""Test whether the verdict flags out-of-distribution scenes.
 
-`python -m export.strange_looks [--clusters N]` renders each look of `LOOKS`, runs the
-shipped networks as `fieldcam size` does, and prints how many of the well-visible
-target fruitlets were found in each and what the verdict said. Fruit and light here
-are made to be unlike the simulated orchard, the training windows and each other.
+`python -m export evaluate-ood [--clusters N]` renders each variant in `VARIANTS`, runs the bundled
+networks as `fieldcam size` does, and prints the recall of clearly visible target fruitlets and the
+verdicts for each. The variants are designed to differ from the simulated orchard, the training
+windows and each other.
 """
 
 import argparse
@@ -28,7 +28,7 @@ from fieldcam.simulator.scene import Scene
 CACHE = Path("export/.cache/strange")
 SEED = 8_500_001
 FEW = 0.5
-"""Share of the well-visible target fruitlets below which an ACCEPT is wrong."""
+"""The recall of clearly visible target fruitlets below which ACCEPT is wrong."""
 
 Change = Callable[[Scene, np.random.Generator], Scene]
 
@@ -40,7 +40,7 @@ def _painted(scene: Scene, paint: Callable[[Mesh], F32], *parts: MeshPart) -> Sc
 
 
 def _striped(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Fruit with dark rings, as a melon has."""
+    """Give the fruit dark stripes like a melon's."""
     period = rng.uniform(1.5, 4.0)
 
     def ringed(mesh: Mesh) -> F32:
@@ -51,20 +51,20 @@ def _striped(scene: Scene, rng: np.random.Generator) -> Scene:
 
 
 def _blue(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Fruit of a colour that no apple has."""
+    """Give the fruit a color that no apple has."""
     color = np.array([[0.05, 0.1, 0.6], [0.5, 0.05, 0.5], [0.02, 0.02, 0.03]])[rng.integers(3)]
     return _painted(scene, lambda m: np.tile(color, (len(m.albedo), 1)), MeshPart.FRUIT)
 
 
 def _kaolin(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Everything under the white film of a particle spray."""
+    """Cover everything with the white film of a kaolin spray."""
     share = rng.uniform(0.7, 0.95)
     parts = MeshPart.FRUIT, MeshPart.LEAF, MeshPart.STEM, MeshPart.SEPAL, MeshPart.BARK
     return _painted(scene, lambda m: m.albedo * (1 - share) + 0.85 * share, *parts)
 
 
 def _netted(scene: Scene, rng: np.random.Generator) -> Scene:
-    """A hail net between the camera and the tree."""
+    """Put a hail net between the camera and the tree."""
     step, z = rng.uniform(6, 9), -75.0
     color = (0.7, 0.7, 0.7) if rng.random() < 0.5 else (0.03, 0.03, 0.03)
     threads = []
@@ -77,14 +77,14 @@ def _netted(scene: Scene, rng: np.random.Generator) -> Scene:
 
 
 def _wet(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Fruit and leaves that mirror the lamps."""
+    """Make the fruit and leaves glossy so that they reflect the lamps."""
     return scene.map_meshes(
         lambda m: replace(m, gloss=float(rng.uniform(2, 4))), MeshPart.FRUIT, MeshPart.LEAF
     )
 
 
 def _long(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Fruit as long as a date."""
+    """Stretch the fruit to the shape of a date."""
     stretch = np.array([1, float(rng.uniform(1.7, 2.2)), 1])
 
     def stretched(mesh: Mesh) -> Mesh:
@@ -96,14 +96,14 @@ def _long(scene: Scene, rng: np.random.Generator) -> Scene:
 
 
 def _under_lamp(light: SceneLight, rng: np.random.Generator) -> SceneLight:
-    """Light of one colour, as under a red or a yellow work lamp."""
+    """Tint the light with one color, like a red or yellow work lamp."""
     tones = np.array([[1.0, 0.08, 0.05], [1.0, 0.7, 0.05], [0.1, 0.15, 1.0]], np.float32)
     tone = tones[rng.integers(3)]
     return replace(light, lamp_color=tone, sky=light.sky * tone)
 
 
 def _swapped(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Pale leaves and dark fruit, as a camera for near infrared sees them."""
+    """Make the leaves pale and the fruit dark, as in a near-infrared image."""
     leaf, fruit = rng.uniform(0.6, 0.8), rng.uniform(0.1, 0.2)
     scene = _painted(scene, lambda m: np.full_like(m.albedo, leaf), MeshPart.LEAF)
     return _painted(scene, lambda m: np.full_like(m.albedo, fruit), MeshPart.FRUIT)
@@ -113,20 +113,22 @@ LOOKS: dict[str, Change | None] = {
     "striped": _striped, "blue": _blue, "kaolin": _kaolin, "net": _netted, "wet": _wet,
     "long": _long, "lamp": None, "infrared": _swapped,
 }  # fmt: skip
-"""None: the light changes, not the scene."""
+"""The scene transform of each variant. None changes the light instead."""
 
 
 @dataclass(frozen=True, slots=True)
 class StrangeOrder(Order):
-    """A capture of one cluster in one strange look."""
+    """A render job for one cluster in one out-of-distribution variant."""
 
     look: str = "striped"
 
     @property
     def name(self) -> str:
+        """The name of the capture's folder."""
         return f"{self.look}_{self.seed}"
 
     def render(self) -> SimulatedCapture:
+        """Render the capture with the variant applied."""
         aimed = frame_cluster(BlockPlan.plan(self.seed, 1), 0, self.day, 0, Faults())
         scene, light = aimed.renderer.scene, aimed.shot.light
         rng, change = np.random.default_rng([self.seed, 91]), LOOKS[self.look]
@@ -139,7 +141,7 @@ class StrangeOrder(Order):
 
 
 def orders(clusters: int) -> Iterator[StrangeOrder]:
-    """Each look with clusters of its own."""
+    """Yield render jobs, using different clusters for each variant."""
     for number in range(clusters):
         for index, name in enumerate(LOOKS):
             seed = SEED + number * len(LOOKS) + index
@@ -147,7 +149,7 @@ def orders(clusters: int) -> Iterator[StrangeOrder]:
 
 
 def found_share(outcome: Outcome) -> float | None:
-    """Share of the well-visible target fruitlets that were found; None where there are none."""
+    """Return the recall of clearly visible target fruitlets, or None if there are none."""
     well = [
         k
         for k, f in enumerate(outcome.truth["fruitlets"])
@@ -157,7 +159,7 @@ def found_share(outcome: Outcome) -> float | None:
 
 
 def table(outcomes: Sequence[Outcome]) -> Iterator[str]:
-    """Markdown; the last row is all looks together."""
+    """Yield the lines of the Markdown table, whose last row totals all variants."""
     yield "| look | pairs | well visible found | ACCEPT | CONFIRM | RETAKE | ACCEPT over few |"
     yield "| --- |" + " ---: |" * 6
     for name in LOOKS:
@@ -166,7 +168,7 @@ def table(outcomes: Sequence[Outcome]) -> Iterator[str]:
 
 
 def accepted_over_few(outcome: Outcome) -> bool:
-    """Whether the verdict let pass what found less than half of what can be seen."""
+    """Return whether the verdict was ACCEPT although recall was below one half."""
     share = found_share(outcome)
     return outcome.report["verdict"]["status"] == "accept" and share is not None and share < FEW
 
@@ -181,6 +183,7 @@ def _row(name: str, outcomes: Sequence[Outcome]) -> str:
 
 
 def main() -> None:
+    """Render and evaluate all variants, and print the table."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--clusters", type=int, default=6)
     arguments = parser.parse_args()

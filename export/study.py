@@ -1,7 +1,8 @@
-"""The paper's tables on the rendered sets that `export.study_captures` photographed.
+"""Reproduce the paper's tables on the simulated sets from `capture-study`.
 
-`python -m export.study [--clusters N] [--views N] [--report HTML]` evaluates what is there
-and prints the tables of docs/growth-quality.md; calipers are the truth with the paper's errors.
+`python -m export evaluate-study [--clusters N] [--views N] [--report HTML]` evaluates the available
+captures and prints the tables of docs/growth-quality.md. Caliper measurements are simulated by
+adding the paper's errors to the true sizes.
 """
 
 import argparse
@@ -31,22 +32,22 @@ from fieldcam.types import BlockRecord
 
 ONLY_GEOMETRY = (Association.GEOMETRY,)
 OPERATOR = "RAFT and operator"
-"""The same readings, and at each tag the operator's count of what fell and what is hidden."""
+"""The same results, plus the operator's count of dropped and occluded fruitlets at each tag."""
 
 
 @dataclass(frozen=True, slots=True)
 class SetResult:
-    """One set, evaluated."""
+    """The evaluation of one study set."""
 
     clusters: int
     pictures: int
     evaluation: Evaluation
     true_persist_pct: float
-    """Of the model on the exact sizes."""
+    """The growth model's prediction from the exact sizes."""
 
 
 def persist_pct(block: BlockRecord) -> float | None:
-    """From the first visit to the last."""
+    """Return the predicted fruit set (%) from the first to the last visit, or None."""
     try:
         return compute_forecast(block, day_of(DAYS[0]), day_of(DAYS[-1])).set_pct
     except InputError:
@@ -54,11 +55,11 @@ def persist_pct(block: BlockRecord) -> float | None:
 
 
 def evaluate(of: StudySet, clusters: int, views: int) -> SetResult:
-    """By both matchers."""
+    """Evaluate one study set with both stereo matchers."""
     found = list(study_clusters(of, "raft", views, clusters))
     truth = study_truth(of, [c.plan for c in found])
     true_pct = persist_pct(truth.exact)
-    assert true_pct is not None  # every planned block grows
+    assert true_pct is not None  # every simulated block grows
     readings = (
         _scored("RAFT", found, truth, tuple(Association)),
         _scored(OPERATOR, map(with_counts, found), truth, ONLY_GEOMETRY),
@@ -80,7 +81,7 @@ def _scored(
 
 
 def sizing_table(results: Sequence[SetResult]) -> Iterator[str]:
-    """The paper's Table 2."""
+    """Yield the lines of the paper's Table 2."""
     yield "| set | day | MAE mm | MAPE % | % sized | R2 | bias mm | limits of agreement mm |"
     yield "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |"
     for result in results:
@@ -100,7 +101,7 @@ def sizing_table(results: Sequence[SetResult]) -> Iterator[str]:
 
 
 def forecast_table(results: Sequence[SetResult]) -> Iterator[str]:
-    """The paper's Table 4; against calipers, as there, and against the truth."""
+    """Yield the lines of the paper's Table 4, against both calipers and ground truth."""
     names = [r.evaluation.block for r in results]
     yield "| | " + " | ".join([*names, "mean"]) + " |"
     yield "| --- | " + " | ".join(["---:"] * (len(names) + 1)) + " |"
@@ -173,6 +174,7 @@ def _number(value: float | None, form: str) -> str:
 
 
 def main() -> None:
+    """Evaluate all study sets and print the tables."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--clusters", type=int, default=CLUSTERS)
     parser.add_argument("--views", type=int, default=VIEWS)

@@ -1,9 +1,9 @@
-"""Renders and reads the blocks of the growth study; a run that was cut short goes on.
+"""Render and analyze the captures of the simulated growth study.
 
-`nice make study`, or `python -m export.study_captures [--part tuning] [--clusters N]
-[--views N]`, keeps each capture's readings beside its truth as one file under export/.cache/study.
-Pictures are not kept: they follow from the seeds. Clusters are taken in turn over all
-sets, so that a run that is stopped early holds the first clusters of every set.
+`nice make study`, or `python -m export capture-study [--part tuning] [--clusters N] [--views N]`,
+saves each capture's results and ground truth as one file under export/.cache/study. Images are not
+saved, because the seeds reproduce them. An interrupted run resumes where it stopped. Clusters are
+interleaved across the sets, so a partial run holds the first clusters of every set.
 """
 
 import argparse
@@ -31,19 +31,20 @@ FOLDER = Path("export/.cache/study")
 DAYS = (0, 2, 4)
 CLUSTERS, VIEWS = 70, 2
 TRIES = 3
-"""As often an operator photographs a cluster whose pictures are refused."""
+"""The most attempts that the simulated operator makes when the verdict is RETAKE."""
 Json = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
 class StudySet:
-    """One block of the study: a variety in a season."""
+    """One block of the study: one variety in one season."""
 
     name: str
     seed: int
     variety: Variety
 
     def block(self) -> BlockPlan:
+        """Return the simulator's plan of the block."""
         return BlockPlan.plan(self.seed, CLUSTERS, self.variety)
 
 
@@ -55,18 +56,18 @@ STUDY = (
     StudySet("2022 Gala", 8_200_005, Variety(6.2, 0.28, 1.08)),
     StudySet("2022 Honeycrisp", 8_200_006, Variety(7.0, 0.42, 1.06)),
 )
-"""First sizes and persisting shares of the paper's six sets (its Tables 2 and 4)."""
+"""Sets with the initial sizes and fruit set of the paper's six (its Tables 2 and 4)."""
 TUNING = (
     StudySet("tuning small", 6_200_001, Variety(6.2, 0.4, 1.06)),
     StudySet("tuning large", 6_200_002, Variety(8.5, 0.4, 1.08)),
 )
-"""For choosing how fruitlets are associated; never part of a published figure."""
+"""Sets for tuning fruitlet association, which are never used for published results."""
 PARTS = {"tuning": TUNING, "study": STUDY}
 
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """One picture of one cluster that the operator keeps."""
+    """One capture of one cluster that the operator keeps."""
 
     of: StudySet
     cluster: int
@@ -75,12 +76,13 @@ class Job:
 
     @property
     def path(self) -> Path:
+        """The cache file of this capture."""
         name = f"{self.cluster:02d}_day{self.day}_{self.view}.json.gz"
         return FOLDER / self.of.name.replace(" ", "_") / name
 
 
 def jobs(sets: tuple[StudySet, ...], clusters: int, views: int) -> Iterator[Job]:
-    """First views of all clusters, then second ones."""
+    """Yield the first view of every cluster, then the second, and so on."""
     for view in range(views):
         for cluster in range(clusters):
             for of in sets:
@@ -88,7 +90,7 @@ def jobs(sets: tuple[StudySet, ...], clusters: int, views: int) -> Iterator[Job]
 
 
 def read(job: Job) -> None:
-    """Photograph, read with both matchers, and keep what was read beside the truth."""
+    """Render a capture, analyze it with both matchers, and save results and ground truth."""
     block = job.of.block()
     calibration = get_calibration(block)
     expectation = Expectation(tag_id=block.clusters[job.cluster].tag_id)
@@ -118,7 +120,7 @@ def _true(fruitlet: TrueFruitlet) -> Json:
 
 
 def _kept(reading: AnalysisResult, truth: Truth) -> Json:
-    """A reading, and which true fruitlet of the target each of its fruitlets is."""
+    """Serialize a result together with the true ID of each matched target fruitlet."""
     scored = score_capture(reading, truth).fruitlets
     identities = {
         str(each.detection.id): each.truth.id
@@ -135,7 +137,7 @@ def _pipeline() -> Pipeline:
 
 
 def write_document(path: Path, document: Json) -> None:
-    """Whole or not at all, so that a run can be cut at any moment."""
+    """Write gzipped JSON atomically, so that a run can be interrupted at any time."""
     path.parent.mkdir(parents=True, exist_ok=True)
     half = path.with_suffix(f".{os.getpid()}")
     half.write_bytes(gzip.compress(json.dumps(document).encode(), 5))
@@ -143,6 +145,7 @@ def write_document(path: Path, document: Json) -> None:
 
 
 def main() -> None:
+    """Process all captures that are not cached yet."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--part", choices=PARTS, default="study")
     parser.add_argument("--clusters", type=int, default=CLUSTERS)

@@ -1,16 +1,15 @@
-"""Trains Mask R-CNN: on a lab's own labels, or as the shipped network was.
+"""Fine-tune Mask R-CNN on custom labels, or train it as the bundled network was.
 
-    python -m export.train_segmentation LABELS --out lab
+To fine-tune, run `python -m export train-segmentation LABELS --out lab`. LABELS is a folder of COCO
+files, such as `fieldcam export coco` writes, or of YOLO boxes. The heads of the bundled network are
+trained on boxes first, then on masks if the labels have them. The output is an ONNX file for
+`fieldcam models add segmentation`.
 
-LABELS is a folder with COCO files, such as `fieldcam export coco` writes, or with boxes of YOLO.
-The heads of the shipped network learn on: boxes first, then, where the labels have masks, masks.
-It ends in an ONNX file that `fieldcam models add segmentation` takes.
+To train the whole network, run `python -m export train-segmentation --rendered
+export/.cache/orchard --drawn export/.cache/drawn --real ../shared/real/fruit --out
+export/.cache/segmentation --start weights.safetensors`.
 
-    python -m export.train_segmentation --rendered export/.cache/orchard \\
-        --drawn export/.cache/drawn --real ../shared/real/fruit \\
-        --out export/.cache/segmentation --start weights.safetensors
-
-trains all of a network. Started again, both go on where the last checkpoint was written.
+Both modes resume from the last checkpoint when they are run again.
 """
 
 import argparse
@@ -30,7 +29,7 @@ from fieldcam.errors import InputError
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Trains, or goes on training, and leaves `model.safetensors` in the output folder."""
+    """Start or resume training, and write `model.safetensors` to the output folder."""
     return run_command(lambda: _train(_parser().parse_args(argv)))
 
 
@@ -44,7 +43,7 @@ def _train(options: argparse.Namespace) -> None:
 
 
 def recipe_of(options: argparse.Namespace) -> Recipe:
-    """The recipe of a command line without labels of one's own."""
+    """Build the configuration for full training from the command-line options."""
     for root in filter(None, (*options.rendered, options.drawn)):
         check_shards(root)
     train, val = (

@@ -1,15 +1,13 @@
-"""Trains RAFT-Stereo: on a lab's own pairs, or as the shipped network was.
+"""Fine-tune RAFT-Stereo on custom pairs, or train it as the bundled network was.
 
-    python -m export.train_stereo PAIRS --out lab
+To fine-tune, run `python -m export train-stereo PAIRS --out lab`. PAIRS is a folder of rectified
+pairs, with or without ground-truth disparities, or a fieldcam data folder. The output is an ONNX
+file for `fieldcam models add stereo`.
 
-PAIRS is a folder of rectified pairs, with true disparities or without, or a data folder of
-fieldcam. The shipped network learns on from them, and ends in an ONNX file that
-`fieldcam models add stereo` takes.
+To train the whole network, run `python -m export train-stereo --data export/.cache/orchard
+--photographs PHOTOGRAPHS --out export/.cache/stereo --start weights.safetensors`.
 
-    python -m export.train_stereo --data export/.cache/orchard --photographs PHOTOGRAPHS \\
-        --out export/.cache/stereo --start weights.safetensors
-
-trains all of a network. Started again, both go on where the last checkpoint was written.
+Both modes resume from the last checkpoint when they are run again.
 """
 
 import argparse
@@ -27,11 +25,11 @@ from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count, pa
 from fieldcam.errors import InputError
 
 CROP_STEP = 32
-"""Sides of crops are multiples of it, as the coarsest part of the network wants them."""
+"""Crop sizes must be a multiple of this, because of the network's coarsest level."""
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Trains, or goes on training, and leaves `stereo.safetensors` in the output folder."""
+    """Start or resume training, and write `stereo.safetensors` to the output folder."""
     return run_command(lambda: _train(_parser().parse_args(argv)))
 
 

@@ -35,17 +35,18 @@ GRID: Mapping[str, Sequence[float]] = {
 
 
 Seen = tuple[Outcome, Sequence[Observation]]
-"""What the pipeline says of a pair, and what its sizes were made from."""
+"""The outcome of a pair and the observations that its sizes were computed from."""
 
 
 def see(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Iterator[Seen]:
+    """Run the pipeline on each pair and yield its outcome and observations."""
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"tuning: {number} of {len(folders)}\n")
         yield analyse(pipeline, folder, Settings()), pipeline.observed
 
 
 def table(seen: Sequence[Seen], now: SizingParameters) -> Iterator[str]:
-    """Markdown; the first row is what is shipped."""
+    """Yield the lines of the Markdown table, starting with the current defaults."""
     yield "| setting | sizes | MAE | bias | 95 % within | sized of those >= 60 % visible |"
     yield "| --- |" + " ---: |" * 5
     yield _row("as shipped", seen, now)
@@ -69,6 +70,7 @@ def _row(label: str, seen: Sequence[Seen], parameters: SizingParameters) -> str:
 
 
 def main() -> None:
+    """Run the sweep and print its table."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=TUNING)
     arguments = parser.parse_args()

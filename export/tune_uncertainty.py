@@ -26,31 +26,31 @@ from fieldcam.vision.sizing import SizingParameters, size_fruitlet
 Floats = npt.NDArray[np.float64]
 LIMITS_MM = (0.2, 0.3, 0.4, 0.5, 0.6, 0.8, 1.2)
 FAR_OFF_SD = 3.0
-"""Errors beyond so many standard deviations speak with the weight of these."""
+"""Errors are clipped to this many standard deviations, which limits the effect of outliers."""
 OUTLINE_ALONE = Uncertainty(1.0, 0.0, 0.0, 0.0)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Errors:
-    """True errors of sizes (N,), and what sizing knew about each."""
+    """True size errors and the predictors of their uncertainty, each of shape (N,)."""
 
     error_mm: Floats
     diameter_mm: Floats
     outline_sd_mm: Floats
     width_sd: Floats
-    """As a share of the width; 0 where the network does not say."""
+    """Relative to the width, or 0 if the network does not predict it."""
     seen: Floats
-    """Visible fraction that was stated, beside the true one."""
+    """The estimated visible fraction; `visible` holds the true one."""
     visible: Floats
 
     def sds(self, uncertainty: Uncertainty) -> Floats:
-        """(N,) standard deviations in mm."""
+        """Return the (N,) predicted standard deviations in millimeters."""
         given = zip(self.diameter_mm, self.outline_sd_mm, self.width_sd, strict=True)
         return np.array([uncertainty.sd_mm(float(d), float(o), float(w)) for d, o, w in given])
 
 
 def without_limits(parameters: SizingParameters) -> SizingParameters:
-    """Sizes for all that has an outline and a depth; the outline's own sd comes out alone."""
+    """Return parameters that size every fruitlet and report only the outline's sd."""
     return replace(
         parameters, uncertainty=OUTLINE_ALONE, max_sd_mm=np.inf, max_sd_fraction=np.inf,
         min_coverage=0.0, min_visible_fraction=0.0,
@@ -58,7 +58,7 @@ def without_limits(parameters: SizingParameters) -> SizingParameters:
 
 
 def gather(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Errors:
-    """Errors of all target fruitlets of the pairs."""
+    """Collect the errors of all target fruitlets in the pairs."""
     rows: list[tuple[float, ...]] = []
     parameters = without_limits(pipeline.parameters.sizing)
     for number, folder in enumerate(folders, 1):
@@ -85,7 +85,7 @@ def _errors_of(
 
 
 def fitted(errors: Errors) -> Uncertainty:
-    """The likeliest parts, with the far off errors held back."""
+    """Fit the uncertainty parameters by maximum likelihood, clipping outliers."""
 
     def unlikely(logs: Floats) -> float:
         sds = errors.sds(Uncertainty(*np.exp(logs)))
@@ -98,7 +98,7 @@ def fitted(errors: Errors) -> Uncertainty:
 
 
 def lines(errors: Errors, found: Uncertainty) -> Iterator[str]:
-    """What a reader wants to know of the fit."""
+    """Yield the lines of the report on the fit."""
     sds, off = errors.sds(found), np.abs(errors.error_mm)
     yield json.dumps(asdict(found))
     yield f"{len(off)} sizes, median |error| / sd {np.median(off / sds):.2f} (0.67 if true)"
@@ -119,6 +119,7 @@ def lines(errors: Errors, found: Uncertainty) -> Iterator[str]:
 
 
 def main() -> None:
+    """Fit the model and print the report."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, nargs="+", default=[TUNING])
     arguments = parser.parse_args()

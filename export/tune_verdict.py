@@ -1,10 +1,10 @@
-"""What the verdict's thresholds rest on: good pairs, spoiled in image space, and photographs.
+"""Check the verdict's thresholds against good pairs, degraded pairs and real photos.
 
-`python -m export.tune_verdict [--folder DIR] [--spoiled N] [--sized N]` prints, for
-each measure of the verdict, its spread on good pairs, on photographs and at each
-strength of each degradation, with the share beyond the threshold in use. With
-`--sized N` it also sizes N pairs at each strength, to show where sizes go wrong.
-The simulator's own faults take no part.
+`python -m export tune-verdict [--folder DIR] [--spoiled N] [--sized N]` prints the distribution of
+each quality metric on good pairs, on photos and at each strength of each degradation, with the
+fraction beyond the current threshold. `--sized N` also sizes N pairs at each strength, to show
+where the sizes become wrong. Degradations are applied in image space; the simulator's own faults
+are not used.
 """
 
 import argparse
@@ -54,25 +54,25 @@ from fieldcam.vision.tags import choose_tag, detect_tags, find_in_right
 
 PHOTOGRAPHS = Path("../shared/real")
 TONE = 2.0
-"""Gamma that is undone and redone around a change of exposure."""
+"""The gamma that is removed before an exposure change and reapplied afterward."""
 QUANTILES = (0.0, 0.05, 0.5, 0.95, 1.0)
 
 Measures = dict[str, float]
 Edit = Callable[[StereoPair, StereoPair], StereoPair]
-"""Spoils a pair; the second one is a pair of another cluster."""
+"""A function that degrades a pair. Its second argument is a pair of another cluster."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class GoodPair:
-    """A good pair of the tuning set with what is known about it."""
+    """A fault-free pair from the tuning set, with its ground truth."""
 
     pair: StereoPair
     calibration: Calibration
     tag_id: int
     fruit: BoolMask
-    """(H, W) visible fruit."""
+    """(H, W) mask of the visible fruit."""
     diameters_mm: dict[tuple[float, float], float]
-    """True sizes of the target's well visible fruitlets by their centres in px."""
+    """True diameters of the clearly visible target fruitlets, keyed by center in pixels."""
 
 
 BEYOND: dict[str, Callable[[float], bool]] = {
@@ -93,11 +93,11 @@ BEYOND: dict[str, Callable[[float], bool]] = {
     "right_white_ratio": lambda v: v < verdict.MIN_RIGHT_WHITE_RATIO,
     "tag_range_mm": lambda v: not NEAREST_MM <= v <= FARTHEST_MM,
 }
-"""For each measure: whether a value speaks against the pair."""
+"""For each metric, a predicate that tests whether a value is beyond its threshold."""
 
 
 def degradations() -> Iterator[tuple[str, Edit]]:
-    """Every way of spoiling a good pair, by its name and strength."""
+    """Yield the label and function of every degradation at every strength."""
     for gain in (1 / 4, 1 / 8, 1 / 16, 1 / 32, 1 / 64, 2.0, 3.0, 4.0, 6.0, 9.0):
         yield f"exposure x{gain:.3g}", _on_both(partial(exposed, gain=gain))
     for sigma in (1.0, 1.5, 2.0, 2.5, 3.5, 5.0):
@@ -119,18 +119,19 @@ def degradations() -> Iterator[tuple[str, Edit]]:
 
 
 def exposed(image: ImageU8, gain: float) -> ImageU8:
-    """The picture at another exposure; read noise stays when light goes."""
+    """Scale the exposure by `gain`, adding read noise when the image gets darker."""
     light = (image.astype(np.float32) / 255) ** TONE * gain
     light += np.random.default_rng(1).normal(0, 0.0015, light.shape) * (gain < 1)
     return np.asarray(np.rint(np.clip(light, 0, 1) ** (1 / TONE) * 255), np.uint8)
 
 
 def soft(image: ImageU8, sigma_px: float) -> ImageU8:
+    """Apply Gaussian blur and sensor noise."""
     return grainy(np.asarray(cv2.GaussianBlur(image, (0, 0), sigma_px), np.uint8))
 
 
 def smeared(image: ImageU8, length_px: float, angle_rad: float) -> ImageU8:
-    """Averaged along a straight path."""
+    """Apply linear motion blur and sensor noise."""
     side = 2 * int(np.ceil(length_px / 2)) + 3
     path = np.zeros((side, side), np.float32)
     for step in np.linspace(-0.5, 0.5, 8 * side) * length_px:
@@ -140,7 +141,7 @@ def smeared(image: ImageU8, length_px: float, angle_rad: float) -> ImageU8:
 
 
 def grainy(image: ImageU8) -> ImageU8:
-    """With the noise of a sensor, which no blur softens: strongest in the dark."""
+    """Add sensor noise, which optical blur does not smooth and is strongest in shadows."""
     light = (image.astype(np.float32) / 255) ** TONE
     grain = np.random.default_rng(1).standard_normal(light.shape, np.float32)
     light += grain * np.sqrt(0.001 * light + 0.006**2)
@@ -148,22 +149,25 @@ def grainy(image: ImageU8) -> ImageU8:
 
 
 def noisy(image: ImageU8) -> ImageU8:
+    """Add Gaussian noise with a standard deviation of 8 gray levels."""
     noise = np.random.default_rng(1).normal(0, 8, image.shape)
     return np.asarray(np.clip(np.rint(image + noise), 0, 255), np.uint8)
 
 
 def lowered(image: ImageU8, rows_px: float) -> ImageU8:
+    """Shift the image down by a fractional number of rows."""
     matrix = np.array([[1, 0, 0], [0, 1, rows_px]], np.float32)
     size = (image.shape[1], image.shape[0])
     return np.asarray(cv2.warpAffine(image, matrix, size, flags=cv2.INTER_CUBIC), np.uint8)
 
 
 def rolled(image: ImageU8, shift_px: tuple[int, int]) -> ImageU8:
+    """Shift the image by (x, y) pixels, wrapping around at the edges."""
     return np.roll(image, shift_px, axis=(1, 0))
 
 
 def scaled(image: ImageU8, factor: float) -> ImageU8:
-    """About the image's middle, as from nearer or farther."""
+    """Scale the image about its center, as if it were taken from nearer or farther away."""
     height, width = image.shape[:2]
     matrix = cv2.getRotationMatrix2D(((width - 1) / 2, (height - 1) / 2), 0, factor)
     return np.asarray(cv2.warpAffine(image, matrix, (width, height), flags=cv2.INTER_AREA), "u1")
@@ -178,7 +182,7 @@ def _on_right(edit: Callable[[ImageU8], ImageU8]) -> Edit:
 
 
 def measures(pair: StereoPair, calibration: Calibration, tag_id: int, fruit: BoolMask) -> Measures:
-    """The verdict's measures, with the true fruit in place of the found one."""
+    """Compute the verdict's quality metrics, using the true fruit mask."""
     left, right = as_gray(pair.left), as_gray(pair.right)
     tag = choose_tag(detect_tags(left, calibration), tag_id, pair.size_px)
     region = get_central_region(*pair.size_px)
@@ -214,7 +218,7 @@ def measures(pair: StereoPair, calibration: Calibration, tag_id: int, fruit: Boo
 
 
 def photograph_measures(folder: Path) -> Iterator[Measures]:
-    """What one eye alone tells, from photographs of apples and of tags."""
+    """Yield the single-image metrics of real photos of apples and tags."""
     for path in sorted([*folder.glob("apples_green/images/*"), *folder.glob("apriltag/*/*.jpg")]):
         grey = as_gray(read_image(path))
         inside = grey[get_central_region(grey.shape[1], grey.shape[0]).slices]
@@ -228,6 +232,7 @@ def photograph_measures(folder: Path) -> Iterator[Measures]:
 
 
 def load_good(folder: Path) -> GoodPair:
+    """Load a tuning pair with its ground truth."""
     pair, truth, pixels = RenderedPair.load(folder), read_truth(folder), PixelTruth.load(folder)
     fruit = np.zeros(pair.eyes.left.shape[:2], bool)
     fruit[pixels.region.slices] = pixels.fruit > 0
@@ -240,7 +245,7 @@ def load_good(folder: Path) -> GoodPair:
 
 
 def size_errors_mm(pipeline: Pipeline, good: GoodPair, pair: StereoPair) -> list[float]:
-    """Errors of the well visible fruitlets' sizes; NaN where there is none."""
+    """Return the size errors of the clearly visible fruitlets, with NaN if unsized."""
     reading = pipeline.analyze(pair, good.calibration, Expectation(good.tag_id))
     sized = [(f.center_px, f.diameter_mm) for f in reading.fruitlets if f.diameter_mm is not None]
     errors = []
@@ -252,6 +257,7 @@ def size_errors_mm(pipeline: Pipeline, good: GoodPair, pair: StereoPair) -> list
 
 
 def main() -> None:
+    """Measure all pairs and print one table per metric."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=TUNING)
     parser.add_argument("--photographs", type=Path, default=PHOTOGRAPHS)

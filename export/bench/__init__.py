@@ -1,1 +1,1 @@
-"""What fieldcam costs on this machine, and what others do, in one run: `make bench`."""
+"""Speed and memory benchmarks of fieldcam and of alternatives, run with `make bench`."""

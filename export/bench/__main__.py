@@ -1,13 +1,12 @@
-"""Times `fieldcam size` beside the paper's own recipe on this machine, in one run.
+"""Benchmark `fieldcam size` against the paper's method on this machine.
 
-    make bench                                       all of it; the paper's networks take minutes
-    make bench BENCH_ARGS="times --only default"     one part, one contender
-    make bench BENCH_ARGS="memory --pairs 50"
-    make bench BENCH_ARGS=--quick                    a look at the benchmark itself
+`make bench` runs everything; the paper's networks take minutes. Use `BENCH_ARGS="times --only
+default"` for one part and one candidate, `BENCH_ARGS="memory --pairs 50"` for a shorter memory
+test, or `BENCH_ARGS=--quick` for a smoke test of the benchmark.
 
-Each contender runs in a process of its own. `fieldcam size` is timed as on each class of processor
-that this machine can play, with the networks that the app takes there. Prints Markdown, and writes
-the same figures to export/.cache/bench.json.
+Each candidate runs in its own process. `fieldcam size` is timed for every CPU class that this
+machine can emulate, with the networks that fieldcam would choose for that class. Results are
+printed as Markdown and saved to export/.cache/bench.json.
 """
 
 import argparse
@@ -26,7 +25,7 @@ from fieldcam._util.processes import FAST_INT8_CPU_CLASSES
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.vision.model_registry import Precision
 
-# Nothing heavy is imported here: a child's peak memory starts at its parent's.
+# Import nothing heavy here: a subprocess's peak memory starts at that of its parent.
 CACHE = Path("export/.cache")
 RENDERED = (CACHE / "tuning", CACHE / "bench")
 TIMES = "times"
@@ -36,7 +35,7 @@ Json = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Bench:
-    """How much is measured."""
+    """The settings of a benchmark run."""
 
     repeats: int
     threads: int
@@ -47,7 +46,7 @@ class Bench:
 
     @property
     def shortened(self) -> str:
-        """What makes these figures none to be quoted; empty where nothing does."""
+        """The shortcuts that make this run's results unfit to publish, or an empty string."""
         cut = []
         if self.scale != 1:
             cut.append(f"pictures at {self.scale:g} of their size")
@@ -56,7 +55,7 @@ class Bench:
         return ", ".join(cut)
 
     def times(self, names: list[str]) -> Iterator[tuple[str, Json]]:
-        """Contenders' figures; `fieldcam size` once for each class of processor."""
+        """Time the candidates, running `fieldcam size` once per CPU class."""
         pair = self.pair or rendered_pair()
         played, _ = playable()
         for name in names:
@@ -74,7 +73,7 @@ class Bench:
         return found | {"load_after": os.getloadavg()[0]}
 
     def answers(self, question: str) -> list[Json]:
-        """Rows of one of QUESTIONS."""
+        """Run one of the `SCALING_TESTS` in a subprocess and return its rows."""
         sys.stderr.write(f"bench: {question}\n")
         played = playable()[0][0]
         command = ["export.bench.growth", question, "--pairs", str(self.pairs)]
@@ -97,7 +96,7 @@ class Bench:
 
 
 def stock_network(name: str) -> Path:
-    """One of the paper's kind as ONNX, written where it is missing."""
+    """Return the path of one of the paper's networks as ONNX, exporting it if needed."""
     path = CACHE / "bench" / f"{name}.onnx"
     if not path.exists():
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -109,7 +108,7 @@ def stock_network(name: str) -> Path:
 
 
 def rendered_pair() -> Path:
-    """A folder with a rendered pair; one is rendered where there is none."""
+    """Return the folder of a rendered pair, rendering one if none exists."""
     for folder in RENDERED:
         if found := sorted(folder.glob("*/truth.json")):
             return found[0].parent
@@ -143,7 +142,7 @@ def _parser() -> Parser:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Measures, prints and keeps the figures."""
+    """Run the benchmark, then print and save the results."""
     parser = _parser()
     options = parser.parse_args(argv)
     if unknown := [part for part in options.parts if part not in (TIMES, *QUESTIONS)]:
@@ -166,7 +165,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def report(result: Json) -> Iterator[str]:
-    """The Markdown that is printed."""
+    """Yield the lines of the Markdown report."""
     yield from described(result)
     if TIMES in result:
         yield from ("", *times(result[TIMES]))

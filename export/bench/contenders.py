@@ -1,4 +1,4 @@
-"""One contender of the benchmark: runs in a process of its own, prints one JSON document."""
+"""Time one benchmark candidate in its own process and print the result as JSON."""
 
 import argparse
 import json
@@ -28,9 +28,9 @@ from fieldcam.vision.stereo import SgbmMatcher, match_whole, resize_image
 MAX_DISPARITY = 360
 PAD = 32
 SQUARE_PX, STEREO_PX = 704, 352
-"""Sides of what the two networks get of a pair in the middle of the working range."""
+"""Input sizes of the two networks for a pair at the center of the working range."""
 STOCK_PX = (1067, 800)
-"""To which torchvision shrinks a picture of the camera."""
+"""The size to which torchvision resizes a camera image."""
 
 SETTINGS = {
     "default": Settings(),
@@ -44,17 +44,17 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class Times:
-    """Milliseconds of each run; the first one is kept apart."""
+    """The time of each run in milliseconds, with the first (cold) run kept separately."""
 
     stages: list[Stages] = field(default_factory=list)
     totals: list[float] = field(default_factory=list)
     cpu: list[float] = field(default_factory=list)
-    """Of all threads; unlike the others, it hardly depends on what else runs."""
+    """CPU time of all threads, which, unlike wall time, barely depends on system load."""
     first_ms: float | None = None
     note: str = ""
 
     def run(self, work: Callable[[], T], split: Callable[[T, float], Stages]) -> T:
-        """Run once; `split` says which stages the result's milliseconds went to."""
+        """Time one run; `split` divides its milliseconds among the stages."""
         start, cpu_start = perf_counter(), process_time()
         result = work()
         total_ms = (perf_counter() - start) * 1000
@@ -64,10 +64,11 @@ class Times:
         return result
 
     def of_stage(self, name: str, work: Callable[[], T]) -> T:
-        """Run once, all of it in one stage."""
+        """Time one run and attribute all of it to one stage."""
         return self.run(work, lambda _, total_ms: {name: total_ms})
 
     def as_json(self) -> dict[str, Any]:
+        """Return the summary statistics and the peak memory as a JSON object."""
         names = self.stages[0]
         return {
             "stages_ms": {name: median(run[name] for run in self.stages) for name in names},
@@ -83,7 +84,7 @@ class Times:
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """What a contender is to do."""
+    """The inputs and settings of a timing run."""
 
     folder: Path
     repeats: int
@@ -92,14 +93,15 @@ class Task:
     precision: Precision
     iterations: int
     network: Path | None
-    """A stock network as ONNX."""
+    """The ONNX file of a baseline network."""
 
     def pair(self) -> RenderedPair:
+        """Load the pair at the requested scale."""
         return scaled(RenderedPair.load(self.folder), self.scale)
 
 
 def time_pipeline(settings: Settings, task: Task) -> Times:
-    """`fieldcam size` with some settings."""
+    """Time the `fieldcam size` pipeline with the given settings."""
     times = Times()
     start = perf_counter()
     pair = task.pair()
@@ -116,7 +118,7 @@ def time_pipeline(settings: Settings, task: Task) -> Times:
 
 
 def time_networks(side_by_side: bool, task: Task) -> Times:
-    """Both networks on one square: in turn on all threads, or side by side on one each."""
+    """Time both networks, either in sequence on all threads or in parallel on one each."""
     threads = 1 if side_by_side else task.threads
     models, eyes = find_models(shipped=task.precision.folder), task.pair().eyes
     outlines = OnnxModel(models.segmentation.path, segmentation.SIGNATURE, threads)
@@ -141,7 +143,7 @@ def time_networks(side_by_side: bool, task: Task) -> Times:
 
 
 def time_sgbm(task: Task) -> Times:
-    """OpenCV's matcher over the whole image, as the authors' baseline."""
+    """Time OpenCV's SGBM on the whole image, which is the authors' baseline."""
     pair, times = task.pair().eyes, Times()
     for _ in range(task.repeats):
         times.of_stage("stereo", lambda: match_whole(pair, SgbmMatcher(), MAX_DISPARITY))
@@ -149,7 +151,7 @@ def time_sgbm(task: Task) -> Times:
 
 
 def time_mask_rcnn(task: Task) -> Times:
-    """The paper's segmentation, with torchvision's own resizing and mask pasting."""
+    """Time the paper's Mask R-CNN, including torchvision's resizing and mask pasting."""
     import torch
 
     from export.bench.stock import mask_rcnn
@@ -166,7 +168,7 @@ def time_mask_rcnn(task: Task) -> Times:
 
 
 def time_raft_stereo(published: bool, task: Task) -> Times:
-    """A network of the authors, once; its encoders and its iterations apart."""
+    """Time one run of an authors' network, separating the encoders from the iterations."""
     import torch
 
     from export.bench.stock import REALTIME_ITERATIONS, raft_stereo
@@ -190,7 +192,7 @@ def time_raft_stereo(published: bool, task: Task) -> Times:
 
 
 def time_onnx(stage: str, task: Task) -> Times:
-    """A stock network in onnxruntime, opened as the app opens its own."""
+    """Time a baseline network in onnxruntime, with the session options that fieldcam uses."""
     assert task.network is not None
     eyes, times = task.pair().eyes, Times()
     if stage == "stereo":
@@ -210,7 +212,7 @@ def time_onnx(stage: str, task: Task) -> Times:
 
 
 def _padded(image: ImageU8) -> np.ndarray[Any, np.dtype[np.float32]]:
-    """(1, 3, h, w) with border pixels repeated up to what the network needs."""
+    """Return a (1, 3, h, w) input, padded to the required multiple by edge replication."""
     height, width = image.shape[:2]
     grown = cv2.copyMakeBorder(image, 0, -height % PAD, 0, -width % PAD, cv2.BORDER_REPLICATE)
     return to_network_input(np.asarray(grown, np.uint8))[None]
@@ -230,6 +232,7 @@ WORK: Mapping[str, Callable[[Task], Times]] = {
 
 
 def main() -> None:
+    """Time the named candidate."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("name", choices=WORK)
     parser.add_argument("folder", type=Path)

@@ -1,4 +1,4 @@
-"""How time and memory grow, and how true the sizes are: one question, one process, JSON lines."""
+"""Run one test of accuracy, time or memory scaling, and print JSON lines."""
 
 import argparse
 import json
@@ -24,22 +24,22 @@ from fieldcam.vision.pipeline import Pipeline
 
 Row = Mapping[str, Any]
 SCALES = (0.5, 0.75, 1.0, 1.5, 2.0)
-"""Of the sides of a picture, 1440 x 1080 pixels."""
+"""Scale factors relative to a 1440 x 1080 image."""
 WAYS: Mapping[str, tuple[str, ...]] = {
     "fieldcam size": (),
     "fieldcam size --stereo sgbm": ("--stereo", "sgbm"),
     "fieldcam size --method paper": ("--method", "paper"),
 }
 FRUITLETS = 4
-"""Pictures are put together by so many."""
+"""The bin width for grouping images by fruitlet count."""
 CROPS = (0.8, 1.3)
-"""Smallest and largest scale of the pictures whose crops change."""
+"""The range of image scales used to vary the crop size in the memory test."""
 MEMORY_ROWS = 10
 
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """How much work the answer may cost."""
+    """The settings of a scaling test."""
 
     pairs: int
     repeats: int
@@ -48,7 +48,7 @@ class Question:
 
 
 def accuracy(asked: Question) -> Iterator[Row]:
-    """Sizes on the validation orchard, by each way through the pipeline."""
+    """Yield the sizing accuracy of each pipeline variant on the validation orchard."""
     folders = list(islice(pairs_in(VALIDATION), asked.pairs))
     for way, arguments in WAYS.items():
         found = figures(measure(folders, arguments))
@@ -65,13 +65,13 @@ def accuracy(asked: Question) -> Iterator[Row]:
 
 
 def image_size(asked: Question) -> Iterator[Row]:
-    """CPU time of pictures with more and fewer pixels."""
+    """Yield the CPU time for each image size."""
     pipeline, (pair,) = open_pipeline(asked.precision), _tuning(1)
     for scale in SCALES:
         seen = scaled(pair, scale * asked.scale)
         width, height = seen.eyes.size_px
         window = _read(pipeline, seen)[0].window
-        assert window is not None  # readings lose it only when they are stored without
+        assert window is not None  # only stored results can lack a window
         region = window.region
         yield {
             "pixels": f"{width} x {height}",
@@ -82,7 +82,7 @@ def image_size(asked: Question) -> Iterator[Row]:
 
 
 def fruitlets(asked: Question) -> Iterator[Row]:
-    """CPU time of pictures with more and fewer fruitlets."""
+    """Yield the median CPU time for each range of fruitlet counts."""
     pipeline = open_pipeline(asked.precision)
     pairs = [scaled(pair, asked.scale) for pair in _tuning(asked.pairs)]
     _read(pipeline, pairs[0])
@@ -96,7 +96,7 @@ def fruitlets(asked: Question) -> Iterator[Row]:
 
 
 def memory(asked: Question) -> Iterator[Row]:
-    """What the process holds while crops of ever other sizes go through it."""
+    """Yield the process's memory use while it analyzes crops of varying size."""
     pipeline, rng = open_pipeline(asked.precision), np.random.default_rng(1)
     pairs = _tuning(MEMORY_ROWS)
     every = max(asked.pairs // MEMORY_ROWS, 1)
@@ -110,14 +110,14 @@ def memory(asked: Question) -> Iterator[Row]:
 def _read(
     pipeline: Pipeline, pair: RenderedPair, settings: Settings | None = None
 ) -> tuple[AnalysisResult, float]:
-    """The reading, and the CPU milliseconds of all threads that it took."""
+    """Analyze a pair and return the result and the CPU milliseconds of all threads."""
     start = process_time()
     reading = pipeline.analyze(pair.eyes, pair.calibration, settings=settings)
     return reading, (process_time() - start) * 1000
 
 
 def _tuning(count: int) -> list[RenderedPair]:
-    """At most so many; the published figures rest on others."""
+    """Load up to `count` tuning pairs, which are not used for published accuracy."""
     return [RenderedPair.load(folder) for folder in islice(pairs_in(TUNING), count)]
 
 
@@ -135,6 +135,7 @@ ANSWERS: Mapping[str, Callable[[Question], Iterator[Row]]] = {
 
 
 def main() -> None:
+    """Run the named test."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("question", choices=ANSWERS)
     parser.add_argument("--pairs", type=int, default=500)

@@ -1,4 +1,4 @@
-"""The machine that figures depend on, and the classes of processor that it can play."""
+"""A description of the benchmark machine, and the CPU classes that it can emulate."""
 
 import os
 import shutil
@@ -14,22 +14,22 @@ from fieldcam._util.processes import CPU_CLASSES
 LABELS = {"AVX-512": "avx512f", "AVX-512 VNNI": "avx512_vnni", "AVX-VNNI": "avx_vnni",
           "AMX": "amx_tile"}  # fmt: skip
 HIDDEN = {"avx_vnni": "avx512", "avx512f": "vnni", "avx2": "avx512 vnni"}
-"""What `cpuid_mask.c` has to hide so that a better processor is taken for one of the class."""
+"""The features that `cpuid_mask.c` must hide for a newer CPU to pass as each class."""
 MASK_SOURCE = Path(__file__).with_name("cpuid_mask.c")
 MASK = Path("export/.cache/cpuid_mask.so")
 
 
 @dataclass(frozen=True, slots=True)
 class Played:
-    """A class of processor, and what makes this machine one."""
+    """A CPU class and the environment variables that emulate it on this machine."""
 
     name: str
-    """Empty for a processor older than all of the classes."""
+    """Empty for a CPU that is older than every class."""
     environment: Mapping[str, str] = field(default_factory=dict)
 
 
 def machine() -> dict[str, Any]:
-    """What the figures depend on."""
+    """Return the CPU model, core count, instruction sets and load of this machine."""
     words = Path("/proc/cpuinfo").read_text().splitlines()
     names = [line.split(":", 1)[1].strip() for line in words if line.startswith("model name")]
     return {
@@ -42,7 +42,7 @@ def machine() -> dict[str, Any]:
 
 
 def playable(flags: frozenset[str] | None = None) -> tuple[list[Played], dict[str, str]]:
-    """The classes that can be timed here, its own first, and why the others cannot."""
+    """Return the CPU classes that can be timed, native first, and why others cannot."""
     flags = _flags() if flags is None else flags
     known = [name for name in CPU_CLASSES if name in flags]
     left_out = {name: f"this processor has no {name}" for name in CPU_CLASSES if name not in flags}
@@ -57,7 +57,7 @@ def playable(flags: frozenset[str] | None = None) -> tuple[list[Played], dict[st
 
 
 def _why_not_hidden(flags: frozenset[str]) -> str:
-    """Empty where `MASK` is there and works."""
+    """Build the CPUID mask library; return the reason if it is unusable, else ""."""
     if "cpuid_fault" not in flags:
         return "this processor cannot hide what it has more (no cpuid_fault)"
     compiler = shutil.which("cc")
@@ -68,7 +68,7 @@ def _why_not_hidden(flags: frozenset[str]) -> str:
 
 
 def build_mask(compiler: str, path: Path) -> None:
-    """Compiles `cpuid_mask.c`."""
+    """Compile `cpuid_mask.c` into a shared library."""
     path.parent.mkdir(parents=True, exist_ok=True)
     subprocess.run([compiler, "-shared", "-fPIC", "-O2", "-o", path, MASK_SOURCE], check=True)
 

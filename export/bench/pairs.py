@@ -1,4 +1,4 @@
-"""Rendered pairs to time with, at any size."""
+"""The rendered pairs and the pipeline that the benchmarks use."""
 
 from dataclasses import replace
 
@@ -10,7 +10,7 @@ from fieldcam.vision.stereo import resize_image
 
 
 def scaled(pair: RenderedPair, scale: float) -> RenderedPair:
-    """As a camera with so many times the pixels, each way, would have taken it."""
+    """Resize a pair and its calibration as if the camera had `scale` times the resolution."""
     if scale == 1:
         return pair
     camera, (width, height) = pair.calibration, pair.eyes.size_px
@@ -28,7 +28,7 @@ def scaled(pair: RenderedPair, scale: float) -> RenderedPair:
 
 
 def open_pipeline(precision: Precision) -> Pipeline:
-    """On the shipped networks, whatever the user has added."""
+    """Open a pipeline on the bundled networks, ignoring any that the user has added."""
     models = find_models(shipped=precision.folder)
     for model in models.files:
         verify_model(model)

@@ -1,8 +1,6 @@
-"""The networks that the paper uses, with random weights: these take the same time as trained ones.
+"""The paper's networks with random weights, which run as fast as trained ones.
 
-    python -m export.bench.stock NAME OUT.onnx
-
-writes one of them for onnxruntime.
+`python -m export.benchmarks.baselines NAME OUT.onnx` exports one of them to ONNX.
 """
 
 import sys
@@ -17,14 +15,14 @@ from export.raft import OFFICIAL, REALTIME, RaftStereo
 from export.segmentation.stock_graph import StockGraph
 
 DETECTIONS = 20
-"""Masks that the stock Mask R-CNN draws; a picture shows about as many fruitlets."""
+"""The number of masks to compute, about the number of fruitlets in a typical image."""
 REALTIME_ITERATIONS = 7
 
 
 def mask_rcnn() -> MaskRCNN:
-    """torchvision's, on a ResNet-50 with feature pyramid."""
+    """Build torchvision's Mask R-CNN with a ResNet-50-FPN backbone."""
     torch.manual_seed(0)
-    # Random scores pass no threshold, so the best few are let through in any case.
+    # Random scores would fail any threshold, so always keep the top few detections.
     return maskrcnn_resnet50_fpn(
         weights=None,
         weights_backbone=None,
@@ -35,18 +33,18 @@ def mask_rcnn() -> MaskRCNN:
 
 
 def raft_stereo(published: bool) -> RaftStereo:
-    """RAFT-Stereo in its published configuration, or in that which its authors call real-time."""
+    """Build RAFT-Stereo in its published or its real-time configuration."""
     torch.manual_seed(0)
     return RaftStereo(OFFICIAL if published else REALTIME).eval()
 
 
 def write(name: str, path: Path) -> None:
-    """As ONNX; `name` is that of the contender."""
+    """Export the network of the named benchmark candidate to ONNX."""
     if name == "mask-rcnn-onnx":
         write_onnx(StockGraph(mask_rcnn()), path)
     else:
         network = raft_stereo(published=False)
-        # Random weights let rounding grow: how near the graph is says nothing here.
+        # Random weights amplify rounding error, so the parity check is meaningless here.
         export_onnx(network, REALTIME_ITERATIONS, path, limit_px=1e9, sizes=((96, 128),))
 
 

@@ -1,4 +1,4 @@
-"""The benchmark's figures as Markdown."""
+"""Markdown formatting of the benchmark results."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -33,7 +33,7 @@ QUESTIONS = {
 
 
 def described(result: Json) -> Iterator[str]:
-    """The machine, and how busy it was."""
+    """Yield lines that describe the machine and its load."""
     about = result["machine"]
     yield f"{about['cpu']}, {about['cores']} cores, {result['threads']} threads; " + ", ".join(
         f"{label}: {'yes' if about[label] else 'no'}" for label in LABELS
@@ -47,7 +47,7 @@ def described(result: Json) -> Iterator[str]:
 
 
 def times(measured: Json) -> Iterator[str]:
-    """A row for each contender; those that play a class of processor are named CONTENDER@CLASS."""
+    """Yield the timing table. Results for a CPU class are keyed CANDIDATE@CLASS."""
     yield (
         "| ms, warm | " + " | ".join(STAGES) + " | rest | median | worst | CPU | first | peak MiB |"
     )
@@ -70,7 +70,7 @@ def times(measured: Json) -> Iterator[str]:
 
 
 def plain(rows: Sequence[Mapping[str, Any]]) -> Iterator[str]:
-    """A column for each key."""
+    """Yield a Markdown table with one column per key."""
     names = list(rows[0])
     yield f"| {' | '.join(names)} |"
     yield "| --- |" + " ---: |" * (len(names) - 1)
@@ -104,7 +104,7 @@ def _row(label: str, figures: Json) -> str:
 
 
 def _together(parts: Sequence[Json]) -> Json:
-    """Two processes side by side, as the authors run them, one after the other in time."""
+    """Sum the time and memory of the networks, which the authors run as two processes."""
     stages = {stage: ms for part in parts for stage, ms in part["stages_ms"].items()}
     summed = {key: sum(part[key] for part in parts) for key in SUMMED}
     return {"stages_ms": stages, **summed}

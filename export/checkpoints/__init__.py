@@ -1,1 +1,1 @@
-"""Weights and runs on the disk: ours and those that others saved."""
+"""Network definitions and their checkpoint files."""

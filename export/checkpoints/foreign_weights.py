@@ -1,4 +1,9 @@
-"""Checkpoints that others saved with PyTorch: tensors are taken, code is never run."""
+"""Reading and writing of network weights, without ever running code from a file.
+
+The project's own weights are safetensors files that also record the architecture and provenance;
+they are the starting point for fine-tuning. Third-party PyTorch checkpoints and the `.pkl` files of
+Detectron2's model zoo are read as plain tensors.
+"""
 
 import errno
 import pickle
@@ -14,22 +19,22 @@ from export.checkpoints.weights_file import WeightsError
 from export.checkpoints.zoo_pickle import load_arrays
 
 WITHIN = ("model", "state_dict", "model_state_dict")
-"""Names under which training programs keep a network beside their optimiser."""
+"""Keys under which training scripts store the network next to the optimizer."""
 PARALLEL = "module."
-"""What DataParallel puts before each name."""
+"""The prefix that DataParallel adds to each parameter name."""
 DAMAGED = RuntimeError, EOFError, LookupError, ValueError, TypeError, AttributeError, struct.error
-"""What PyTorch raises, by where a file breaks off."""
+"""The errors that PyTorch raises, depending on where a file is truncated."""
 BEGINNINGS = (b"PK", pickle.PROTO)
-"""Of what it saves: an archive, or formerly a pickle."""
+"""The magic bytes of a checkpoint: a zip archive, or a pickle in the legacy format."""
 LEGACY_MARK = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
-"""What such a pickle begins with."""
+"""The magic number near the start of a legacy PyTorch pickle."""
 
 
 def read_weights(path: Path) -> dict[str, Tensor]:
-    """Tensors by their names in the network.
+    """Read a third-party checkpoint and return its tensors by parameter name.
 
     Raises:
-        WeightsError: the file is no checkpoint, or not all of one.
+        WeightsError: If the file is not a checkpoint or is truncated.
     """
     saved = load_checkpoint(path)
     for name in WITHIN:
@@ -47,15 +52,20 @@ def read_weights(path: Path) -> dict[str, Tensor]:
 
 
 def load_checkpoint(path: Path) -> object:
-    """What PyTorch or the zoo saved, as plain values and tensors; raises as `read_weights`."""
+    """Load a PyTorch or model zoo file as plain values and tensors.
+
+    Raises:
+        WeightsError: If the file is unreadable, truncated or contains other objects.
+    """
     try:
         if _is_plain_pickle(path):
             return load_arrays(path)
-        # torchvision's training script keeps its arguments beside the weights: values, no code.
+        # torchvision's training script saves its argparse Namespace, which holds only values.
         with torch.serialization.safe_globals([Namespace]):
             saved: object = torch.load(path, map_location="cpu", weights_only=True)
     except OSError as problem:
-        if problem.errno == errno.EINVAL:  # the archive's index was sought before its beginning
+        # seeking the archive index went past the start of the file
+        if problem.errno == errno.EINVAL:
             raise _no_checkpoint(path) from problem
         raise WeightsError(f"{path} cannot be read: {problem.strerror}.") from problem
     except pickle.UnpicklingError as problem:

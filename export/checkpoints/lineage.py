@@ -1,5 +1,3 @@
-"""What a network inherits of the shipped one that it is, or that it learnt on from."""
-
 import json
 from collections.abc import Mapping
 from typing import Any
@@ -9,12 +7,16 @@ from export.own_weights import WEIGHTS
 from fieldcam.vision.model_registry import MANIFEST_NAME, Precision
 
 INHERITED = ("edge_bias_px", "uncertainty", "max_width_sd", "least_confidence", "attribution")
-"""How sure its answers are, and whose pictures taught it."""
+"""Manifest keys that fine-tuned weights inherit: uncertainty settings and data attribution."""
 OF_ITSELF = ("command", "data", "validation", "tests")
 
 
 def inherited(role: str, about: Mapping[str, Any]) -> dict[str, Any]:
-    """Facts of the shipped manifest that hold for weights of which `about` is told."""
+    """Return the entries of the bundled manifest that also apply to the given weights.
+
+    Weights that descend from the bundled network inherit `INHERITED_KEYS`. The bundled weights
+    themselves also keep `BUNDLED_ONLY_KEYS`. Unrelated weights inherit nothing.
+    """
     shipped = load_tensors(WEIGHTS / f"{role}.safetensors")[2]
     names = (*INHERITED, *OF_ITSELF) if about == shipped else INHERITED
     while about and about != shipped:

@@ -1,4 +1,4 @@
-"""What hours of training share: they end cleanly when told to, and go on where they were."""
+"""Support for long training runs: clean shutdown, checkpoints and resuming."""
 
 import json
 import signal
@@ -19,7 +19,7 @@ from fieldcam.io.atomic import write_durably
 
 @contextmanager
 def told_to_stop(stop: Callable[[], None]) -> Iterator[None]:
-    """Meanwhile SIGTERM and Ctrl+C call `stop` instead of ending the process."""
+    """Make SIGTERM and Ctrl+C call `stop` instead of exiting, within the context."""
     numbers = (signal.SIGTERM, signal.SIGINT)
     before = {number: signal.signal(number, lambda *_: stop()) for number in numbers}
     try:
@@ -30,7 +30,7 @@ def told_to_stop(stop: Callable[[], None]) -> Iterator[None]:
 
 
 def save_checkpoint(content: Mapping[str, Any], path: Path) -> None:
-    """The whole state of a run; a full disk is told, and the run goes on."""
+    """Save the full state of a run. If the disk is full, warn and continue."""
     packed = BytesIO()
     torch.save(dict(content), packed)
     with going_on_without("The checkpoint"):
@@ -39,7 +39,7 @@ def save_checkpoint(content: Mapping[str, Any], path: Path) -> None:
 
 @contextmanager
 def going_on_without(what: str) -> Iterator[None]:
-    """Where it cannot be written that is told: there may be room again the next time."""
+    """Report a storage error and continue, because the next write may succeed."""
     try:
         yield
     except StorageError as problem:
@@ -48,10 +48,11 @@ def going_on_without(what: str) -> Iterator[None]:
 
 @contextmanager
 def left_by_a_run(path: Path) -> Iterator[Any]:
-    """What `save_checkpoint` wrote, to go on from.
+    """Yield the contents of a checkpoint written by `save_checkpoint`.
 
     Raises:
-        WeightsError: it cannot be read, or what is done with it shows that it is another run's.
+        WeightsError: If the file is unreadable, or restoring from it fails because it belongs to a
+            different run.
     """
     try:
         yield load_checkpoint(path)
@@ -63,8 +64,8 @@ def left_by_a_run(path: Path) -> Iterator[Any]:
 
 
 def append_line(path: Path, values: Mapping[str, Any]) -> None:
-    """Adds one JSON document to the log of a run."""
-    with suppress(OSError):  # of a full disk the next checkpoint tells
+    """Append one JSON line to a run's log."""
+    with suppress(OSError):  # the next checkpoint will report a full disk
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("a", encoding="utf-8") as stream:
             stream.write(json.dumps(values) + "\n")

@@ -20,13 +20,17 @@ Model = TypeVar("Model", bound=nn.Module)
 
 
 class WeightsError(InputError):
-    """The file is not what it is taken for."""
+    """A weights file is unreadable or does not contain the expected network."""
 
 
 def save_tensors(
     model: nn.Module, shape: dict[str, Any], about: dict[str, Any], path: Path
 ) -> None:
-    """Raises StorageError where there is no room for it."""
+    """Save a model's weights, architecture and metadata as safetensors.
+
+    Raises:
+        StorageError: If the file cannot be written.
+    """
     notes = {"shape": json.dumps(shape), "about": json.dumps(about)}
     weights = {name: value.contiguous().clone() for name, value in model.state_dict().items()}
     write_durably(path, save(weights, metadata=notes))
@@ -35,12 +39,12 @@ def save_tensors(
 def load_model(
     path: Path, build: Callable[[dict[str, Any]], Model], kind: str
 ) -> tuple[Model, dict[str, Any]]:
-    """The network of `save_tensors`, ready for inference, and what is told about it.
+    """Load a file written by `save_tensors`; return the model in eval mode and metadata.
 
-    `build` makes the network of a shape, and `kind` names it.
+    `build` creates the network from the saved architecture, and `kind` names it in errors.
 
     Raises:
-        WeightsError: the file is no network of this kind.
+        WeightsError: If the file does not contain this kind of network.
     """
     weights, shape, about = load_tensors(path)
     try:
@@ -53,10 +57,10 @@ def load_model(
 
 
 def load_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, Any], dict[str, Any]]:
-    """Weights by name, the network's shape, and what is told about them.
+    """Return the weights, architecture and metadata saved by `save_tensors`.
 
     Raises:
-        WeightsError: the file cannot be read as one that `save_tensors` wrote.
+        WeightsError: If the file is missing or was not written by `save_tensors`.
     """
     if not path.is_file():
         raise WeightsError(f"There is no file {path}.")

@@ -15,7 +15,11 @@ import torch
 
 
 class _Pickled:
-    """What an array or its dtype was to be made of."""
+    """A stand-in for a pickled NumPy array or dtype that only records its arguments.
+
+    Detectron2's model zoo files are plain pickles of NumPy arrays. NumPy's own classes are not safe
+    to unpickle, because a crafted file can make them follow arbitrary pointers.
+    """
 
     def __init__(self, *arguments: object) -> None:
         self.arguments: tuple[Any, ...] = arguments
@@ -34,12 +38,12 @@ class _Pickled:
 
 
 def _bytes(content: str | bytes, *_: object) -> bytes:
-    """Protocol 2 has no bytes, and writes them as letters."""
+    """Decode bytes that pickle protocol 2 stores as Latin-1 text."""
     return content.encode("latin1") if isinstance(content, str) else content
 
 
 class NamesCode(pickle.UnpicklingError):
-    """The file is more than arrays."""
+    """The pickle refers to something other than arrays."""
 
 
 class _ArraysOnly(pickle.Unpickler):
@@ -55,7 +59,12 @@ class _ArraysOnly(pickle.Unpickler):
 
 
 def load_arrays(path: Path) -> object:
-    """The file's content with tensors for arrays; raises NamesCode, and ValueError for damage."""
+    """Load a model zoo pickle, converting its arrays to tensors.
+
+    Raises:
+        UnsafePickleError: If the pickle refers to anything other than arrays.
+        ValueError: If the file is corrupted.
+    """
     with path.open("rb") as stream:
         try:
             return _with_tensors(_ArraysOnly(stream, encoding="latin1").load())

@@ -1,4 +1,4 @@
-"""Detectron2's Mask R-CNN, from its weights and its configuration, without Detectron2."""
+"""Detectron2's Mask R-CNN, rebuilt from weights and configuration without Detectron2."""
 
 from export.detectron2.config import read_config
 from export.detectron2.network import build_detectron2

@@ -1,4 +1,4 @@
-"""What Detectron2 keeps in `config.yaml` and not in its weights."""
+"""Parsing of the settings that Detectron2 stores in `config.yaml`."""
 
 import ast
 from collections.abc import Mapping, Sequence
@@ -12,9 +12,9 @@ from fieldcam.errors import InputError
 
 Document = dict[str, Any]
 LEVELS = 5
-"""Of the pyramid that proposals come from: p2 to p6."""
+"""The number of pyramid levels that produce proposals: p2 to p6."""
 MAX_BASES = 8
-"""Configurations that a configuration may rest on."""
+"""The maximum depth of `_BASE_` inheritance."""
 
 DEFAULTS: dict[str, Any] = {
     "INPUT.FORMAT": "BGR",
@@ -38,7 +38,7 @@ DEFAULTS: dict[str, Any] = {
     "MODEL.RPN.PRE_NMS_TOPK_TEST": 6000,
     "TEST.DETECTIONS_PER_IMAGE": 100,
 }
-"""Detectron2's own, for what a configuration leaves out."""
+"""Detectron2's defaults for settings that a configuration omits."""
 
 NEEDED: dict[str, tuple[Any, Any]] = {
     "MODEL.BACKBONE.NAME": ("build_resnet_backbone", "build_resnet_fpn_backbone"),
@@ -50,35 +50,35 @@ NEEDED: dict[str, tuple[Any, Any]] = {
     "MODEL.ROI_HEADS.NAME": ("Res5ROIHeads", "StandardROIHeads"),
     "MODEL.ROI_MASK_HEAD.POOLER_TYPE": ("ROIAlignV2", "ROIAlignV2"),
 }
-"""Detectron2's default, and the one value that is known here."""
+"""For each setting, Detectron2's default and the only supported value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Pooling:
-    """How features of a box are read."""
+    """The RoIAlign settings of one head."""
 
     cells: int
     samples: int
-    """In each cell and direction; 0 for as many as the cell has pixels."""
+    """Samples per cell and axis, or 0 for one per pixel of the cell."""
 
 
 @dataclass(frozen=True, slots=True)
 class Detectron2Config:
-    """How a network was built and is run, apart from its weights."""
+    """The architecture and inference settings that the weights do not contain."""
 
     bgr: bool
     pixel_mean: tuple[float, ...]
-    """In the order of the channels, of values 0 to 255."""
+    """In the network's channel order, on a scale of 0 to 255."""
     pixel_sd: tuple[float, ...]
     shortest_side_px: int
-    """Pictures are resized to this for the network ..."""
+    """The length to which an image's shorter side is resized."""
     longest_side_px: int
-    """... or to this, where that gives the smaller one."""
+    """The limit on the longer side after resizing."""
     stride_in_1x1: bool
     anchor_sizes_px: tuple[tuple[float, ...], ...]
-    """Of each level of the pyramid."""
+    """The anchor sizes for each pyramid level."""
     anchor_ratios: tuple[tuple[float, ...], ...]
-    """Height by width, of each level."""
+    """The height-to-width ratios for each pyramid level."""
     proposals_of_level: int
     proposals: int
     proposal_overlap: float
@@ -141,7 +141,7 @@ def _numbers(values: Sequence[Any]) -> tuple[float, ...]:
 
 
 def _of_levels(values: Sequence[Any]) -> tuple[tuple[float, ...], ...]:
-    """One list stands for all levels, and a plain one for a list of itself."""
+    """Return one tuple per level, repeating a single or flat list for all levels."""
     lists = values if isinstance(values[0], Sequence) else [values]
     each = tuple(_numbers(one) for one in lists) * (LEVELS if len(lists) == 1 else 1)
     if len(each) != LEVELS:
@@ -185,7 +185,7 @@ def _over(base: Document, document: Document) -> Document:
 
 
 def _flat(document: Document, above: str = "") -> dict[str, Any]:
-    """Values by their dotted names; those that Python writes, such as (1, 2), are read."""
+    """Flatten settings to dotted names, parsing Python literals such as "(1, 2)"."""
     found: dict[str, Any] = {}
     for name, value in document.items():
         if isinstance(value, dict):

@@ -1,7 +1,7 @@
-"""Detectron2's Mask R-CNN on a ResNet with feature pyramid, made of its checkpoint's tensors.
+"""Detectron2's ResNet-FPN Mask R-CNN, built from the tensors of a checkpoint.
 
-Proposal network and heads are torchvision's; this module gives them Detectron2's anchors, its
-way to read features, and its order of classes. Widths and depth follow from the tensors.
+The proposal network and heads come from torchvision. This module gives them Detectron2's anchors,
+RoI pooling and class order. Layer widths and depth are inferred from the tensors.
 """
 
 import math
@@ -25,37 +25,38 @@ from export.detectron2.config import Detectron2Config, Pooling
 STRIDES = (4, 8, 16, 32, 64)
 LEVELS = ("p2", "p3", "p4", "p5", "p6")
 USUAL_SIDE_PX, USUAL_LEVEL = 224, 2
-"""A box of this side is read from this level, counted from the finest one."""
+"""The canonical box size, and the level (counted from the finest) that it is pooled from."""
 NORM_EPSILON = 1e-5
 CALM = 16
-"""Divides the logits of objectness."""
+"""The divisor that keeps objectness logits from saturating the sigmoid."""
 NOT_LEARNT = ("pixel_mean", "pixel_std", "cell_anchors", "num_batches_tracked")
-"""Parts of names whose tensors say nothing that the configuration does not say."""
+"""Name fragments of buffers that only repeat the configuration or are not needed."""
 
 Layer = TypeVar("Layer", bound=nn.Module)
 
 
 class OtherNetwork(ValueError):
-    """The checkpoint's weights, or its configuration, are not of such a network."""
+    """The weights or configuration describe an unsupported network."""
 
 
 class Layers:
-    """Makes layers of the tensors below a name, and knows which ones were never asked for."""
+    """A factory that builds layers from named tensors and tracks the unused ones."""
 
     def __init__(self, weights: Mapping[str, Tensor]) -> None:
         self._weights = weights
         self._left = {name for name in weights if not any(part in name for part in NOT_LEARNT)}
 
     def has(self, name: str) -> bool:
+        """Return whether the checkpoint has a layer with this name."""
         return f"{name}.weight" in self._weights
 
     def take(self, name: str) -> Tensor:
-        """Raises KeyError where there is none."""
+        """Return a tensor and mark it as used, raising KeyError if it is missing."""
         self._left.discard(name)
         return self._weights[name].float()
 
     def convolution(self, name: str, stride: int = 1, inputs: int | None = None) -> nn.Conv2d:
-        """With the normalisation that follows it, which is fixed; `inputs` tells of groups."""
+        """Build a convolution with its frozen norm folded in; `inputs` determines the groups."""
         weight, bias = self.take(f"{name}.weight"), None
         if self.has(f"{name}.norm"):
             scale, bias, mean, variance = (
@@ -72,11 +73,12 @@ class Layers:
         return _filled(layer, weight, bias)
 
     def linear(self, name: str) -> nn.Linear:
+        """Build a linear layer."""
         weight = self.take(f"{name}.weight")
         return _filled(nn.Linear(weight.shape[1], len(weight)), weight, self.take(f"{name}.bias"))
 
     def check_all_used(self) -> None:
-        """Raise OtherNetwork where a layer was never asked for."""
+        """Raise UnsupportedNetworkError if any tensor was not used."""
         if self._left:
             raise OtherNetwork(f"{len(self._left)} unknown weights, such as {min(self._left)}")
 
@@ -87,7 +89,7 @@ def _filled(layer: Layer, weight: Tensor, bias: Tensor) -> Layer:
 
 
 class Bottleneck(nn.Module):
-    """Convolutions 1x1, 3x3, 1x1 beside a shortcut."""
+    """A residual block of 1x1, 3x3 and 1x1 convolutions."""
 
     def __init__(self, layers: Layers, name: str, stride: int, stride_in_1x1: bool) -> None:
         super().__init__()
@@ -99,14 +101,14 @@ class Bottleneck(nn.Module):
         self.shortcut = layers.convolution(f"{name}.shortcut", stride) if project else None
 
     def forward(self, x: Tensor) -> Tensor:
-        """(N, C, H, W) to (N, C', H / stride, W / stride)."""
+        """Map (N, C, H, W) to (N, C', H / stride, W / stride)."""
         beside = x if self.shortcut is None else self.shortcut(x)
         out: Tensor = self.widen(F.relu(self.middle(F.relu(self.narrow(x)))))
         return F.relu(out + beside)
 
 
 class PyramidBackbone(nn.Module):
-    """A ResNet's stages 2 to 5, and a feature pyramid on them."""
+    """ResNet stages 2 to 5 with a feature pyramid."""
 
     def __init__(self, layers: Layers, stride_in_1x1: bool) -> None:
         super().__init__()
@@ -124,7 +126,7 @@ class PyramidBackbone(nn.Module):
         return nn.ModuleList(layers.convolution(f"backbone.fpn_{kind}{n}") for n in range(2, 6))
 
     def forward(self, pixels: Tensor) -> dict[str, Tensor]:
-        """Levels by name, finest first; height and width of `pixels` are multiples of 32."""
+        """Return the levels by name, finest first; the input size must be a multiple of 32."""
         x = F.max_pool2d(F.relu(self.stem(pixels)), 3, 2, 1)
         seen = []
         for stage, lateral in zip(self.stages, self.lateral, strict=True):
@@ -144,7 +146,7 @@ def _stage(layers: Layers, name: str, stride: int, stride_in_1x1: bool) -> nn.Se
 
 
 class ProposalHead(nn.Module):
-    """Objectness and box changes of each anchor."""
+    """The RPN head, which predicts objectness and box deltas for each anchor."""
 
     def __init__(self, layers: Layers) -> None:
         super().__init__()
@@ -154,14 +156,14 @@ class ProposalHead(nn.Module):
         self.changes = layers.convolution(f"{name}anchor_deltas")
 
     def forward(self, levels: Iterable[Tensor]) -> tuple[list[Tensor], list[Tensor]]:
-        """For each level (N, A, H, W) and (N, 4 A, H, W)."""
+        """Return (N, A, H, W) objectness and (N, 4 A, H, W) deltas for each level."""
         seen = [F.relu(self.shared(level)) for level in levels]
-        # Only their order counts, and torchvision's sigmoid would make the surest ones equal.
+        # Only the ranking matters, and torchvision's sigmoid would tie the highest logits.
         return [self.objectness(x) / CALM for x in seen], [self.changes(x) for x in seen]
 
 
 class PlainAnchors(AnchorGenerator):  # type: ignore[misc]
-    """Anchors whose sides are not rounded, at strides that do not depend on the picture."""
+    """An anchor generator with unrounded sizes and strides independent of image size."""
 
     def __init__(self, config: Detectron2Config) -> None:
         super().__init__(config.anchor_sizes_px, config.anchor_ratios)
@@ -171,7 +173,7 @@ class PlainAnchors(AnchorGenerator):  # type: ignore[misc]
         ]
 
     def grid_anchors(self, grid_sizes: list[list[int]], _: object) -> list[Tensor]:
-        """torchvision's, at these strides."""
+        """Generate torchvision's anchor grid at the fixed strides."""
         strides = [[torch.tensor(stride)] * 2 for stride in STRIDES]
         anchors: list[Tensor] = super().grid_anchors(grid_sizes, strides)
         return anchors
@@ -183,14 +185,14 @@ def _anchor(size_px: float, ratio: float) -> tuple[float, float, float, float]:
 
 
 class AlignedPooler(nn.Module):
-    """Reads each box from the level that fits its size, pixel centres at halves."""
+    """RoIAlign from the level that fits each box, with pixel centers at half-integers."""
 
     def __init__(self, pooling: Pooling) -> None:
         super().__init__()
         self.pooling = pooling
 
     def forward(self, levels: Mapping[str, Tensor], boxes: list[Tensor], _: object) -> Tensor:
-        """(N, C, cells, cells) of the boxes (N, 4) of one picture."""
+        """Return (N, C, cells, cells) features for the (N, 4) boxes of one image."""
         (every,) = boxes
         sides = (every[:, 2:] - every[:, :2]).prod(dim=1).sqrt()
         usual = USUAL_LEVEL + torch.log2(sides / USUAL_SIDE_PX + 1e-8)
@@ -206,7 +208,7 @@ class AlignedPooler(nn.Module):
 
 
 class BoxPredictor(nn.Module):
-    """Classes and box changes, with the background first, as torchvision has them."""
+    """Class scores and box deltas, reordered to put the background first as in torchvision."""
 
     def __init__(self, layers: Layers) -> None:
         super().__init__()
@@ -214,16 +216,16 @@ class BoxPredictor(nn.Module):
         self.bbox_pred = layers.linear("roi_heads.box_predictor.bbox_pred")
 
     def forward(self, x: Tensor) -> tuple[Tensor, Tensor]:
-        """(N, K + 1) and (N, 4 (K + 1)) of features (N, F)."""
+        """Map (N, F) features to (N, K + 1) logits and (N, 4 (K + 1)) deltas."""
         logits, changes = self.cls_score(x), self.bbox_pred(x)
         kinds = logits.shape[1]
-        if changes.shape[1] == 4:  # one box for all classes
+        if changes.shape[1] == 4:  # class-agnostic regression
             changes = changes.repeat(1, kinds - 1)
         return logits.roll(1, dims=1), F.pad(changes, (4, 0))
 
 
 class MaskPredictor(nn.Module):
-    """Twice the resolution, and a channel for each class after one for the background."""
+    """A 2x upsampling mask predictor with a background channel followed by one per class."""
 
     def __init__(self, layers: Layers, kinds: int) -> None:
         super().__init__()
@@ -234,19 +236,20 @@ class MaskPredictor(nn.Module):
         self.kinds = kinds
 
     def forward(self, x: Tensor) -> Tensor:
-        """(N, K + 1, 2 cells, 2 cells)."""
+        """Return (N, K + 1, 2 cells, 2 cells) mask logits."""
         logits = self.masks(F.relu(self.enlarge(x)))
-        if logits.shape[1] == 1:  # one mask for all classes
+        if logits.shape[1] == 1:  # class-agnostic mask
             logits = logits.repeat(1, self.kinds, 1, 1)
         return F.pad(logits, (0, 0, 0, 0, 1, 0))
 
 
 def build_detectron2(weights: Mapping[str, Tensor], config: Detectron2Config) -> GeneralizedRCNN:
-    """The network, ready for inference on RGB pictures.
+    """Build the network in evaluation mode, for RGB input.
 
     Raises:
-        KeyError: a layer that every such network has is missing.
-        OtherNetwork: it has layers that such a network has not, or other anchors than configured.
+        KeyError: If a required layer is missing.
+        UnsupportedNetworkError: If there are unknown layers, or the anchors do not match the
+            configuration.
     """
     layers = Layers(weights)
     network = GeneralizedRCNN(

@@ -1,1 +1,1 @@
-"""A lab's own rectified pairs, and a stereo network that learns on from them."""
+"""Training data for the stereo network: rendered, synthetic and custom pairs."""

@@ -12,7 +12,7 @@ from fieldcam.types import FloatMap
 
 SUFFIXES = (".png", ".pfm")
 PNG_STEPS = 256
-"""Of one pixel, in a PNG of 16 bits."""
+"""Steps per pixel of disparity in a 16-bit PNG."""
 _PFM = re.compile(rb"Pf\s+(\d{1,6})\s+(\d{1,6})\s+(-?)[\d.eE+-]+\s")
 
 
@@ -43,7 +43,7 @@ def _of_png(content: bytes) -> FloatMap | None:
 
 
 def _of_pfm(content: bytes) -> FloatMap | None:
-    """Rows lie from the bottom up; the scale's sign says which byte comes first, no more."""
+    """Decode a PFM file. Rows run bottom to top; the scale is used only for byte order."""
     header = _PFM.match(content)
     if header is None:
         return None

@@ -1,8 +1,9 @@
-"""Which rectified pairs a lab has: pictures in folders, or those that fieldcam has stored.
+"""Loading of custom rectified pairs from image folders or a fieldcam data folder.
 
-Beside a picture may lie its true disparities (`disparity_files`), under its name in a folder
-`disparity` (KITTI's `disp_occ_0` too), or under its own with `disparity` in place of the eye:
-17_1_left.png and 17_1_disparity.pfm; Middlebury's im0.png and disp0.pfm.
+A pair may have ground-truth disparities, as a 16-bit PNG (KITTI) or a PFM file (Middlebury). The
+file either has the left image's name in a `disparity` folder (or KITTI's `disp_occ_0`), or sits
+next to the image with `disparity` in place of `left`: 17_1_left.png and 17_1_disparity.pfm, or
+Middlebury's im0.png and disp0.pfm.
 """
 
 import re
@@ -37,22 +38,22 @@ BENCHMARKS = Naming(
     re.compile(r"(?<![A-Za-z])(?:image_(?=[23])|im(?=[26])|view(?=[15]))(?P<eye>\d)(?!\d)"),
     {"2": "left", "3": "right", "6": "right", "1": "left", "5": "right"},
 )
-"""image_2 and image_3 of KITTI, im2 and im6, view1 and view5 of Middlebury."""
+"""KITTI's image_2 and image_3, and Middlebury's im2 and im6 or view1 and view5."""
 
 
 class OwnPair(Protocol):
-    """One rectified pair, wherever it lies."""
+    """One rectified pair from any source."""
 
     @property
     def name(self) -> str: ...
 
     @property
     def has_truth(self) -> bool:
-        """Whether disparities came with it."""
+        """Whether the pair has ground-truth disparities."""
         ...
 
     def read(self) -> StereoSample:
-        """As large as it was taken, with disparities in its pixels; raises FieldcamError."""
+        """Load the pair and its disparities at full resolution, or raise FieldcamError."""
         ...
 
     def __hash__(self) -> int: ...
@@ -60,7 +61,7 @@ class OwnPair(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class FilePair:
-    """Two pictures, and the file of their disparities where there is one."""
+    """Two image files and an optional disparity file."""
 
     left: Path
     right: Path
@@ -68,13 +69,16 @@ class FilePair:
 
     @property
     def name(self) -> str:
+        """The path of the left image."""
         return str(self.left)
 
     @property
     def has_truth(self) -> bool:
+        """Whether the pair has a disparity file."""
         return self.truth is not None
 
     def read(self) -> StereoSample:
+        """Load the images and any disparities."""
         pair = StereoPair(*read_pair(self.left, self.right))
         if self.truth is None:
             return _sample(pair)
@@ -86,7 +90,7 @@ class FilePair:
 
 @dataclass(frozen=True, slots=True)
 class StoredPair:
-    """An accepted picture of a data folder."""
+    """An accepted capture in a fieldcam data folder."""
 
     data: Path
     capture: EntryId
@@ -94,13 +98,16 @@ class StoredPair:
 
     @property
     def name(self) -> str:
+        """The data folder and capture ID."""
         return f"{self.data}, capture {self.capture}"
 
     @property
     def has_truth(self) -> bool:
+        """Always False, because captures have no ground truth."""
         return False
 
     def read(self) -> StereoSample:
+        """Load and rectify the capture."""
         with closing(open_read_only(self.data)) as store:
             calibration = fetch_result(store.database, self.reading).calibration
             return _sample(load_rectified_pair(store.database, self.capture, calibration))
@@ -158,7 +165,7 @@ def _in_folders(data: Path) -> Iterator[FilePair]:
     for folder in (data, *sorted(path for path in data.rglob("*") if path.is_dir())):
         try:
             found = read_pair_folder(folder, (*NAMINGS, BENCHMARKS))
-        except InputError:  # it holds no pairs: others may
+        except InputError:  # this folder has no pairs, but others may
             continue
         for problem in found.problems:
             sys.stderr.write(f"Left out: {problem.text}\n")
@@ -167,7 +174,7 @@ def _in_folders(data: Path) -> Iterator[FilePair]:
 
 
 def _truth_of(left: Path) -> Path | None:
-    """What lies beside the picture under a name made of its own, else in a folder of its own."""
+    """Find the disparity file next to the left image, or else in a `disp*` folder."""
     stem = left.stem
     names = {
         re.sub("left", "disparity", stem, flags=re.IGNORECASE),

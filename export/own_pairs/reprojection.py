@@ -1,8 +1,9 @@
-"""Learning without truth: the right picture, carried over by the disparities, is the left one.
+"""Supervised and self-supervised losses for the stereo network.
 
-Structural similarity and absolute difference are weighed as by Godard et al. (CVPR 2017), and
-only where block matching finds a pixel in both eyes, so that what one eye alone sees teaches
-nothing. Elsewhere disparities are to run on smoothly, but for edges of the picture.
+The self-supervised loss compares the left image with the right image warped by the predicted
+disparities. It weights SSIM and absolute difference as in Godard et al. (CVPR 2017) and counts only
+pixels that block matching finds in both images, so occluded pixels are ignored. An edge-aware
+smoothness term covers the rest.
 """
 
 from __future__ import annotations
@@ -22,27 +23,28 @@ if TYPE_CHECKING:
 
 SIMILARITY_SHARE = 0.85
 STRENGTH = 10.0
-"""Makes a picture's difference count as much as about as many px of error would."""
+"""Scales the photometric error to be comparable to a disparity error in pixels."""
 SMOOTHNESS_WEIGHT = 0.02
 EDGE = 10.0
-"""How soon an edge of the picture, in shares of its range, lets disparities bend."""
+"""How quickly an image gradient (as a fraction of full range) relaxes the smoothness term."""
 C1, C2 = 0.01**2, 0.03**2
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ReprojectionLoss:
-    """Terms of the loss, scalars."""
+    """The scalar terms of the self-supervised loss."""
 
     difference: Tensor
     roughness: Tensor
 
     @property
     def total(self) -> Tensor:
+        """The weighted sum of the terms."""
         return STRENGTH * self.difference + SMOOTHNESS_WEIGHT * self.roughness
 
 
 def reprojection_loss(prediction: StereoPrediction, batch: UnlabelledBatch) -> ReprojectionLoss:
-    """Of every iteration, later ones counting more."""
+    """Compute the self-supervised loss over all iterations, weighting later ones more."""
     left, right = batch.left.float() / 255, batch.right.float() / 255
     seen = batch.matched.float()
     bends = _bends_allowed(left)
@@ -58,7 +60,7 @@ def reprojection_loss(prediction: StereoPrediction, batch: UnlabelledBatch) -> R
 
 
 def carried_over(right: Tensor, disparity: Tensor) -> Tensor:
-    """(B, 3, h, w): what the right eye sees where the left one's pixels point."""
+    """Warp the (B, 3, h, w) right image into the left view using the disparities."""
     width = right.shape[-1]
     column = torch.arange(width, device=right.device) - disparity
     column = column.clamp(0, width - 1)
@@ -69,7 +71,7 @@ def carried_over(right: Tensor, disparity: Tensor) -> Tensor:
 
 
 def _dissimilarity(one: Tensor, other: Tensor) -> Tensor:
-    """0 to 1, of 3 x 3 pixels around each."""
+    """Return the SSIM dissimilarity (0 to 1) over 3 x 3 neighborhoods."""
     mean, other_mean = _mean(one), _mean(other)
     variance = _mean(one**2) - mean**2
     other_variance = _mean(other**2) - other_mean**2
@@ -84,14 +86,14 @@ def _mean(values: Tensor) -> Tensor:
 
 
 def _bending(disparity: Tensor) -> Tensor:
-    """Second differences, so that a slanted surface is a smooth one."""
+    """Return second differences of the disparity, so that slanted planes count as smooth."""
     along = disparity[..., 2:] - 2 * disparity[..., 1:-1] + disparity[..., :-2]
     down = disparity[..., 2:, :] - 2 * disparity[..., 1:-1, :] + disparity[..., :-2, :]
     return along.abs()[..., 1:-1, :] + down.abs()[..., 1:-1]
 
 
 def _bends_allowed(left: Tensor) -> Tensor:
-    """Weight of `_bending`: 1 where the picture is plain, almost 0 at its edges."""
+    """Return smoothness weights: 1 in flat image regions and nearly 0 at edges."""
     along = (left[..., 2:] - left[..., :-2]).abs().mean(dim=1, keepdim=True)[..., 1:-1, :]
     down = (left[..., 2:, :] - left[..., :-2, :]).abs().mean(dim=1, keepdim=True)[..., 1:-1]
     return torch.exp(-EDGE * (along + down))

@@ -13,22 +13,22 @@ from export.raft import RaftStereo
 from export.stereo.data import SHRINK, to_batch
 
 WRONG_PX = 3.0
-"""As KITTI counts."""
+"""The outlier threshold that KITTI uses."""
 
 
 @dataclass(frozen=True, slots=True)
 class PairScores:
-    """Figures of pixels that both eyes see; None where no pair of the kind is held back."""
+    """Metrics on pixels visible in both images; None if no held-out pair allows one."""
 
     error_px: float | None
-    """Mean, in pixels of the pictures."""
+    """The mean disparity error in full-resolution pixels."""
     wrong_share: float | None
     difference: float | None
-    """Without truth: mean grey levels between the left picture and the right one carried over."""
+    """For pairs without ground truth, the mean photometric error in gray levels."""
 
     @property
     def told(self) -> dict[str, float | None]:
-        """By what they say, for a table."""
+        """The available metrics, keyed by table label."""
         with_truth = {
             "mean error of the disparity, px": self.error_px,
             f"share that is off by over {WRONG_PX:g} px": self.wrong_share,
@@ -39,14 +39,14 @@ class PairScores:
 
     @property
     def decides(self) -> float:
-        """What is to become smaller: the error, where truth is known."""
+        """The metric to minimize: the disparity error if known, else the photometric error."""
         figure = self.difference if self.error_px is None else self.error_px
         return float("inf") if figure is None else figure
 
 
 @torch.no_grad()
 def score_pairs(model: RaftStereo, pairs: Sequence[OwnPair], iterations: int) -> PairScores:
-    """Each pair's windows, after so many updates of the disparity."""
+    """Evaluate the model on tiles of each pair with the given number of iterations."""
     model.eval()
     errors: list[Tensor] = []
     differences: list[Tensor] = []

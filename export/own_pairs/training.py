@@ -1,4 +1,4 @@
-"""A stereo network that knows a lab's pictures: the shipped one learns on from the lab's pairs."""
+"""Fine-tuning of the stereo network on custom pairs, with held-out validation."""
 
 import argparse
 import sys
@@ -30,7 +30,7 @@ NO_BETTER = (
 
 @dataclass(frozen=True, slots=True)
 class LabPairs:
-    """Those to learn from, and those held back."""
+    """The training and held-out pairs of a fine-tuning run."""
 
     train: Sequence[OwnPair]
     held_back: Sequence[OwnPair]
@@ -38,15 +38,16 @@ class LabPairs:
     iterations: int
 
     def batches(self, first: int) -> Iterator[Batch]:
-        """From number `first` on."""
+        """Yield batches, starting at batch number `first`."""
         return (self.made[number] for number in count(first))
 
     def judge(self, model: RaftStereo) -> Judged:
-        """On pairs held back."""
+        """Evaluate the model on the held-out pairs."""
         scores = score_pairs(model, self.held_back, self.iterations)
         return Judged(asdict(scores), scores.decides)
 
     def about(self) -> dict[str, Any]:
+        """Return the pair counts for the weights' metadata."""
         return {"own_pairs": len(self.train), "held_back": len(self.held_back)}
 
 
@@ -56,7 +57,7 @@ def train_on_pairs(options: argparse.Namespace, recipe: StereoRecipe, network: R
     Raises:
         InputError: the pairs will not do.
     """
-    # What few pairs cannot teach is kept: it ends when it learns no more.
+    # Stop early when validation stalls, to preserve what a few pairs cannot teach.
     measure_every_s = 60 * recipe.minutes / MEASURED
     recipe = replace(recipe, measure_every_s=measure_every_s, patience=PATIENCE)
     pairs = lab_pairs(options)
@@ -76,7 +77,7 @@ def train_on_pairs(options: argparse.Namespace, recipe: StereoRecipe, network: R
 
 
 def lab_pairs(options: argparse.Namespace) -> LabPairs:
-    """What a command line names, told."""
+    """Load and split the pairs named on the command line, and report their counts."""
     found = own_pairs(options.pairs)
     train, held_back = in_folds(found, lambda pair: pair.name, options.folds, options.fold)
     if not train or not held_back:
@@ -94,7 +95,7 @@ def lab_pairs(options: argparse.Namespace) -> LabPairs:
 
 
 def _finished(recipe: StereoRecipe, network: RaftStereo, about: dict[str, Any]) -> str:
-    """Writes the network and its description; what to do with it."""
+    """Write the ONNX file and its sidecar, and return a hint on how to install them."""
     carried = inherited("stereo", about)
     with TemporaryDirectory() as folder:
         built = Path(folder) / "stereo.onnx"

@@ -1,4 +1,4 @@
-"""Squares cut from whole pairs as the app cuts them: matched around one disparity."""
+"""Training crops from custom pairs, aligned around one disparity as fieldcam does."""
 
 from __future__ import annotations
 
@@ -37,35 +37,35 @@ if TYPE_CHECKING:
     from export.own_pairs.reading import OwnPair
 
 DRAWN_SHARE = 0.5
-"""Of the batches: drawn pairs with truth keep the network from forgetting."""
+"""The fraction of synthetic batches, whose ground truth prevents catastrophic forgetting."""
 KEPT_PAIRS = 12
-"""That were read last; a pair of a stereo head takes 17 MB."""
+"""The size of the pair cache; one pair from the stereo camera takes 17 MB."""
 COARSE = 4
-"""Pairs are looked through this much smaller, to know at which disparities something is."""
+"""The downscaling factor of the coarse match that locates the disparity range."""
 MAX_SIDE, MIN_STEP = 224, 32
-"""Of a window that a held-back pair is judged by, in px of the network's input."""
+"""The maximum side and size step of a validation tile, in network input pixels."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class UnlabelledBatch:
-    """Pairs (B, 3, h, w) uint8 without truth."""
+    """A batch of (B, 3, h, w) uint8 pairs without ground truth."""
 
     left: Tensor
     right: Tensor
     matched: Tensor
-    """(B, 1, h, w): block matching, in both directions, finds the pixel in the other eye."""
+    """(B, 1, h, w) mask of pixels that pass block matching with a left-right check."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class WholePair:
-    """A pair as large as it was taken, and about how near things are in it."""
+    """A full-resolution pair with a coarse disparity map."""
 
     sample: StereoSample
     coarse_px: FloatMap
-    """(H / COARSE, W / COARSE) disparities in px of the whole pair; NaN where not known."""
+    """(H / COARSE, W / COARSE) disparities in full-resolution pixels; NaN where unknown."""
 
     def disparities_in(self, region: Region) -> FloatMap:
-        """Known ones of a region; of the whole picture where it has none. (n,), at least one."""
+        """Return a region's known disparities, else the whole image's; never an empty array."""
         part = self.coarse_px[
             region.y0 // COARSE : region.y1 // COARSE, region.x0 // COARSE : region.x1 // COARSE
         ]
@@ -74,7 +74,7 @@ class WholePair:
         return known if len(known) else (everywhere if len(everywhere) else np.zeros(1, np.float32))
 
     def window(self, region: Region, offset_px: int) -> StereoSample:
-        """A region, beside what lies `offset_px` further left in the other eye."""
+        """Crop a region, taking the right crop from `offset_px` further left."""
         part = self.sample.at(*region.slices)
         beside = crop_right(self.sample.right, region, offset_px)
         return replace(part, right=beside, disparity=part.disparity - np.float32(offset_px))
@@ -82,7 +82,7 @@ class WholePair:
 
 @lru_cache(maxsize=KEPT_PAIRS)
 def whole(pair: OwnPair) -> WholePair:
-    """The pair, read from its files."""
+    """Load a pair and compute its coarse disparity map."""
     sample = pair.read()
     if sample.decided.any():
         return WholePair(sample, sample.disparity[::COARSE, ::COARSE])
@@ -94,10 +94,10 @@ def whole(pair: OwnPair) -> WholePair:
 
 
 class OwnBatches:
-    """Batch number n of a training run on a lab's pairs, always the same for a seed."""
+    """Deterministic training batches from custom pairs, indexed by batch number."""
 
     def __init__(self, pairs: Sequence[OwnPair], seed: int, batch: int, side: int) -> None:
-        """`side` is that of a crop, in px of the network's input."""
+        """Set up the batches; `side` is the crop size in network input pixels."""
         self._pairs, self._seed, self._batch, self._side = pairs, seed, batch, side
         self._drawn = -1
         self._scenes = LayeredScenes(seed, textures=0)
@@ -121,7 +121,7 @@ class OwnBatches:
         return to_batch([disturb(each, rng) for each in drawn])
 
     def _crop(self, chosen: OwnPair, rng: np.random.Generator) -> StereoSample:
-        """Around something whose disparity is known."""
+        """Sample a crop around a point with a known disparity."""
         pair = whole(chosen)
         height, width = pair.sample.disparity.shape
         side = min(height, width, round(SHRINK * self._side / 0.6))
@@ -135,7 +135,7 @@ class OwnBatches:
 
 
 def unlabelled(samples: Sequence[StereoSample]) -> UnlabelledBatch:
-    """Samples of one size without truth, stacked."""
+    """Stack equally sized samples without ground truth into a batch."""
     matcher = SgbmMatcher(SEARCH_PX)
     eyes = [(np.ascontiguousarray(s.left), np.ascontiguousarray(s.right)) for s in samples]
     matched = np.stack([np.isfinite(matcher.match(*pair)) for pair in eyes])
@@ -147,7 +147,7 @@ def unlabelled(samples: Sequence[StereoSample]) -> UnlabelledBatch:
 
 
 def judged_windows(pair: WholePair) -> Iterator[StereoSample]:
-    """Squares side by side, each around its middle disparity, in px of the network's input."""
+    """Tile a pair at network resolution, aligning each tile on its median disparity."""
     height, width = pair.sample.disparity.shape
     side = min(MAX_SIDE, int(min(height, width) / SHRINK) // MIN_STEP * MIN_STEP)
     step = round(SHRINK * side)

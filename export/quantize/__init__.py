@@ -1,1 +1,1 @@
-"""Networks in 8 bits."""
+"""ONNX export, import of third-party weights, quantization and the model manifest."""

@@ -1,11 +1,9 @@
-"""Writes the networks with weights and activations of 8 bits, for processors that multiply those.
+"""Quantize the networks to int8, for CPUs with fast 8-bit arithmetic.
 
-    python -m export.quantize models_onnx --out models_onnx/int8
-
-takes every network of a folder, calibrates it on rendered pairs that are for tuning only, and
-writes it with a manifest of its own. Masks, and the finest features that they are drawn from, stay
-in float32: sizes are made of them. So do the small layers that give boxes and scores. Weights have
-7 bits, so that processors without VNNI give the same numbers.
+`python -m export quantize models_onnx --out models_onnx/int8` calibrates every network in a folder
+on the rendered tuning pairs and writes it with a separate manifest. The mask branch and its finest
+features stay in float32 because sizes depend on them, as do the small layers that output boxes and
+scores. Weights use 7 bits, so that CPUs without VNNI give the same results.
 """
 
 import argparse
@@ -34,18 +32,19 @@ PAIRS = 12
 
 @dataclass(frozen=True, slots=True)
 class Recorder:
-    """A network that keeps what it was given."""
+    """A network wrapper that records its inputs."""
 
     network: Network
     given: list[Arrays] = field(default_factory=list)
 
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
+        """Record the inputs and run the network."""
         self.given.append(inputs)
         return self.network.run(inputs)
 
 
 def inputs_of_pairs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, list[Arrays]]:
-    """What each network is given while rendered pairs are sized."""
+    """Size the rendered pairs and return the inputs that each network received."""
     masks, stereo = models.segmentation, models.stereo
     seen = Recorder(OnnxModel(masks.path, segmentation.SIGNATURE))
     matched = Recorder(OnnxModel(stereo.path, raft.SIGNATURE))
@@ -60,7 +59,7 @@ def inputs_of_pairs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Writes the folder."""
+    """Quantize the networks and write the output folder."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

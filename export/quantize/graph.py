@@ -1,4 +1,9 @@
-"""One ONNX file in 8 bits: static ranges, a step for each channel of a kernel."""
+"""Static per-channel int8 quantization of an ONNX file, with GPTQ rounding.
+
+onnxruntime only rounds each weight to the nearest step. A layer's inputs are strongly correlated,
+so GPTQ (Frantar et al. 2022) can compensate for one weight's rounding error in the weights that are
+not yet rounded, which minimizes the change in the output.
+"""
 
 import copy
 from collections.abc import Iterator, Sequence
@@ -33,21 +38,22 @@ KEPT = (
     "/rpn/",
     "/box_predictor/",
 )
-"""Parts of a network that stay in float32, by their nodes' names."""
+"""Name fragments of the nodes that stay in float32."""
 
 
 class Given(CalibrationDataReader):  # type: ignore[misc]
-    """Inputs of a network, one after the other."""
+    """A calibration data reader over a list of network inputs."""
 
     def __init__(self, inputs: Sequence[Arrays]) -> None:
         self._inputs: Iterator[Arrays] = iter(inputs)
 
     def get_next(self) -> Arrays | None:
+        """Return the next input, or None after the last."""
         return next(self._inputs, None)
 
 
 def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
-    """Writes `path`: the layers of `source` in 8 bits, with ranges and rounding from the inputs."""
+    """Quantize `source` to int8, calibrating ranges and rounding on `inputs`."""
     with TemporaryDirectory() as folder:
         prepared, nearest = Path(folder) / "prepared.onnx", Path(folder) / "nearest.onnx"
         quant_pre_process(str(source), str(prepared), skip_symbolic_shape=True)
@@ -61,7 +67,7 @@ def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
             reduce_range=True,
             activation_type=QuantType.QUInt8,
             weight_type=QuantType.QInt8,
-            # A layer that is joined with its ReLU spends no steps on negative numbers.
+            # Fusing a layer with its ReLU avoids wasting quantization levels on negative values.
             op_types_to_quantize=[*LAYERS, "Relu"],
             nodes_to_exclude=[node.name for node in exact.graph.node if _is_kept(node)],
         )
@@ -76,7 +82,7 @@ def _is_kept(node: onnx.NodeProto) -> bool:
 
 
 def _round_anew(rough: onnx.ModelProto, exact: onnx.ModelProto, inputs: Sequence[Arrays]) -> None:
-    """On the steps that onnxruntime chose."""
+    """Round the weights again with GPTQ, keeping the scales that onnxruntime chose."""
     weights = {each.name: to_array(each) for each in exact.graph.initializer}
     stored = {each.name: each for each in rough.graph.initializer}
     layers = [n for n in exact.graph.node if n.op_type in LAYERS and not _is_kept(n)]
@@ -92,7 +98,7 @@ def _round_anew(rough: onnx.ModelProto, exact: onnx.ModelProto, inputs: Sequence
 
 
 def _tensors(model: onnx.ModelProto, names: set[str], inputs: Sequence[Arrays]) -> Iterator[Arrays]:
-    """What flows under these names for each of the inputs."""
+    """Yield the values of the named intermediate tensors for each input."""
     opened = copy.deepcopy(model)
     opened.graph.output.extend(onnx.ValueInfoProto(name=name) for name in sorted(names))
     session = onnxruntime.InferenceSession(opened.SerializeToString())
@@ -101,7 +107,7 @@ def _tensors(model: onnx.ModelProto, names: set[str], inputs: Sequence[Arrays]) 
 
 
 def _halve_kept(graph: onnx.GraphProto) -> None:
-    """Stores float32 kernels in 16 bits; onnxruntime widens them once, as it opens the file."""
+    """Store float32 kernels as float16; onnxruntime casts them back once, on loading."""
     kernels = {node.input[1] for node in graph.node if node.op_type in LAYERS}
     for tensor in graph.initializer:
         if (name := tensor.name) in kernels:

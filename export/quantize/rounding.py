@@ -13,17 +13,17 @@ from numpy.lib.stride_tricks import sliding_window_view
 from fieldcam.types import FloatMap
 
 MAX_STEPS = 64
-"""Seven bits: without VNNI, sums of two products are cut off at 16 bits."""
+"""Seven bits, because without VNNI the sum of two products saturates at 16 bits."""
 MAX_PATCHES = 1000
-"""Of each input."""
+"""The maximum number of patches sampled from each input."""
 DAMPING = 0.02
-"""Of the inputs' mean square: directions that a few pictures lack are not free of cost."""
+"""A fraction of the inputs' mean square, so that unobserved directions still have a cost."""
 
 
 def second_moments(given: FloatMap, kernel: Sequence[int]) -> FloatMap:
-    """(K, K) sums of products of what the K weights of one output are multiplied with.
+    """Return the (K, K) Gram matrix of the inputs that one output's K weights multiply.
 
-    `given` is a convolution's input (N, C, H, W), or a dense layer's (N, K) with an empty `kernel`.
+    `inputs` is (N, C, H, W) for a convolution, or (N, K) with an empty `kernel` for a dense layer.
     """
     if kernel:
         patches = sliding_window_view(given, (1, 1, *kernel))
@@ -35,7 +35,7 @@ def second_moments(given: FloatMap, kernel: Sequence[int]) -> FloatMap:
 
 
 def rounded(steps: FloatMap, moments: FloatMap) -> npt.NDArray[np.int8]:
-    """Weights (outputs, K) in units of their step as whole numbers; `moments` is (K, K)."""
+    """Round (outputs, K) weights, in quantization steps, using the (K, K) Gram matrix."""
     damping = DAMPING * float(np.diag(moments).mean()) or 1.0
     spread = np.linalg.cholesky(np.linalg.inv(moments + damping * np.eye(len(moments))))
     whole, errors = np.zeros((2, *steps.T.shape))

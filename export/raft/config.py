@@ -1,4 +1,4 @@
-"""The sizes that distinguish one RAFT-Stereo from another."""
+"""Architecture settings of RAFT-Stereo and its standard configurations."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 
 
 class Norm(StrEnum):
-    """How an encoder normalises its activations."""
+    """The normalization that an encoder uses."""
 
     BATCH = "batch"
     INSTANCE = "instance"
@@ -19,51 +19,51 @@ class Norm(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RaftConfig:
-    """Architecture of one network; the defaults are the published ones."""
+    """The architecture of one network; the defaults match the published one."""
 
     n_downsample: int = 2
     """Disparity is refined at 1 / 2**n_downsample of the input."""
     n_gru_layers: int = 3
     hidden_dims: tuple[int, int, int] = (128, 128, 128)
-    """Hidden state of the coarsest, the middle and the finest GRU."""
+    """Hidden state sizes of the coarsest, intermediate and finest GRU."""
     corr_levels: int = 4
     corr_radius: int = 4
     shared_backbone: bool = False
     context_norm: Norm = Norm.BATCH
     slow_fast_gru: bool = False
-    """Whether the coarse GRUs run several times in one iteration."""
+    """Whether the coarse GRUs are updated several times per iteration."""
     encoder_widths: tuple[int, int, int] = (64, 96, 128)
-    """Channels of stem and first stage, of the second, of the third and later stages."""
+    """Channels of the stem and first stage, the second stage, and the remaining stages."""
     feature_dim: int = 256
-    """Channels that are correlated."""
+    """Channels of the features used for correlation."""
     motion_dim: int = 128
     motion_hidden_dim: int = 64
     head_dim: int = 256
-    """Hidden channels of the heads for the update and for the upsampling weights."""
+    """Hidden channels of the flow head and the upsampling head."""
     early_stride: bool = False
-    """Whether the stem shrinks first; the published encoders shrink in their last stages."""
+    """Whether to downsample in the first stages; the published encoders do so in the last."""
     confidence: bool = False
-    """Whether there is a head for the logit that a pixel is matched (not published)."""
+    """Whether to add a head that predicts a match confidence logit (not in the paper)."""
 
     @property
     def factor(self) -> int:
-        """Input pixels in one cell of the finest GRU."""
+        """The number of input pixels per cell of the finest GRU."""
         return int(2**self.n_downsample)
 
     @property
     def strides(self) -> tuple[int, int, int]:
-        """Strides of the stem, of the second and of the third stage."""
+        """The strides of the stem, the second stage and the third stage."""
         n = self.n_downsample
         late = (1 + (n > 2), 1 + (n > 1), 1 + (n > 0))
         return (late[2], late[1], late[0]) if self.early_stride else late
 
     def as_dict(self) -> dict[str, Any]:
-        """Plain values, for a checkpoint or a manifest."""
+        """Return the settings as plain values for a checkpoint or manifest."""
         return asdict(self) | {"context_norm": str(self.context_norm)}
 
     @classmethod
     def from_dict(cls, values: Mapping[str, Any]) -> RaftConfig:
-        """The inverse of `as_dict`, from JSON too."""
+        """Build a configuration from the output of `as_dict`, or from its JSON form."""
         plain = dict(values)
         for name in ("hidden_dims", "encoder_widths"):
             plain[name] = tuple(plain[name])
@@ -86,4 +86,4 @@ SHIPPED = RaftConfig(
     early_stride=True,
     confidence=True,
 )
-"""Small enough for two laptop cores at 352x352."""
+"""The bundled configuration, small enough for two laptop cores at 352x352."""

@@ -1,4 +1,4 @@
-"""All-pairs correlation along a row, looked up around the current estimate."""
+"""Building blocks of RAFT-Stereo: correlation, encoders and the recurrent update."""
 
 import math
 
@@ -8,17 +8,17 @@ from torch import Tensor
 
 
 def correlate(left: Tensor, right: Tensor) -> Tensor:
-    """Dot products of every left with every right cell of its row.
+    """Correlate every left cell with every right cell in the same row.
 
-    (B, C, H, W) twice to (B, H, W, W), the last axis over right columns,
-    divided by sqrt(C).
+    Takes two (B, C, H, W) feature maps and returns (B, H, W, W) dot products divided by sqrt(C).
+    The last axis is the right column.
     """
     volume = left.permute(0, 2, 3, 1) @ right.permute(0, 2, 1, 3)
     return volume / math.sqrt(left.shape[1])
 
 
 class CorrelationPyramid:
-    """The volume at several poolings of the right columns."""
+    """The correlation volume, pooled along the right columns at several scales."""
 
     def __init__(self, volume: Tensor, levels: int, radius: int) -> None:
         self.radius = radius
@@ -26,14 +26,14 @@ class CorrelationPyramid:
         for level in range(levels):
             if level:
                 volume = nnf.avg_pool2d(volume, (1, 2), stride=(1, 2))
-            # One zero on either side stands for everything outside the row.
+            # One zero on each side stands for all positions outside the row.
             self.levels.append(nnf.pad(volume, (1, 1)))
 
     def lookup(self, column: Tensor) -> Tensor:
-        """Linear samples at column - radius .. column + radius of each level.
+        """Sample each level linearly from column - radius to column + radius.
 
-        `column` (B, 1, H, W) is the matched right column in cells; gives
-        (B, levels * (2 * radius + 1), H, W).
+        `column` (B, 1, H, W) is the matched right column in cells. The result has shape (B, levels
+        * (2 * radius + 1), H, W).
         """
         column = column.squeeze(1).unsqueeze(-1)
         taps = torch.arange(-self.radius, self.radius + 2, device=column.device)

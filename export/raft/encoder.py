@@ -16,7 +16,7 @@ def _norm(kind: Norm, channels: int, groups: int) -> nn.Module:
 
 
 class ResidualBlock(nn.Module):
-    """Two 3x3 convolutions beside a shortcut; the shortcut is projected where the shape changes."""
+    """Two 3x3 convolutions with a shortcut, which is projected if the shape changes."""
 
     def __init__(self, channels_in: int, channels: int, norm: Norm, stride: int = 1) -> None:
         super().__init__()
@@ -28,12 +28,13 @@ class ResidualBlock(nn.Module):
         self.norm2 = _norm(norm, channels, groups)
         self.downsample: nn.Module | None = None
         if stride != 1 or channels_in != channels:
-            # Public checkpoints hold this norm under both names.
+            # Published checkpoints store this norm under both names.
             self.norm3 = _norm(norm, channels, groups)
             project = nn.Conv2d(channels_in, channels, 1, stride=stride)
             self.downsample = nn.Sequential(project, self.norm3)
 
     def forward(self, x: Tensor) -> Tensor:
+        """Apply the block."""
         y = self.relu(self.norm1(self.conv1(x)))
         y = self.relu(self.norm2(self.conv2(y)))
         shortcut = x if self.downsample is None else self.downsample(x)
@@ -47,7 +48,7 @@ def _stage(channels_in: int, channels: int, norm: Norm, stride: int) -> nn.Seque
 
 
 class Trunk(nn.Module):
-    """Stem and three residual stages, down to 1 / 2**n_downsample."""
+    """A stem and three residual stages that downsample by 2**n_downsample."""
 
     def __init__(self, config: RaftConfig, norm: Norm) -> None:
         super().__init__()
@@ -61,14 +62,14 @@ class Trunk(nn.Module):
         self.layer3 = _stage(middle, wide, norm, third_stride)
 
     def trunk(self, images: Tensor) -> Tensor:
-        """(N, 3, h, w) in -1..1 to (N, wide, h / factor, w / factor)."""
+        """Map (N, 3, h, w) images in -1..1 to (N, wide, h / factor, w / factor)."""
         x = self.relu1(self.norm1(self.conv1(images)))
         out: Tensor = self.layer3(self.layer2(self.layer1(x)))
         return out
 
 
 class FeatureEncoder(Trunk):
-    """What is correlated between the eyes."""
+    """The encoder for the features that are correlated between the two images."""
 
     def __init__(self, config: RaftConfig) -> None:
         super().__init__(config, Norm.INSTANCE)
@@ -76,12 +77,13 @@ class FeatureEncoder(Trunk):
         init_convolutions(self)
 
     def forward(self, images: Tensor) -> Tensor:
+        """Return the correlation features of the images."""
         out: Tensor = self.conv2(self.trunk(images))
         return out
 
 
 class ContextEncoder(Trunk):
-    """Initial hidden state and context of every GRU, from the left eye."""
+    """The encoder for each GRU's initial hidden state and context, from the left image."""
 
     def __init__(self, config: RaftConfig) -> None:
         norm, wide = config.context_norm, config.encoder_widths[2]
@@ -102,7 +104,7 @@ class ContextEncoder(Trunk):
         )
 
     def forward(self, trunk: Tensor, levels: int) -> list[tuple[Tensor, Tensor]]:
-        """(hidden, context) of each level, finest first, before tanh and ReLU."""
+        """Return (hidden, context) for each level, finest first, before tanh and ReLU."""
         heads = (self.outputs08, self.outputs16, self.outputs32)
         deeper = (self.layer4, self.layer5)
         found = []
@@ -114,7 +116,7 @@ class ContextEncoder(Trunk):
 
 
 def init_convolutions(module: nn.Module) -> None:
-    """He initialisation by fan-out, as published."""
+    """Apply He initialization in fan-out mode, as in the published code."""
     for part in module.modules():
         if isinstance(part, nn.Conv2d):
             nn.init.kaiming_normal_(part.weight, mode="fan_out", nonlinearity="relu")

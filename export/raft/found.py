@@ -8,17 +8,18 @@ from torch import Tensor
 from export.raft.config import Norm, RaftConfig
 
 WINDOW = 2 * RaftConfig().corr_radius + 1
-"""Correlation samples of one level: checkpoints only tell the product of both."""
+"""Correlation samples per level. A checkpoint shows only the product of samples and levels."""
 
 
 def found_config(weights: Mapping[str, Tensor], slow_fast_gru: bool | None = None) -> RaftConfig:
-    """How the network of these weights was built.
+    """Infer a published checkpoint's configuration from its parameter names and shapes.
 
-    No parameter tells whether the coarse GRUs run more often. Where the caller does not say,
-    they do in a network as the published real-time one: shared backbone, two GRUs, 1/8.
+    The parameters do not show whether slow-fast GRU updates were used. If `slow_fast_gru` is None,
+    they are assumed for networks like the published real-time one: shared backbone, two GRUs and
+    1/8 resolution.
 
     Raises:
-        KeyError: a parameter that every RAFT-Stereo has is missing.
+        KeyError: If a required parameter is missing.
     """
     shape = {name: tuple(value.shape) for name, value in weights.items()}
     shared = "fnet.conv2.weight" not in shape
@@ -46,7 +47,7 @@ def found_config(weights: Mapping[str, Tensor], slow_fast_gru: bool | None = Non
 
 
 def _context_norm(names: Mapping[str, object]) -> Norm:
-    """Batch normalisation has statistics, that of groups a weight, that of instances nothing."""
+    """Infer the norm: batch has running statistics, group a weight, instance neither."""
     if "cnet.norm1.running_mean" in names:
         return Norm.BATCH
     return Norm.GROUP if "cnet.norm1.weight" in names else Norm.INSTANCE

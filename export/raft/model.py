@@ -1,4 +1,4 @@
-"""RAFT-Stereo: iterative refinement of the disparity of a rectified pair."""
+"""The RAFT-Stereo network, and inference of its configuration from a checkpoint."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -13,19 +13,19 @@ from export.raft.encoder import ContextEncoder, FeatureEncoder, ResidualBlock
 from export.raft.update import UpdateBlock
 
 SURELY_MATCHED = 10.0
-"""Confidence logit of a network that has no head for it."""
+"""The confidence logit reported by a network without a confidence head."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoPrediction:
-    """What training compares with the truth."""
+    """The network outputs that the training losses use."""
 
     disparities: list[Tensor]
-    """(B, 1, h, w) in input px after each iteration, positive further left."""
+    """(B, 1, h, w) in input pixels after each iteration; positive means a match further left."""
     confidence: Tensor
     """(B, 1, h, w) logit that a pixel is matched."""
     volume: Tensor
-    """(B, H, W, W) correlation of cells."""
+    """(B, H, W, W) correlation volume."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -42,7 +42,7 @@ class _Start:
 
 
 class RaftStereo(nn.Module):
-    """The published network; `config` also scales it down."""
+    """The published network, which `config` can also scale down."""
 
     def __init__(self, config: RaftConfig) -> None:
         super().__init__()
@@ -67,7 +67,7 @@ class RaftStereo(nn.Module):
             )
 
     def forward(self, left: Tensor, right: Tensor, iterations: int) -> StereoPrediction:
-        """All intermediate disparities, for training; inputs as in `predict`."""
+        """Return the disparities of every iteration for training; inputs are as in `predict`."""
         start = self._start(left, right)
         disparities = []
         for step in self._refine(start, iterations):
@@ -76,7 +76,7 @@ class RaftStereo(nn.Module):
         return StereoPrediction(disparities, self._confidence(step, weights), start.volume)
 
     def predict(self, left: Tensor, right: Tensor, iterations: int) -> tuple[Tensor, Tensor]:
-        """Disparity in px and confidence logit, both (B, 1, h, w).
+        """Return the disparity in pixels and the confidence logit, both (B, 1, h, w).
 
         `left` and `right` are (B, 3, h, w) RGB 0..255.
         """
@@ -118,11 +118,11 @@ class RaftStereo(nn.Module):
             yield _Step(flow, states[0])
 
     def _weights(self, state: Tensor) -> Tensor:
-        # In full precision also while training in less: nine weights have to sum to 1.
+        # Use float32 even in mixed-precision training, because the nine weights must sum to 1.
         logits: Tensor = self.update_block.upsampling_logits(state).float()
         batch, _, height, width = logits.shape
         logits = logits.view(batch, 9, self.config.factor**2, height, width)
-        # Spelled out, since onnxruntime is slow at a softmax over any axis but the last.
+        # Compute the softmax manually, because onnxruntime's is slow on any axis but the last.
         raised = (logits - logits.amax(dim=1, keepdim=True).detach()).exp()
         return raised / raised.sum(dim=1, keepdim=True)
 
@@ -137,7 +137,7 @@ class RaftStereo(nn.Module):
 
 
 def _upsample(coarse: Tensor, weights: Tensor, factor: int) -> Tensor:
-    """Each fine pixel as a convex combination of the nine cells around it."""
+    """Compute each fine pixel as a convex combination of the nine cells around it."""
     height, width = coarse.shape[2:]
     padded = nnf.pad(coarse, (1, 1, 1, 1))
     around = [

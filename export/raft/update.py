@@ -20,8 +20,8 @@ class ConvGru(nn.Module):
         self.convq = nn.Conv2d(hidden + inputs, hidden, 3, padding=1)
 
     def forward(self, state: Tensor, context: Tensor, *inputs: Tensor) -> Tensor:
-        """One step; `context` holds the additions to z, r and q in its channels."""
-        # The three gates see the same inputs: one wide convolution is faster than three.
+        """Run one step; the channels of `context` hold the terms added to z, r and q."""
+        # The three gates share their inputs, and one wide convolution is faster than three.
         gates = (self.convz, self.convr, self.convq)
         n = self.hidden
         weight = torch.cat([gate.weight[:, n:] for gate in gates])
@@ -36,7 +36,7 @@ class ConvGru(nn.Module):
 
 
 class MotionEncoder(nn.Module):
-    """Turns correlation samples and the current flow into features."""
+    """The encoder for correlation samples and the current flow."""
 
     def __init__(self, config: RaftConfig) -> None:
         super().__init__()
@@ -49,7 +49,7 @@ class MotionEncoder(nn.Module):
         self.conv = nn.Conv2d(2 * hidden, config.motion_dim - 2, 3, padding=1)
 
     def forward(self, flow: Tensor, samples: Tensor) -> Tensor:
-        """`flow` (B, 2, H, W): the vertical half is always zero in stereo."""
+        """Encode a (B, 2, H, W) flow, whose vertical component is always zero in stereo."""
         seen = torch.relu(self.convc2(torch.relu(self.convc1(samples))))
         moved = torch.relu(self.convf2(torch.relu(self.convf1(flow))))
         joined = torch.relu(self.conv(torch.cat([seen, moved], dim=1)))
@@ -57,7 +57,7 @@ class MotionEncoder(nn.Module):
 
 
 class FlowHead(nn.Module):
-    """The change of the flow, from the finest hidden state."""
+    """The head that predicts the flow update from the finest hidden state."""
 
     def __init__(self, channels: int, hidden: int) -> None:
         super().__init__()
@@ -65,6 +65,7 @@ class FlowHead(nn.Module):
         self.conv2 = nn.Conv2d(hidden, 2, 3, padding=1)
 
     def forward(self, state: Tensor) -> Tensor:
+        """Return the flow update."""
         out: Tensor = self.conv2(torch.relu(self.conv1(state)))
         return out
 
@@ -78,7 +79,7 @@ def _as_fine_as(x: Tensor, target: Tensor) -> Tensor:
 
 
 class UpdateBlock(nn.Module):
-    """One refinement of all hidden states, and of the flow."""
+    """One refinement step for all hidden states and the flow."""
 
     def __init__(self, config: RaftConfig) -> None:
         super().__init__()
@@ -99,7 +100,7 @@ class UpdateBlock(nn.Module):
     def forward(
         self, states: Sequence[Tensor], context: Sequence[Tensor], flow: Tensor, samples: Tensor
     ) -> tuple[list[Tensor], Tensor]:
-        """New hidden states, finest first, and the (B, 2, H, W) change of the flow."""
+        """Return the new hidden states, finest first, and the (B, 2, H, W) flow update."""
         states, levels = list(states), self.config.n_gru_layers
         if self.config.slow_fast_gru and levels == 3:
             self._coarsest(states, context)
@@ -126,7 +127,7 @@ class UpdateBlock(nn.Module):
         states[2] = self.gru32(states[2], context[2], _coarser(states[1]))
 
     def upsampling_logits(self, state: Tensor) -> Tensor:
-        """(B, 9 * factor**2, H, W): weights of nine cells for each fine pixel."""
-        # The published training balanced gradients by this quarter.
+        """Return (B, 9 * factor**2, H, W) logits that weight nine cells per fine pixel."""
+        # The published code scales by 0.25 to balance gradients.
         logits: Tensor = self.mask(state)
         return 0.25 * logits

@@ -1,1 +1,1 @@
-"""What training pictures show that the simulated orchard's own blocks lack."""
+"""Training and evaluation data: rendered orchards, synthetic scenes and custom datasets."""

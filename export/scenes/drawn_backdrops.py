@@ -1,7 +1,8 @@
-"""What lies far behind the fruit of a drawn window: foliage, grass, sky and posts.
+"""2D drawing of fruit, leaves, twigs, tag cards and backdrops for synthetic windows.
 
-Nothing here is labelled. By day the distance is as sharp and as busy as what is
-near, and pale specks in it look like small fruit; at night only the flash lights it.
+Objects are sprites with antialiased outlines. Backdrops (foliage, grass, sky and posts) are never
+labeled. In daylight they are as sharp and cluttered as the foreground, with pale specks that
+resemble small fruit; at night only the flash lights them.
 """
 
 from __future__ import annotations
@@ -15,33 +16,34 @@ import numpy as np
 from export.scenes.drawn_objects import F32, SUBPIXEL_BITS, Colour, rgb_of
 
 SPECK_RADIUS_PX = (1.5, 9.0)
-"""Smaller than any labelled fruit of a drawn window."""
+"""Smaller than any labeled fruit in a synthetic window."""
 
 
 @dataclass(frozen=True, slots=True)
 class Distance:
-    """How the far side of one window looks."""
+    """The appearance of one window's backdrop."""
 
     daylight: bool
     leaf_hue: float
     leaf_saturation: float
     brightness: float
-    """Of a leaf that the light meets, 0 to 1."""
+    """The brightness of a directly lit leaf, 0 to 1."""
 
     @classmethod
     def draw(cls, daylight: bool, leaf_hue: float, rng: np.random.Generator) -> Distance:
+        """Sample a random backdrop style."""
         bright = rng.uniform(0.3, 1.0) if daylight else rng.uniform(0.02, 0.25)
         return cls(daylight, leaf_hue, float(rng.uniform(0.1, 0.6)), float(bright))
 
     def green(self, rng: np.random.Generator) -> Colour:
-        """One leaf's colour, in the sun or in the shade."""
+        """Sample the color of one leaf, in sun or shade."""
         value = self.brightness * float(np.exp(rng.normal(-0.3, 0.5)))
         hue, pale = self.leaf_hue + rng.normal(0, 12), float(rng.uniform(0.4, 1.3))
         return rgb_of(hue, float(np.clip(self.leaf_saturation * pale, 0, 1)), min(value, 1.0))
 
 
 def draw_backdrop(side: int, distance: Distance, rng: np.random.Generator) -> F32:
-    """(side, side, 3) RGB, 0 to 255."""
+    """Draw a (side, side, 3) RGB backdrop with values from 0 to 255."""
     image = _gradient(side, distance, rng)
     layers: list[tuple[float, Callable[[F32, Distance, np.random.Generator], None]]] = [
         (0.7, _foliage), (0.35, _grass), (0.4, _posts), (0.6, _foliage), (0.6, _specks),
@@ -58,7 +60,7 @@ def draw_backdrop(side: int, distance: Distance, rng: np.random.Generator) -> F3
 
 
 def _gradient(side: int, distance: Distance, rng: np.random.Generator) -> F32:
-    """Sky above and soil below, or one dark tone."""
+    """Return a smoothly varying base layer in a sky, soil or foliage color."""
     base = distance.green(rng)
     if distance.daylight and rng.random() < 0.5:
         base = rgb_of(rng.uniform(20, 230), rng.uniform(0, 0.25), rng.uniform(0.5, 1.3))
@@ -68,7 +70,7 @@ def _gradient(side: int, distance: Distance, rng: np.random.Generator) -> F32:
 
 
 def _foliage(image: F32, distance: Distance, rng: np.random.Generator) -> None:
-    """Many small leaves; where they are thin, what is behind shows through."""
+    """Paint many small leaves, with gaps that show the layer behind."""
     side = len(image)
     dense = cv2.resize(rng.random((5, 5), dtype=np.float32), (side, side))
     gap = float(rng.uniform(-0.3, 0.7))
@@ -81,7 +83,7 @@ def _foliage(image: F32, distance: Distance, rng: np.random.Generator) -> None:
 
 
 def _grass(image: F32, distance: Distance, rng: np.random.Generator) -> None:
-    """Blades that stand on the lower part of the picture."""
+    """Paint blades of grass in the lower part of the image."""
     side = len(image)
     top = int(side * rng.uniform(0.2, 0.9))
     reach = float(rng.uniform(8, 50))
@@ -94,7 +96,7 @@ def _grass(image: F32, distance: Distance, rng: np.random.Generator) -> None:
 
 
 def _posts(image: F32, distance: Distance, rng: np.random.Generator) -> None:
-    """Trunks, posts and wires."""
+    """Paint trunks, posts and wires."""
     side = len(image)
     for _ in range(int(rng.integers(1, 4))):
         x, lean = rng.uniform(0, side), rng.normal(0, 0.2) * side
@@ -110,7 +112,7 @@ def _posts(image: F32, distance: Distance, rng: np.random.Generator) -> None:
 
 
 def _specks(image: F32, distance: Distance, rng: np.random.Generator) -> None:
-    """Far fruit, flowers, bright leaves and gaps of light: too small to be a fruitlet."""
+    """Paint distant fruit, flowers and highlights that are too small to be fruitlets."""
     side = len(image)
     for _ in range(int(rng.integers(5, 90))):
         place = tuple(rng.uniform(0, side, 2))
@@ -134,7 +136,7 @@ def _ellipse(
 
 
 def _haze(image: F32, rng: np.random.Generator) -> F32:
-    """Stray light: the far side is paler than what is near."""
+    """Add veiling glare, which makes the backdrop paler than the foreground."""
     veil = rgb_of(rng.uniform(40, 230), rng.uniform(0, 0.15), rng.uniform(0.7, 1.0))
     share = float(rng.uniform(0.1, 0.6))
     return np.asarray(image * (1 - share) + veil * share, np.float32)

@@ -17,24 +17,25 @@ SUBPIXEL_BITS = 4
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Sprite:
-    """A drawn thing: where it lies, what it covers, how it looks."""
+    """A drawn object with its position, coverage and color."""
 
     x: int
     y: int
     alpha: F32
-    """(h, w) 0 to 1 coverage."""
+    """(h, w) coverage from 0 to 1."""
     colour: F32
     """(h, w, 3) 0 to 255."""
 
     @property
     def region(self) -> Region:
+        """The region of the image that the sprite covers."""
         height, width = self.alpha.shape
         return Region(self.x, self.y, self.x + width, self.y + height)
 
 
 @dataclass(frozen=True, slots=True)
 class Light:
-    """Direction towards the light and the share of light without direction."""
+    """The direction toward the light, and the fraction of ambient light."""
 
     x: float
     y: float
@@ -43,35 +44,35 @@ class Light:
 
 
 def rgb_of(hue: float, saturation: float, value: float) -> Colour:
-    """(3,) RGB of a hue in degrees and two shares."""
+    """Convert a hue in degrees, and saturation and value from 0 to 1, to (3,) RGB."""
     hsv = np.array([[[hue % 360.0, saturation, value]]], np.float32)
     rgb = cv2.cvtColor(hsv, cv2.COLOR_HSV2RGB)[0, 0] * 255.0
     return np.asarray(np.clip(rgb, 0, 255), dtype=np.float32)
 
 
 def fill_outline(points: F32, margin: int = 2) -> tuple[int, int, F32]:
-    """Corner and antialiased coverage of a closed outline (N, 2), pixel centres at integers.
+    """Rasterize a closed (N, 2) outline; return its corner x, y and antialiased coverage.
 
-    Drawn four times as large and averaged, so that the half-covered line lies
-    on the outline to a few hundredths of a pixel.
+    Pixel centers are at integers. The outline is supersampled 4x, so that the 50% coverage line is
+    within a few hundredths of a pixel of it.
     """
     low = np.floor(points.min(axis=0)).astype(int) - margin
     high = np.ceil(points.max(axis=0)).astype(int) + margin + 1
     width, height = np.minimum(high - low, 900)
     zoom = 4
-    # Centre of pixel p is sub-pixel index zoom * p + (zoom - 1) / 2.
+    # The center of pixel p has subpixel index zoom * p + (zoom - 1) / 2.
     scaled = (points - low) * zoom + (zoom - 1) / 2
     fixed = np.round(scaled * (1 << SUBPIXEL_BITS)).astype(np.int32)
     canvas = np.zeros((height * zoom, width * zoom), np.uint8)
     cv2.fillPoly(canvas, [fixed], 255, lineType=cv2.LINE_8, shift=SUBPIXEL_BITS)
-    # fillPoly fills the border line whole, half a sub-pixel too far: count it half.
+    # fillPoly includes the whole border, overshooting by half a subpixel, so weight it by half.
     cv2.polylines(canvas, [fixed], True, 128, lineType=cv2.LINE_8, shift=SUBPIXEL_BITS)
     small = cv2.resize(canvas, (int(width), int(height)), interpolation=cv2.INTER_AREA)
     return int(low[0]), int(low[1]), small.astype(np.float32) / 255.0
 
 
 def _grain(shape: tuple[int, int], cell: float, rng: np.random.Generator) -> F32:
-    """(h, w) smooth noise with a standard deviation of about 1."""
+    """Return (h, w) smooth noise with a standard deviation of about 1."""
     cells = (max(2, int(shape[0] / cell)), max(2, int(shape[1] / cell)))
     small = rng.standard_normal(cells, dtype=np.float32)
     return np.asarray(
@@ -86,7 +87,7 @@ def _grid(x: int, y: int, shape: tuple[int, int]) -> tuple[F32, F32]:
 
 @dataclass(frozen=True, slots=True)
 class FruitLook:
-    """Material of one fruit."""
+    """The surface material of one fruit."""
 
     hue: float
     saturation: float
@@ -99,7 +100,7 @@ class FruitLook:
 def fruit_outline(
     centre: tuple[float, float], long: float, short: float, angle: float, rng: np.random.Generator
 ) -> F32:
-    """(96, 2) slightly irregular ellipse with half axes `long` and `short`."""
+    """Sample a (96, 2) slightly irregular ellipse with semi-axes `long` and `short`."""
     turn = np.linspace(0, 2 * np.pi, 96, endpoint=False)
     radius = np.ones_like(turn)
     for order in (2, 3, 4, 5):
@@ -120,14 +121,14 @@ def draw_fruit(
     light: Light,
     rng: np.random.Generator,
 ) -> Sprite:
-    """A shaded fruit with skin texture and, often, its calyx."""
+    """Draw a shaded fruit with skin texture and, usually, a calyx."""
     x, y, alpha = fill_outline(fruit_outline(centre, long, short, angle, rng))
     columns, rows = _grid(x, y, alpha.shape)
     dx, dy = columns - centre[0], rows - centre[1]
     along = (dx * np.cos(angle) + dy * np.sin(angle)) / long
     across = (-dx * np.sin(angle) + dy * np.cos(angle)) / short
     height = np.sqrt(np.clip(1.0 - along**2 - across**2, 0.0, 1.0))
-    # The outline's normal lies along the gradient of the ellipse, not the radius.
+    # The surface normal follows the gradient of the ellipse, not the radius.
     nx = along * np.cos(angle) - across * np.sin(angle)
     ny = along * np.sin(angle) + across * np.cos(angle)
     lit = np.clip(nx * light.x + ny * light.y + height * light.z, 0, 1)
@@ -161,7 +162,7 @@ def _skin(
 
 
 def _calyx(colour: F32, along: F32, across: F32, radius: float, rng: np.random.Generator) -> None:
-    """A dark, star-like flower remainder somewhere on the visible side."""
+    """Paint a dark, star-shaped calyx at a random position on the visible side."""
     far, side = rng.uniform(0.1, 0.95), rng.uniform(0, 2 * np.pi)
     px, py = along - far * np.cos(side), across - far * np.sin(side)
     reach = np.hypot(px, py)
@@ -192,7 +193,7 @@ def _leaf_outline(
 def draw_leaf(
     root: tuple[float, float], length: float, colour: Colour, rng: np.random.Generator
 ) -> Sprite:
-    """A leaf with midrib, side veins and a bright and a dark half."""
+    """Draw a leaf with a midrib, side veins, and one half brighter than the other."""
     angle = rng.uniform(0, 2 * np.pi)
     outline = _leaf_outline(root, length, rng.uniform(0.25, 0.75), angle, rng)
     x, y, alpha = fill_outline(outline)
@@ -210,7 +211,7 @@ def draw_leaf(
 
 
 def draw_twig(points: F32, thickness: float, colour: Colour, rng: np.random.Generator) -> Sprite:
-    """A stem or twig along a line of points (N, 2), round in section."""
+    """Draw a round stem or twig along an (N, 2) polyline."""
     ahead = np.gradient(points, axis=0)
     normal = np.stack([-ahead[:, 1], ahead[:, 0]], axis=1)
     normal /= np.maximum(np.linalg.norm(normal, axis=1, keepdims=True), 1e-6)
@@ -224,7 +225,7 @@ def draw_twig(points: F32, thickness: float, colour: Colour, rng: np.random.Gene
 
 
 def draw_card(centre: tuple[float, float], side: float, rng: np.random.Generator) -> Sprite:
-    """A hanging white card with a black and white grid like a tag's."""
+    """Draw a white card with a black-and-white grid that resembles a tag."""
     cells = rng.integers(0, 2, (8, 8)).astype(np.float32)
     cells[0], cells[-1], cells[:, 0], cells[:, -1] = 0, 0, 0, 0
     pattern = np.pad(cells, 1, constant_values=1.0)

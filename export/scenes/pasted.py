@@ -1,8 +1,7 @@
-"""Rendered and drawn fruit laid on photographs of real leaves.
+"""Compositing of rendered and synthetic fruit onto photos of real foliage.
 
-The front of a window is what stands no farther away than its fruit: fruit,
-stems, leaves, tag. It covers the photograph; boxes of the photograph that it
-covers in part are no longer known.
+A window's foreground is everything no farther away than its fruit: the fruit, stems, leaves and
+tag. Boxes in the photo that the foreground partly covers become ignore regions.
 """
 
 from pathlib import Path
@@ -14,17 +13,17 @@ from export.segmentation.window import F32, Placement, Window, read_window
 from fieldcam.types import BoolMask, ImageU8
 
 BEHIND_PX = (1.0, 25.0)
-"""How much less disparity than the farthest fruit the front still has: 2 to 50 mm."""
+"""How far behind the farthest fruit the foreground extends, in disparity (2 to 50 mm)."""
 EDGE_SIGMA_PX = 0.7
 GAINS = (0.15, 2.0)
 COVERED = 0.2
-"""Share of a box of the photograph beyond which it is no longer known."""
+"""The covered fraction above which a box in the photo becomes an ignore region."""
 
 
 def read_front(path: Path, rng: np.random.Generator) -> tuple[Window, BoolMask]:
-    """A rendered or drawn shard with the mask (H, W) of its front.
+    """Read a rendered or synthetic shard and its (H, W) foreground mask.
 
-    Of a rendered one, some of the fruit is the farthest that belongs to the front.
+    For a rendered shard, a randomly chosen fruit sets the depth limit of the foreground.
     """
     window = read_window(path)
     labels = window.labels
@@ -47,7 +46,7 @@ def read_front(path: Path, rng: np.random.Generator) -> tuple[Window, BoolMask]:
 
 
 def paste(window: Window, front: BoolMask, back: Window, rng: np.random.Generator) -> Window:
-    """The front of a window before a photograph of the same size."""
+    """Composite a window's foreground onto a photo of the same size."""
     share = cv2.GaussianBlur(front.astype(np.float32), (0, 0), EDGE_SIGMA_PX)[..., None]
     behind = _as_bright(back.image, window.image[front], rng)
     image = window.image * share + behind * (1 - share)
@@ -64,7 +63,7 @@ def paste(window: Window, front: BoolMask, back: Window, rng: np.random.Generato
 
 
 def _as_bright(image: ImageU8, front: ImageU8, rng: np.random.Generator) -> F32:
-    """The photograph in light that fits what stands before it, more or less."""
+    """Scale the photo's brightness to roughly match the foreground."""
     gain = 1.0
     if len(front):
         wanted = float(front.mean()) * np.exp(rng.normal(-0.2, 0.5))
@@ -73,7 +72,7 @@ def _as_bright(image: ImageU8, front: ImageU8, rng: np.random.Generator) -> F32:
 
 
 def _uncovered(boxes: F32, front: BoolMask) -> tuple[F32, F32]:
-    """Boxes (N, 4) that are free, and those that are covered in part; the rest are gone."""
+    """Return the uncovered and the partly covered (N, 4) boxes, dropping occluded ones."""
     shares = np.array(
         [
             front[int(y0) : max(int(np.ceil(y1)), int(y0) + 1),
@@ -85,7 +84,7 @@ def _uncovered(boxes: F32, front: BoolMask) -> tuple[F32, F32]:
 
 
 def square_of(window: Window, side: int, rng: np.random.Generator) -> Window:
-    """A random square of a photograph without masks, zoomed to `side`."""
+    """Crop a random square from a photo without masks and resize it to `side`."""
     height, width = window.labels.shape
     source = int(rng.integers(min(side, height, width) * 3 // 4, min(height, width) + 1))
     x, y = int(rng.integers(0, width - source + 1)), int(rng.integers(0, height - source + 1))
@@ -99,7 +98,7 @@ def square_of(window: Window, side: int, rng: np.random.Generator) -> Window:
 
 
 def _inside(boxes: F32, unknown: F32, side: int) -> tuple[F32, F32]:
-    """Boxes cut at a square's border; those that lose more than a little are unknown."""
+    """Clip boxes to the square, turning heavily clipped ones into ignore regions."""
     both = np.concatenate([boxes, unknown])
     cut = np.clip(both, 0, side)
     area = np.prod(cut[:, 2:] - cut[:, :2], axis=1)

@@ -1,4 +1,4 @@
-"""Folders of windows to learn from, one `.npz` each, which may still be filling."""
+"""Folders of training shards (one `.npz` per window) that may still be growing."""
 
 import sys
 from pathlib import Path
@@ -7,11 +7,11 @@ from zipfile import is_zipfile
 from fieldcam.errors import InputError
 
 _whole: set[Path] = set()
-"""Not opened again: a run lists its folders every few steps."""
+"""Shards known to be complete, cached because a run lists its folders every few steps."""
 
 
 def list_shards(folder: Path | None) -> list[Path]:
-    """Those that are whole now, by name."""
+    """Return the complete shards in a folder, sorted by name."""
     found = sorted(folder.glob("*.npz")) if folder else []
     _whole.update([path for path in found if path not in _whole and is_zipfile(path)])
     return [path for path in found if path in _whole]

@@ -1,9 +1,9 @@
-"""Scenes of looks that the simulated orchard's own blocks lack, to train on.
+"""Domain randomization: training scenes with appearances that the orchard simulator lacks.
 
-Fruit of the leaves' colour, crowded, up to 20 mm; bloom and hairs; sun beside
-the flash; fingers that hold leaves aside; leaves pressed before fruit; fruit that
-is no ellipsoid, so that masks follow edges and not a shape learnt by heart;
-blushed and russet skin; stubs of bark as large as a fruitlet; dirty and bent tags.
+Variations include crowded, leaf-colored fruit up to 20 mm; waxy bloom and hairs; sunlight in
+addition to the flash; fingers that hold leaves aside; leaves pressed against fruit; blushed and
+russeted skin; fruitlet-sized stubs of bark; and dirty or bent tags. Some fruit is not ellipsoidal,
+so that masks follow edges instead of a memorized shape.
 """
 
 from dataclasses import replace
@@ -18,7 +18,7 @@ from fieldcam.simulator.render import SceneLight, Sun
 from fieldcam.simulator.scene import Scene, build_scene
 
 BULGE_SD = 0.05
-"""Of each of the waves that deform a fruitlet, as a share of its radius."""
+"""The amplitude of each wave that deforms a fruitlet, as a fraction of its radius."""
 STAIN = np.array([0.22, 0.09, 0.05], np.float32)
 FINGER_RADIUS_MM = (6.0, 9.5)
 SKIN_TONES = np.array([[0.55, 0.36, 0.27], [0.40, 0.24, 0.16], [0.20, 0.11, 0.07]], np.float32)
@@ -26,7 +26,7 @@ GLOVES = np.array([[0.05, 0.06, 0.08], [0.5, 0.5, 0.48], [0.1, 0.25, 0.5], [0.5,
 
 
 def wild_plan(seed: int) -> ClusterPlan:
-    """A cluster of three to ten fruitlets of 5 to 20 mm, some crowded."""
+    """Plan a random cluster of three to ten fruitlets of 5 to 20 mm."""
     rng = np.random.default_rng([seed, 81])
     mean_mm = float(rng.uniform(6, 18))
     count = int(rng.integers(3, 11 if rng.random() < 0.4 else 7))
@@ -47,7 +47,7 @@ def wild_plan(seed: int) -> ClusterPlan:
 
 
 def wild_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
-    """The plan's scene, recoloured, with things before the fruit."""
+    """Build the plan's scene with randomized colors, shapes and occluders."""
     scene = build_scene(plan, 0.0)
     if rng.random() < 0.6:
         scene = _of_leaf_colour(scene, rng)
@@ -69,7 +69,7 @@ def wild_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
 
 
 def wild_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
-    """Daylight: a bright sky, often the sun, and a flash that counts for less."""
+    """Usually switch to daylight: a bright sky, often the sun, and a weaker flash."""
     if rng.random() < 0.35:
         return light
     day = float(rng.uniform(0.15, 0.8))
@@ -91,7 +91,7 @@ def wild_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
 
 
 def _of_leaf_colour(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Fruitlets in the leaves' colour, keeping how they vary along themselves."""
+    """Recolor the fruitlets to match the leaves, keeping their shading."""
     color = (scene.style.leaf * rng.uniform(0.8, 1.7)).astype(np.float32)
     spread = float(rng.uniform(0.03, 0.12))
 
@@ -104,7 +104,7 @@ def _of_leaf_colour(scene: Scene, rng: np.random.Generator) -> Scene:
 
 
 def _bloomed(scene: Scene, rng: np.random.Generator) -> Scene:
-    """A grey bloom over the skin, and felt."""
+    """Add a gray waxy bloom and fine hairs to the fruit."""
     share, grey = np.float32(rng.uniform(0.15, 0.6)), np.float32(rng.uniform(0.3, 0.6))
 
     def pale(mesh: Mesh) -> Mesh:
@@ -116,13 +116,13 @@ def _bloomed(scene: Scene, rng: np.random.Generator) -> Scene:
 
 
 def _lopsided(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Fruitlets that taper, bulge and are flattened; their diameters no longer hold."""
+    """Make the fruitlets taper and bulge, which invalidates their true diameters."""
 
     def bent(mesh: Mesh) -> Mesh:
         center_mm = scene.fruitlets[mesh.fruitlet].center_mm
         outward = normalize(mesh.local)
         waves = np.sin(outward @ rng.normal(0, 1.6, (3, 4)) + rng.uniform(0, 2 * np.pi, 4))
-        # Both ends stay where the stem and the sepals are.
+        # Keep both ends fixed at the stem and the sepals.
         swell = (waves @ rng.normal(0, BULGE_SD, 4)) * (1 - outward[:, 2] ** 2)
         vertices_mm = center_mm + (mesh.vertices_mm - center_mm) * (1 + swell[:, None])
         return replace(mesh, vertices_mm=vertices_mm.astype(np.float32))
@@ -131,7 +131,7 @@ def _lopsided(scene: Scene, rng: np.random.Generator) -> Scene:
 
 
 def _stained(mesh: Mesh, rng: np.random.Generator) -> Mesh:
-    """With a few patches of red to brown: blush and russet on fruit, mud on a card."""
+    """Add a few red to brown patches: blush and russet on fruit, or mud on a card."""
     albedo, size_mm = mesh.albedo, float(np.ptp(mesh.local, axis=0).max())
     for middle in rng.choice(mesh.local, int(rng.integers(1, 5))):
         away = np.linalg.norm(mesh.local - middle, axis=1) / (size_mm * rng.uniform(0.08, 0.6))
@@ -141,14 +141,14 @@ def _stained(mesh: Mesh, rng: np.random.Generator) -> Mesh:
 
 
 def _curled(card: Mesh, rng: np.random.Generator) -> Mesh:
-    """As paper that has been wet."""
+    """Curl a card like paper that has been wet."""
     bow_mm = card.local**2 @ rng.normal(0, 0.008, 3)
     vertices_mm = card.vertices_mm + card.normals * bow_mm[:, None]
     return replace(card, vertices_mm=vertices_mm.astype(np.float32))
 
 
 def _stub(scene: Scene, rng: np.random.Generator) -> Mesh:
-    """The end of a twig that comes from behind the cluster."""
+    """Make the end of a twig that comes from behind the cluster."""
     end = rng.normal(0, [25, 25, 12])
     start = end + rng.normal([0, 0, 45], [35, 35, 10])
     path = shapes.make_arc(start.astype(np.float32), end.astype(np.float32), rng.uniform(-4, 4), 24)
@@ -162,7 +162,7 @@ def _stub(scene: Scene, rng: np.random.Generator) -> Mesh:
 def _leaf_before(
     scene: Scene, center_mm: F32, diameter_mm: float, rng: np.random.Generator
 ) -> Mesh:
-    """A leaf whose blade passes close before a fruitlet, on one side of it."""
+    """Make a leaf that passes just in front of one side of a fruitlet."""
     side = rng.uniform(0, 2 * np.pi)
     across = np.array([np.cos(side), np.sin(side), 0.0])
     along = np.array([-np.sin(side), np.cos(side), rng.normal(0, 0.3)])
@@ -179,7 +179,7 @@ def _leaf_before(
 
 
 def _fingers(rng: np.random.Generator) -> list[Mesh]:
-    """Two to four fingers that reach in from one side, bare or gloved."""
+    """Make two to four bare or gloved fingers that reach in from one side."""
     tones = SKIN_TONES if rng.random() < 0.7 else GLOVES.astype(np.float32)
     tone = tones[int(rng.integers(len(tones)))] * np.float32(rng.uniform(0.8, 1.2))
     side = rng.uniform(0, 2 * np.pi)

@@ -1,1 +1,1 @@
-"""Mask R-CNN: the network, what it learns from, and how well it does."""
+"""Training data for the segmentation network: labels, crops and augmentation."""

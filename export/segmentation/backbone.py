@@ -1,8 +1,7 @@
-"""Features of a picture at strides 4 to 32, and a pyramid of them.
+"""The Mask R-CNN backbone: a feature pyramid at strides 4 to 32.
 
-The first stages of a ResNet-18 look at half of the pixels: fruit is found by what
-it looks like from afar, and the mask branch, which draws its edges, looks at all
-pixels.
+The first stages of a ResNet-18 run at half resolution, which is enough to detect fruit. The mask
+branch, which locates the edges, uses the full resolution.
 """
 
 from collections import OrderedDict
@@ -15,7 +14,7 @@ from torchvision.ops import FeaturePyramidNetwork
 LEVELS = ("p2", "p3", "p4", "p5")
 STRIDES = (4, 8, 16, 32)
 CENTRE_PX = 1.0
-"""Where a feature's field is centred, in pixel edges from its level's stride times its index."""
+"""The offset of a feature's receptive field center from stride * index, in pixel-edge units."""
 
 
 def _stage(inputs: int, width: int, stride: int) -> nn.Sequential:
@@ -31,7 +30,7 @@ def _stage(inputs: int, width: int, stride: int) -> nn.Sequential:
 
 
 class ResidualBackbone(nn.Module):
-    """Layers are called as in torchvision's ResNet, so that its weights fit."""
+    """A truncated ResNet with an FPN, using torchvision's layer names so its weights load."""
 
     def __init__(self, widths: tuple[int, int, int, int], pyramid: int) -> None:
         super().__init__()
@@ -44,11 +43,11 @@ class ResidualBackbone(nn.Module):
         self.pyramid = FeaturePyramidNetwork(list(widths), pyramid)
 
     def later_features(self) -> list[nn.Parameter]:
-        """What learns on; the first layers stay as photographs of everything taught them."""
+        """Return the trainable feature parameters; earlier layers keep their pretrained values."""
         return [*self.layer2.parameters(), *self.layer3.parameters()]
 
     def forward(self, pixels: Tensor) -> dict[str, Tensor]:
-        """Pyramid levels by name, finest first, of pixels (B, 3, H, W)."""
+        """Return the pyramid levels of (B, 3, H, W) pixels by name, finest first."""
         x = F.relu(self.bn1(self.conv1(F.avg_pool2d(pixels, 2))))
         levels = OrderedDict([(LEVELS[0], x)])
         x = F.max_pool2d(x, 3, 2, 1)

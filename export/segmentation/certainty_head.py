@@ -1,8 +1,7 @@
-"""How much of a fruitlet shows, and how far off its width may be.
+"""A head that predicts a fruitlet's visible fraction and the uncertainty of its width.
 
-A small head on what the mask branch has seen of one box. It is told what was
-really hidden and how far off the mask's own width was, and never moves the
-masks: its input is detached.
+It runs on the mask branch's features for one box and is supervised with the true occlusion and the
+mask's actual width error. Its input is detached, so it never affects the masks.
 """
 
 import torch
@@ -11,12 +10,12 @@ from torch.nn import functional as F
 
 WIDTH = 24
 MIN_LOG_SD, MAX_LOG_SD = -6.0, 1.0
-"""0.25 % of the width to three times the width."""
+"""A range from 0.25% of the width to three times the width."""
 MIN_AXIS_CELLS2 = 1e-3
 
 
 class CertaintyHead(nn.Module):
-    """(N, 2): logit of the visible fraction, log of the width's relative error."""
+    """A head that outputs (N, 2): visible fraction logit and log of the relative width sd."""
 
     def __init__(self, feature_width: int) -> None:
         super().__init__()
@@ -29,7 +28,7 @@ class CertaintyHead(nn.Module):
         self.out = nn.Sequential(nn.Linear(2 * WIDTH, 32), nn.ReLU(inplace=True), nn.Linear(32, 2))
 
     def forward(self, features: Tensor, logits: Tensor) -> Tensor:
-        """features (N, width, M, M) and mask logits (N, 2, M, M) of the same cells."""
+        """Predict from (N, width, M, M) features and (N, 2, M, M) mask logits of the same cells."""
         seen = torch.cat([features.detach(), logits.detach().clamp(-8, 8)], dim=1)
         cells = self.body(seen)
         pooled = torch.cat([cells.mean(dim=(2, 3)), cells.amax(dim=(2, 3))], dim=1)
@@ -38,7 +37,7 @@ class CertaintyHead(nn.Module):
 
 
 def short_axes(shares: Tensor) -> Tensor:
-    """(N,) short axes, in cells, of the ellipses with the second moments of (N, M, M) shares."""
+    """Return the (N,) minor axes, in cells, of the moment ellipses of (N, M, M) soft masks."""
     cells = shares.shape[-1]
     at = torch.arange(cells, device=shares.device, dtype=shares.dtype)
     total = shares.sum(dim=(1, 2)).clamp(min=1e-6)
@@ -52,10 +51,14 @@ def short_axes(shares: Tensor) -> Tensor:
 
 
 def certainty_loss(certainty: Tensor, logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
-    """Cross-entropy of the visible fraction, likelihood of the width's error; 0 without fruitlets.
+    """Return the visible fraction's cross-entropy plus the width error's Laplace NLL.
 
-    certainty: (N, 2). logits, targets: (N, 2, M, M) visible and whole. inside: (N, 1 or 2, M, M),
-    0 where the picture ends or a mask is not known: such fruitlets say nothing of their width.
+    Args:
+        certainty: (N, 2) output of the head. The loss is 0 if N is 0.
+        logits: (N, 2, M, M) logits of the visible and amodal masks.
+        targets: (N, 2, M, M) true visible and amodal masks.
+        inside: (N, 1 or 2, M, M), 0 outside the image or where a mask is unknown. Fruitlets with
+            any such cell are ignored.
     """
     if not len(certainty):
         return certainty.sum() * 0.0
@@ -67,6 +70,6 @@ def certainty_loss(certainty: Tensor, logits: Tensor, targets: Tensor, inside: T
     )
     error = (short_axes(logits.detach()[:, 1].sigmoid()) / short_axes(whole) - 1).abs()
     log_sd = certainty[:, 1].clamp(MIN_LOG_SD, MAX_LOG_SD)
-    # Laplace rather than Gauss: one fruitlet that is quite wrong must not speak for all.
+    # Use a Laplace rather than a Gaussian likelihood, so that one outlier cannot dominate.
     likelihood = log_sd + 2**0.5 * error * torch.exp(-log_sd)
     return ((shown + likelihood) * uncut).sum() / uncut.sum().clamp(min=1.0)

@@ -1,6 +1,6 @@
-"""Labelled pictures out of COCO files, those of `fieldcam export coco` among them.
+"""Loading of labeled images from COCO files, such as `fieldcam export coco` writes.
 
-What cannot be right is left out and told, a sentence for each kind, and the rest goes on.
+Invalid images and labels are skipped and counted by reason.
 """
 
 from __future__ import annotations
@@ -22,13 +22,15 @@ from export.segmentation.window import Box, Window, boxes_array
 from fieldcam.errors import InputError
 
 MAX_MASKS = 255
-"""Of one picture; fruit beyond them counts by its box."""
+"""The limit per image. Any further fruit is labeled by its box only."""
 NAMES_FRUIT = re.compile("fruit|apple", re.IGNORECASE)
-"""Beside empty classes, the one with labels is taken unasked only under such a name."""
+"""If other classes are defined but empty, the labeled one is chosen only if its name matches."""
 _File = TypeVar("_File")
 
 
 class CocoImage(msgspec.Struct, frozen=True):
+    """An entry of a COCO file's `images` list."""
+
     id: int | str
     file_name: str
     width: int = 0
@@ -37,16 +39,20 @@ class CocoImage(msgspec.Struct, frozen=True):
 
     @property
     def lacks_fruit(self) -> bool:
-        """Fruit that was added by hand has no label: it would be learnt as leaves."""
+        """Whether manually added fruit lacks a mask and would be learned as background."""
         return isinstance(self.attributes, dict) and bool(self.attributes.get("without_mask"))
 
 
 class CocoCategory(msgspec.Struct, frozen=True):
+    """An entry of a COCO file's `categories` list."""
+
     id: int | str
     name: str
 
 
 class CocoAnnotation(msgspec.Struct, frozen=True):
+    """An entry of a COCO file's `annotations` list."""
+
     image_id: int | str
     category_id: int | str
     bbox: list[float] = msgspec.field(default_factory=list)
@@ -55,6 +61,8 @@ class CocoAnnotation(msgspec.Struct, frozen=True):
 
 
 class CocoFile(msgspec.Struct, frozen=True):
+    """The parts of a COCO file that training uses."""
+
     images: list[CocoImage]
     annotations: list[CocoAnnotation]
     categories: list[CocoCategory] = msgspec.field(default_factory=list)
@@ -62,39 +70,39 @@ class CocoFile(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class CocoPicture:
-    """One picture with its labels, in pixel edges."""
+    """One image with its labels, in pixel-edge coordinates."""
 
     path: Path
     masks: tuple[Mapping[str, Any], ...]
-    """Run lengths as pycocotools packs them."""
+    """Run-length encoded masks in the pycocotools format."""
     boxes: tuple[Box, ...]
-    """Of fruit without a mask."""
+    """Boxes of fruit that has no mask."""
     unknown: tuple[Box, ...]
-    """Places that are neither fruit nor background."""
+    """Ignore regions, which are neither fruit nor background."""
 
     def read(self) -> Window | None:
-        """The picture with its labels; nothing, and a word, where it cannot be decoded."""
+        """Load the image with its labels, or warn and return None if it cannot be decoded."""
         image = decoded(self.path)
         if image is None:
             return None
         labels = np.zeros(image.shape[:2], np.uint8)
         for number, packed in enumerate(self.masks, 1):
             labels[coco_mask.decode(packed) > 0] = number
-        # Nobody labels what is hidden.
+        # Human labels cover only the visible part of a fruit.
         unknown = np.broadcast_to(np.False_, (len(self.masks), *labels.shape))
         return Window(image, labels, unknown, boxes_array(self.boxes), boxes_array(self.unknown))
 
 
 @dataclass(slots=True)
 class CocoReader:
-    """Reads the files of one folder; `told` counts what was left out."""
+    """A reader for the COCO files of one folder; `skipped` counts omissions by reason."""
 
     folder: Path
     fruit: Sequence[str] = ()
-    """Names of the classes that are fruitlets; none where there is only one."""
+    """The names of the fruitlet classes; may be empty if there is only one class."""
     told: Counter[str] = field(default_factory=Counter)
     labelled_in: dict[Path, Path] = field(default_factory=dict)
-    """The COCO file of each picture so far."""
+    """The COCO file that labels each image read so far."""
 
     def read(self, path: Path) -> Iterator[CocoPicture]:
         """The pictures of one file; raises InputError where it is none of COCO."""
@@ -156,7 +164,7 @@ class CocoReader:
         return None
 
     def _size(self, path: Path, said: CocoImage) -> tuple[int, int] | None:
-        """Height and width; none where the labels cannot be laid on this file."""
+        """Return the image's height and width, or None if its labels do not fit it."""
         image = decoded(path)
         if image is None:
             return None
@@ -185,7 +193,7 @@ class CocoReader:
     def _mask(
         self, segmentation: list[Any] | dict[str, Any] | None, height: int, width: int
     ) -> Mapping[str, Any] | None:
-        """None where there is none with pixels in the picture."""
+        """Encode a mask, or return None if it is invalid or has no pixels in the image."""
         if not segmentation:
             return None
         try:
@@ -199,15 +207,17 @@ class CocoReader:
 
 
 def _fit(file: Path, name: Path, labels: Path) -> tuple[int, int, bool]:
-    """How well a file fits a name in a COCO file: by the end of its path, by lying near, and by
-    its subset, as `train/` has `instances_train.json`.
+    """Score how well a file matches an image name in a COCO file.
+
+    The criteria are, in order: the common path suffix, proximity to the COCO file, and a matching
+    subset, as with `train/` and `instances_train.json`.
     """
     ending, near = _alike(file.parts[::-1], name.parts[::-1]), _alike(file.parts, labels.parts)
     return ending, near, labels.stem.removeprefix("instances_") in file.parts[near:]
 
 
 def _alike(one: Sequence[str], other: Sequence[str]) -> int:
-    """With how many equal parts both begin."""
+    """Return the length of the common prefix of two sequences."""
     return sum(one[:end] == other[:end] for end in range(1, len(one) + 1))
 
 
@@ -219,7 +229,7 @@ def _packed(
             return None
         if isinstance(segmentation["counts"], str):
             runs = {"size": [height, width], "counts": segmentation["counts"].encode("ascii")}
-            # Where runs end too early, pycocotools leaves in the mask what was in memory.
+            # If the runs end early, pycocotools leaves uninitialized memory in the mask.
             return runs if coco_mask.encode(coco_mask.decode(runs)) == runs else None
         if sum(segmentation["counts"]) != height * width:
             return None
@@ -247,7 +257,7 @@ class _AnyFile(msgspec.Struct, frozen=True):
 
 
 def is_coco(path: Path) -> bool:
-    """Whether a JSON file means to be one; labelling programs leave others beside it."""
+    """Return whether a JSON file has COCO annotations; labeling tools also write others."""
     try:
         return bool(bytes(_decode(path, _AnyFile).annotations))
     except msgspec.ValidationError:
@@ -262,7 +272,7 @@ def _decoded_file(path: Path) -> CocoFile:
 
 
 def _decode(path: Path, kind: type[_File]) -> _File:
-    """Raises ValidationError where the file is JSON of another form."""
+    """Decode a JSON file, raising ValidationError if it has a different schema."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
     except msgspec.ValidationError:

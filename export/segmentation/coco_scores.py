@@ -1,4 +1,4 @@
-"""What a network finds on labelled pictures, as COCO measures it."""
+"""COCO metrics of a segmentation network on labeled images."""
 
 from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import redirect_stdout
@@ -19,31 +19,31 @@ from fieldcam.types import BoolMask, Region
 from fieldcam.vision.segmentation import resample
 
 SIZES = ("all", "small", "medium", "large")
-"""Small is below 32 x 32 px, large from 96 x 96 px."""
+"""Small objects are under 32 x 32 px, and large ones are 96 x 96 px or more."""
 IOU = 0.5
 SURE = 0.8
-"""Score from which the app reports a fruitlet."""
+"""The minimum score at which fieldcam reports a fruitlet."""
 Label = dict[str, Any]
-"""In the words of COCO."""
+"""An annotation in COCO format."""
 Labels = list[Label]
 
 
 @dataclass(frozen=True, slots=True)
 class CocoScores:
-    """Figures at an IoU of 0.5; None where there is nothing of a size."""
+    """Metrics at an IoU of 0.5; None for sizes that have no objects."""
 
     boxes: dict[str, float | None]
-    """Average precision by size."""
+    """Average precision by object size."""
     masks: dict[str, float | None]
     mask_iou: float | None
-    """Median of the fruitlets whose mask the app would show."""
+    """The median IoU of the masks that fieldcam would report."""
     precision: float
-    """Of the boxes that the app would report, as for `recall`."""
+    """Computed over the boxes that fieldcam would report, as is `recall`."""
     recall: float
 
     @property
     def told(self) -> dict[str, float | None]:
-        """By what they say, for a table; masks only where some are known."""
+        """The metrics keyed by table label, including masks only if any are labeled."""
         masks = {} if self.masks["all"] is None else {"masks, average precision": self.masks["all"]}
         return {
             **{f"boxes, average precision, {size}": self.boxes[size] for size in SIZES},
@@ -55,7 +55,7 @@ class CocoScores:
 
 @dataclass(slots=True)
 class _Scored:
-    """What is there and what was found, picture by picture."""
+    """Ground truth and detections, accumulated image by image."""
 
     images: Labels = field(default_factory=list)
     truth: Labels = field(default_factory=list)
@@ -93,14 +93,14 @@ class _Scored:
         )
 
     def _evaluated(self, kind: str, numbers: Set[int]) -> COCOeval:
-        """On some of the pictures."""
+        """Run the COCO evaluation on the images with the given IDs."""
         data = COCO()
         data.dataset = {
             "images": self.images,
             "categories": [{"id": 1, "name": "fruitlet"}],
             "annotations": [_boxed(each) if kind == "segm" else each for each in self.truth],
         }
-        with redirect_stdout(StringIO()):  # it tells how long each step took
+        with redirect_stdout(StringIO()):  # pycocotools prints the duration of each step
             data.createIndex()
             results = data.loadRes(self.found or [_nothing(self.images[0])])
             evaluation = COCOeval(data, results, kind)
@@ -113,9 +113,9 @@ class _Scored:
 
 @torch.no_grad()
 def score_windows(model: FruitletMaskRCNN, windows: Iterable[Window | None]) -> CocoScores:
-    """Figures of a network in inference mode; what lies on an unknown place counts neither way.
+    """Evaluate a network in inference mode, disregarding detections in ignore regions.
 
-    None is a picture that could not be read, and takes no part.
+    Entries that are None stand for unreadable images and are skipped.
     """
     scored = _Scored()
     for window in windows:
@@ -126,7 +126,7 @@ def score_windows(model: FruitletMaskRCNN, windows: Iterable[Window | None]) -> 
 
 
 def _by_size(evaluation: COCOeval) -> dict[str, float | None]:
-    precision = evaluation.eval["precision"][0, :, 0, :, -1]  # by recall and size
+    precision = evaluation.eval["precision"][0, :, 0, :, -1]  # indexed by recall and size
     return {
         size: round(float(column.mean()), 4) if column.min() >= 0 else None
         for size, column in zip(SIZES, precision.T, strict=True)
@@ -134,8 +134,9 @@ def _by_size(evaluation: COCOeval) -> dict[str, float | None]:
 
 
 def _as_shown(evaluation: COCOeval) -> tuple[float, float]:
-    """Precision and recall of what scores enough for the app."""
-    pictures = evaluation.evalImgs[: len(evaluation.params.imgIds)]  # those of all sizes
+    """Return the precision and recall at fieldcam's score threshold."""
+    # the entries for the size range "all"
+    pictures = evaluation.evalImgs[: len(evaluation.params.imgIds)]
     known = [each for each in pictures if each is not None]
     scores, matches, ignored = (
         np.concatenate([np.ravel(each[name]) for each in known])
@@ -148,7 +149,7 @@ def _as_shown(evaluation: COCOeval) -> tuple[float, float]:
 
 
 def _truth(window: Window) -> Iterator[Label]:
-    """Fruit, and as a crowd what may be fruit, or is almost hidden."""
+    """Yield COCO labels, marking ignore regions and mostly occluded fruit as crowds."""
     for number, whole in enumerate(window.whole, 1):
         packed = _packed(window.labels == number)
         if area := float(coco_mask.area(packed)):
@@ -173,7 +174,7 @@ def _found(seen: Detections, size: tuple[int, int], masked: bool) -> Iterator[La
 def _pasted(
     logits: npt.NDArray[np.float32], box: Sequence[float], size: tuple[int, int]
 ) -> BoolMask:
-    """(H, W) pixels that the app would take for a fruitlet's."""
+    """Return the (H, W) mask that fieldcam would compute from the logits."""
     low, high = np.floor(box[:2]).astype(int), np.ceil(box[2:]).astype(int)
     window = Region(*low.tolist(), *high.tolist()).intersect(Region.whole(size[1], size[0]))
     shown = np.zeros(size, np.bool_)
@@ -182,7 +183,7 @@ def _pasted(
 
 
 def _boxed(label: Label) -> Label:
-    """Where masks are compared, fruit without one is neither right nor wrong."""
+    """Turn a box-only label into a crowd region, so that mask evaluation ignores it."""
     if "segmentation" in label:
         return label
     x, y, width, height = label["bbox"]
@@ -196,7 +197,7 @@ def _packed(mask: BoolMask) -> Label:
 
 
 def _nothing(image: Label) -> Label:
-    """COCO's evaluation wants one detection."""
+    """Return a dummy detection, because the COCO evaluation requires at least one."""
     empty = _packed(np.zeros((image["height"], image["width"]), np.bool_))
     told = {"image_id": image["id"], "category_id": 1, "score": 0.0}
     return told | {"bbox": [0.0] * 4, "segmentation": empty}

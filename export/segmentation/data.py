@@ -1,8 +1,8 @@
-"""Endless training crops for Mask R-CNN: photographs, rendered, drawn and pasted windows.
+"""An endless stream of Mask R-CNN training crops from real and synthetic sources.
 
-A shard is one `.npz` window. Rendered ones (`export.render_windows`) hold
-`left`, `labels`, `whole`, `disparity`; drawn ones (`export.drawn_crops`)
-`image`, `labels`, `whole`, `front`.
+A shard is one window in an `.npz` file. Rendered shards (from `render-windows`) contain `left`,
+`labels`, `whole` and `disparity`. Synthetic 2D shards (from `draw-crops`) contain `image`,
+`labels`, `whole` and `front`.
 """
 
 import signal
@@ -30,13 +30,13 @@ from export.segmentation.window import CropSettings, Sample, Window, cut, place,
 Item = TypeVar("Item")
 
 RELIST_EVERY = 64
-"""Samples after which the folders are listed again: they may still be filling."""
+"""The number of samples between folder scans, since shards may still be added."""
 MAX_FAILURES = 100
-"""Draws on end that give nothing, after which the pictures are taken to be gone."""
+"""The number of consecutive failed samples after which the images are assumed gone."""
 
 
 class Kind(StrEnum):
-    """What a crop is cut from."""
+    """The type of source that a crop comes from."""
 
     REAL = "real"
     RENDERED = "rendered"
@@ -49,18 +49,18 @@ DEFAULT_SHARES = {Kind.REAL: 0.4, Kind.RENDERED: 0.25, Kind.DRAWN: 0.15, Kind.PA
 
 @dataclass(frozen=True, slots=True)
 class Sources:
-    """Where windows come from; a folder that is not given is not used."""
+    """The sources of training windows. Any that are omitted are not used."""
 
     rendered: tuple[Path, ...] = ()
-    """Each folder is drawn from as often, however many windows it holds."""
+    """Each folder is sampled equally often, regardless of how many windows it holds."""
     drawn: Path | None = None
     own: tuple[OwnPicture, ...] = ()
-    """Labelled photographs."""
+    """Labeled photos."""
     shares: dict[Kind, float] = field(default_factory=lambda: dict(DEFAULT_SHARES))
 
 
 def augment(window: Window, settings: CropSettings, rng: np.random.Generator) -> Sample:
-    """A random crop under random light."""
+    """Take a random crop and apply photometric augmentation."""
     placement = place(window, settings, rng)
     sample = cut(window, placement, settings.size_px, int(rng.integers(0, 200)))
     fruit = np.zeros(sample.image.shape[:2], np.float32)
@@ -70,7 +70,7 @@ def augment(window: Window, settings: CropSettings, rng: np.random.Generator) ->
 
 
 def as_tensors(sample: Sample) -> tuple[Tensor, dict[str, Tensor]]:
-    """Image (3, H, W) uint8 and the target; masks stay uint8 to travel cheaply."""
+    """Return the (3, H, W) uint8 image and its target; uint8 masks are cheap to transfer."""
     labels = np.where(np.arange(len(sample.boxes)) < sample.certain, 1, IGNORED)
     target = {
         "boxes": torch.from_numpy(sample.boxes),
@@ -85,19 +85,19 @@ def _one_of(items: Sequence[Item], rng: np.random.Generator) -> Item:
 
 
 class _Shelf:
-    """What the sources hold now."""
+    """A sampler over the files that the sources currently hold."""
 
     def __init__(self, sources: Sources) -> None:
         self._sources = sources
         self.relist()
 
     def relist(self) -> None:
-        """Looks into the folders of shards again."""
+        """Scan the shard folders again."""
         self._rendered = [found for found in map(list_shards, self._sources.rendered) if found]
         self._drawn = list_shards(self._sources.drawn)
 
     def kinds(self) -> list[Kind]:
-        """Those that can be drawn."""
+        """Return the source types that have data and a nonzero sampling weight."""
         has = {
             Kind.REAL: bool(self._sources.own),
             Kind.RENDERED: bool(self._rendered),
@@ -110,7 +110,7 @@ class _Shelf:
         return _one_of(self._sources.own, rng).read()
 
     def draw(self, rng: np.random.Generator) -> Window | None:
-        """A random window; nothing where its file cannot be read now."""
+        """Sample a random window, or return None if its file is unreadable."""
         kinds = self.kinds()
         if not kinds:
             return None
@@ -133,12 +133,12 @@ class _Shelf:
 
 
 def has_pictures(sources: Sources) -> bool:
-    """Of any kind that has a share."""
+    """Return whether any source type with a nonzero sampling weight has images."""
     return bool(_Shelf(sources).kinds())
 
 
 class CropStream(IterableDataset[tuple[Tensor, dict[str, Tensor]]]):
-    """Crops as long as pictures can be read; the n-th depends on the seed, n and the files."""
+    """A stream of crops; the n-th depends only on the seed, n and the available files."""
 
     def __init__(self, sources: Sources, settings: CropSettings, seed: int, start: int) -> None:
         super().__init__()
@@ -151,7 +151,7 @@ class CropStream(IterableDataset[tuple[Tensor, dict[str, Tensor]]]):
         cv2.setNumThreads(1)
         torch.set_num_threads(1)
         if get_worker_info() is not None:
-            # Whoever ends the run by a signal to all its processes wants a checkpoint first.
+            # Survive a signal sent to the whole process group, so the run can save a checkpoint.
             for each in (signal.SIGTERM, signal.SIGINT):
                 signal.signal(each, signal.SIG_IGN)
         shelf = _Shelf(self.sources)
@@ -164,7 +164,7 @@ class CropStream(IterableDataset[tuple[Tensor, dict[str, Tensor]]]):
             try:
                 window = shelf.draw(rng)
             except (zipfile.BadZipFile, zlib.error, EOFError, OSError):
-                # Damaged or taken away since it was listed; the next number takes another.
+                # The shard was corrupted or removed after it was listed, so try another.
                 continue
             if window is not None:
                 given = number
@@ -175,15 +175,15 @@ Batch = tuple[Tensor, list[dict[str, Tensor]]]
 
 
 def collate(samples: list[tuple[Tensor, dict[str, Tensor]]]) -> Batch:
-    """Images (B, 3, H, W) uint8 and the list of targets."""
+    """Collate samples into (B, 3, H, W) uint8 images and a list of targets."""
     return torch.stack([image for image, _ in samples]), [target for _, target in samples]
 
 
 def batches(stream: CropStream, batch_size: int) -> Iterator[Batch]:
-    """Batches made by one background process."""
+    """Return an iterator of batches that one background process prepares."""
     loader = DataLoader(
         stream, batch_size, num_workers=1, prefetch_factor=3, collate_fn=collate,
-        # A process forked from one with threads of its own may wait for ever.
+        # A process forked from a multithreaded parent can deadlock.
         multiprocessing_context="spawn",
     )  # fmt: skip
     return iter(loader)

@@ -1,13 +1,12 @@
-"""The mask branch: grown boxes, soft targets, head and loss.
+"""The mask branch of Mask R-CNN: expanded boxes, soft targets, head and losses.
 
-Boxes are in pixel-edge coordinates: pixel i covers i to i + 1, so that its
-centre is at i + 0.5 (`roi_align` with aligned=True).
+Boxes use pixel-edge coordinates: pixel i spans i to i + 1, so its center is at i + 0.5 (`roi_align`
+with aligned=True).
 
-A mask's edge is wanted to a fraction of a cell. The target of a cell is
-therefore the share of a Gaussian window that the fruitlet fills, not a yes or
-no. Across a straight edge such a target is the normal distribution of the
-distance, its logit is nearly linear, and the line where interpolated logits
-are 0 lies on the true edge.
+Mask edges must be accurate to a fraction of a cell, so each cell's target is the fraction of a
+Gaussian window that the fruitlet covers rather than a binary label. Across a straight edge, this
+target is the normal CDF of the distance. Its logit is nearly linear, and the zero crossing of the
+interpolated logits lies on the true edge.
 """
 
 from dataclasses import dataclass
@@ -24,29 +23,29 @@ from export.segmentation.certainty_head import CertaintyHead, short_axes
 
 EDGE_SIGMA_CELLS = 0.6
 EDGE_WEIGHT = 4.0
-"""How much more a cell on the edge counts than one far from it."""
+"""The extra weight of a cell on the edge, relative to one far from it."""
 
 WIDTH_WEIGHT = 0.15
 NEARLY_RIGHT = 0.04
-"""Share of a width."""
+"""The relative width error at which the width loss starts to flatten."""
 
 BLUR_RADIUS = 2
 PLACE_CHANNELS = 3
 LOGIT_GAIN = 4.0
-"""Normalised features would take thousands of steps to grow into sure logits."""
+"""Without this gain, normalized features need thousands of steps to give confident logits."""
 MIN_CONTRAST = 0.05
-"""Three grey levels: the noise of a flat box is not blown up."""
+"""Three gray levels, which keeps the noise in a flat box from being amplified."""
 
 
 def grow_boxes(boxes: Tensor, factor: float) -> Tensor:
-    """(N, 4) boxes with sides multiplied by `factor` about their centres."""
+    """Scale (N, 4) boxes by `factor` about their centers."""
     low, high = boxes[:, :2], boxes[:, 2:]
     margin = (high - low) * (0.5 * (factor - 1.0))
     return torch.cat([low - margin, high + margin], dim=1)
 
 
 def as_rois(boxes: list[Tensor]) -> Tensor:
-    """(N, 5) rows of image index and box, for `roi_align`."""
+    """Return (N, 5) rows of image index and box, as `roi_align` expects."""
     rows = [F.pad(b, (1, 0), value=float(i)) for i, b in enumerate(boxes)]
     return torch.cat(rows)
 
@@ -58,7 +57,7 @@ def _gaussian_kernel(sigma: float) -> Tensor:
 
 
 def blur_cells(values: Tensor, sigma: float) -> Tensor:
-    """(N, C, M, M) Gaussian blur; the border is continued outwards."""
+    """Apply a Gaussian blur to (N, C, M, M) values, replicating the border."""
     kernel = _gaussian_kernel(sigma).to(values)
     count = values.shape[1]
     padded = F.pad(values, (BLUR_RADIUS,) * 4, mode="replicate")
@@ -67,22 +66,24 @@ def blur_cells(values: Tensor, sigma: float) -> Tensor:
 
 
 def soft_targets(masks: Tensor, windows: Tensor, cells: int) -> Tensor:
-    """(N, C, cells, cells) share of each cell's Gaussian window that is fruitlet.
+    """Return the (N, C, cells, cells) fruitlet coverage of each cell's Gaussian window.
 
-    masks: (N, C, H, W) float 0 to 1 in image pixels, one stack for each window.
-    windows: (N, 4) grown boxes.
+    Args:
+        masks: (N, C, H, W) floats from 0 to 1 in image pixels, one stack per window.
+        windows: (N, 4) expanded boxes.
+        cells: The side length of the output.
     """
     if not len(windows):
         return masks.new_zeros((0, masks.shape[1], cells, cells))
     rois = F.pad(windows, (1, 0))
     rois[:, 0] = torch.arange(len(windows), dtype=rois.dtype)
-    # A negative ratio samples every pixel under a cell: an area average.
+    # A negative ratio samples every pixel under a cell, which gives an area average.
     averaged = roi_align(masks, rois, (cells, cells), 1.0, sampling_ratio=-1, aligned=True)
     return blur_cells(averaged, EDGE_SIGMA_CELLS)
 
 
 def inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
-    """(N, 1, cells, cells) 1 where a cell's centre lies inside the image of `size` (H, W)."""
+    """Return (N, 1, cells, cells) weights: 1 where a cell's center is in the (H, W) image."""
     steps = (torch.arange(cells, device=windows.device) + 0.5) / cells
     x = windows[:, 0:1] + (windows[:, 2:3] - windows[:, 0:1]) * steps
     y = windows[:, 1:2] + (windows[:, 3:4] - windows[:, 1:2]) * steps
@@ -92,9 +93,9 @@ def inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
 
 
 def mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
-    """Cross-entropy against soft targets, heavier on the edge; 0 without fruitlets.
+    """Return the edge-weighted cross-entropy against soft targets, or 0 if N is 0.
 
-    inside: (N, 1 or C, M, M) how much each cell counts.
+    `inside` is the (N, 1 or C, M, M) weight of each cell.
     """
     if not len(logits):
         return logits.sum() * 0.0
@@ -104,10 +105,11 @@ def mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
 
 
 def width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
-    """Of the masks' short axes, which become sizes; arguments as for `mask_loss`.
+    """Return a loss on the masks' minor axes, from which the diameters are computed.
 
-    Cross-entropy hardly minds an edge that is a fifth of a cell off all around, and spends
-    itself on what is hidden. This is steepest for masks that are nearly right.
+    Cross-entropy barely penalizes an edge that is off by a fifth of a cell all around, and it is
+    dominated by the occluded parts. This loss is steepest for nearly correct masks. The arguments
+    are as for `compute_mask_loss`.
     """
     found, true = (
         short_axes((each * inside).flatten(0, 1)) for each in (logits.sigmoid(), targets)
@@ -116,9 +118,9 @@ def width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
 
 
 def window_places(cells: int, growth: float) -> Tensor:
-    """(1, 3, cells, cells): x, y and their squares' sum, in halves of the box from its middle.
+    """Return (1, 3, cells, cells) x, y and x^2 + y^2, in half box sizes from the center.
 
-    Where fruit touches, this tells a convolution whose box it looks at.
+    When fruitlets touch, these channels let a convolution identify the one in the box.
     """
     line = ((torch.arange(cells) + 0.5) / cells * 2 - 1) * growth
     y, x = torch.meshgrid(line, line, indexing="ij")
@@ -127,12 +129,12 @@ def window_places(cells: int, growth: float) -> Tensor:
 
 @dataclass(frozen=True, slots=True)
 class MaskShape:
-    """Sizes of the mask branch."""
+    """The dimensions of the mask branch."""
 
     cells: int = 56
     growth: float = 1.4
     widths: tuple[int, int, int, int] = (16, 32, 48, 64)
-    """Channels at all of the cells, and at a half, a quarter and an eighth of them a side."""
+    """Channels at full, half, quarter and eighth resolution."""
 
 
 def _convolution(inputs: int, outputs: int, stride: int = 1, side: int = 3) -> nn.Sequential:
@@ -144,7 +146,7 @@ def _convolution(inputs: int, outputs: int, stride: int = 1, side: int = 3) -> n
 
 
 class _Up(nn.Module):
-    """Brings what was understood at half the resolution back to finer cells."""
+    """A decoder block that upsamples coarse features and adds the skip connection."""
 
     def __init__(self, coarse_width: int, width: int) -> None:
         super().__init__()
@@ -157,12 +159,12 @@ class _Up(nn.Module):
 
 
 class MaskBranch(nn.Module):
-    """Two masks for each box: channel 0 the visible part, channel 1 the whole fruitlet.
+    """A head that predicts two masks per box: visible (channel 0) and amodal (channel 1).
 
-    A U-Net (Ronneberger et al. 2015) on the box's own pixels, which the pyramid's finest
-    level joins at a quarter of their resolution. Each cell sees the whole box, so an
-    outline goes on where it is faint or hidden as the rest of it suggests. Pixels are
-    sampled in proportion to the box: an edge looks alike on a small and a large fruitlet.
+    It is a U-Net (Ronneberger et al. 2015) on the box's own pixels, joined at quarter resolution by
+    the finest pyramid level. Each cell's receptive field covers the whole box, so a faint or
+    occluded outline is completed from the rest of it. Pixels are sampled in proportion to the box,
+    so edges look the same on small and large fruitlets.
     """
 
     places: Tensor
@@ -187,9 +189,9 @@ class MaskBranch(nn.Module):
     def forward(
         self, pixels: Tensor, features: Tensor, windows: list[Tensor]
     ) -> tuple[Tensor, Tensor]:
-        """(N, 2, cells, cells) logits and (N, 2) certainty of the windows of all images.
+        """Return (N, 2, cells, cells) logits and (N, 2) certainty for all windows.
 
-        pixels: (B, 3, H, W) normalised; features: (B, width, H/4, W/4).
+        `pixels` is (B, 3, H, W), normalized, and `features` is (B, width, H/4, W/4).
         """
         rois, cells = as_rois(windows), self.shape.cells
         shifted = torch.cat([rois[:, :1], rois[:, 1:] - CENTRE_PX], dim=1)
@@ -206,6 +208,6 @@ class MaskBranch(nn.Module):
 
 
 def _levelled(pixels: Tensor) -> Tensor:
-    """(N, 3, M, M) without each box's cast, and with the same contrast in sun and in shade."""
+    """Normalize (N, 3, M, M) crops to remove color cast and equalize sun and shade."""
     centred = pixels - pixels.mean(dim=(2, 3), keepdim=True)
     return centred / (centred.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)

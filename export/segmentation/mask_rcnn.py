@@ -1,7 +1,10 @@
 """Mask R-CNN for fruitlets: torchvision's detector on a small backbone.
 
-Input is RGB 0..255 at full resolution and of any size; nothing is resized.
-Boxes are in pixel-edge coordinates: pixel i covers i to i + 1.
+The input is RGB 0..255 at full resolution and of any size; it is never resized. Boxes use
+pixel-edge coordinates: pixel i spans i to i + 1.
+
+A fruitlet that is almost fully occluded is neither a positive nor background. Targets give it the
+label -1, and the anchors and proposals on it are excluded from the loss.
 """
 
 from __future__ import annotations
@@ -37,14 +40,14 @@ PIXEL_SCALE = 58.0
 MASKS_PER_IMAGE = 6
 
 Target = dict[str, Tensor]
-"""boxes (N, 4), labels (N,) with 1 or -1 (ignored, listed last), masks (K, 2, H, W) 0 to 1.
+"""`boxes` (N, 4), `labels` (N,) and `masks` (K, 2, H, W) from 0 to 1.
 
-The masks are those of the first K boxes.
+Labels are 1, or -1 for ignored boxes, which come last. The masks belong to the first K boxes.
 """
 
 
 class Stage(IntEnum):
-    """What is trained, in this order."""
+    """The training stages, in order."""
 
     BOXES = 1
     ALL = 2
@@ -53,7 +56,7 @@ class Stage(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class NetworkShape:
-    """Sizes of the network; they are stored in its checkpoints."""
+    """The dimensions of the network, which are stored in its checkpoints."""
 
     widths: tuple[int, int, int, int] = (64, 64, 128, 256)
     pyramid: int = 48
@@ -64,14 +67,14 @@ class NetworkShape:
 
     @classmethod
     def from_dict(cls, values: dict[str, Any]) -> NetworkShape:
-        """The shape out of a checkpoint."""
+        """Build the shape from the values stored in a checkpoint."""
         return cls(**{**values, "mask": MaskShape(**values["mask"])})
 
 
 def _build_rpn(shape: NetworkShape) -> IgnoringRpn:
     ratios = ((0.6, 1.0, 1.67),) * len(shape.anchors)
     anchors = AnchorGenerator(shape.anchors, ratios)
-    # One head serves all levels, so all have the same number of anchors.
+    # All levels share one head, so they must have the same number of anchors.
     return IgnoringRpn(
         anchors,
         RPNHead(shape.pyramid, anchors.num_anchors_per_location()[0]),
@@ -103,7 +106,7 @@ def _build_box_heads(shape: NetworkShape) -> IgnoringBoxHeads:
 
 
 def jittered(boxes: Tensor) -> Tensor:
-    """Boxes (N, 4) moved and scaled more than detected ones are: edges are to tell the size."""
+    """Jitter (N, 4) boxes more than detection does, so masks rely on edges for size."""
     size = boxes[:, 2:] - boxes[:, :2]
     strength = torch.where(torch.rand(len(boxes), 1) < 0.2, 0.10, 0.05).to(boxes)
     centre = 0.5 * (boxes[:, :2] + boxes[:, 2:]) + torch.randn_like(size) * strength * size
@@ -112,30 +115,30 @@ def jittered(boxes: Tensor) -> Tensor:
 
 
 def _chosen(target: Target) -> Tensor:
-    """Indices of at most MASKS_PER_IMAGE fruitlets that have a mask."""
+    """Return the indices of up to MASKS_PER_IMAGE random fruitlets that have a mask."""
     count = len(target["masks"])
     return torch.randperm(count)[:MASKS_PER_IMAGE]
 
 
 @dataclass(frozen=True, slots=True)
 class Detections:
-    """What the network finds in one image."""
+    """The network's detections in one image."""
 
     boxes: Tensor
-    """(N, 4) of the visible part."""
+    """(N, 4) boxes around the visible parts."""
     scores: Tensor
     mask_boxes: Tensor
-    """(N, 4) the windows that the logits cover."""
+    """(N, 4) windows that the mask logits cover."""
     mask_logits: Tensor
-    """(N, 2, M, M): visible part, whole fruitlet."""
+    """(N, 2, M, M) logits of the visible and amodal masks."""
     visible_fractions: Tensor
-    """(N,) 0 to 1, of the whole fruitlet."""
+    """(N,) visible fraction of each fruitlet, 0 to 1."""
     width_sds: Tensor
-    """(N,) standard deviation of the whole mask's width, as a share of it."""
+    """(N,) standard deviation of the amodal mask's width, relative to that width."""
 
 
 class FruitletMaskRCNN(nn.Module):
-    """Boxes and two masks of each fruitlet."""
+    """A detector that predicts a box, a visible mask and an amodal mask per fruitlet."""
 
     def __init__(self, shape: NetworkShape | None = None) -> None:
         super().__init__()
@@ -163,7 +166,7 @@ class FruitletMaskRCNN(nn.Module):
         return proposals, losses
 
     def losses(self, images: Tensor, targets: list[Target], stage: Stage) -> dict[str, Tensor]:
-        """Training losses of a stage by name; images (B, 3, H, W) RGB 0..255."""
+        """Return a stage's training losses by name, for (B, 3, H, W) RGB 0..255 images."""
         padded, features = self._encode(images)
         size = (images.shape[-2], images.shape[-1])
         losses: dict[str, Tensor] = {}
@@ -193,7 +196,7 @@ class FruitletMaskRCNN(nn.Module):
         logits, certainty = self.masks(padded, features[LEVELS[0]], windows)
         cells = self.shape.mask.cells
         truth = soft_targets(masks, everything, cells)
-        # Labels of others do not tell the whole fruitlet: an empty mask has nothing to teach.
+        # Third-party labels lack amodal masks, so exclude empty masks from the loss.
         known = (masks.flatten(2).amax(2) > 0).float()
         inside = inside_weight(everything, size, cells) * known[:, :, None, None]
         return {
@@ -203,7 +206,7 @@ class FruitletMaskRCNN(nn.Module):
         }
 
     def detect(self, image: Tensor) -> Detections:
-        """Fruitlets in one image (3, H, W) RGB 0..255, best first."""
+        """Detect fruitlets in one (3, H, W) RGB 0..255 image, highest score first."""
         padded, features = self._encode(image[None])
         size = (image.shape[-2], image.shape[-1])
         proposals, _ = self._propose(padded, features, size, None)

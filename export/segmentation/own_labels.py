@@ -1,6 +1,6 @@
-"""A lab's own labelled pictures: COCO files, or boxes as YOLO has them.
+"""Loading and splitting of custom labeled images in COCO or YOLO format.
 
-YOLO pictures lie below a folder `images`, their labels under the same names below `labels`.
+YOLO images are under an `images` folder, and their labels have the same names under `labels`.
 """
 
 import sys
@@ -30,7 +30,7 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
     if not data.exists():
         raise InputError(f"There is no {data}.", SHAPES)
     folder, files = data.parent, [data]
-    if folder.name == "annotations":  # the pictures lie beside it
+    if folder.name == "annotations":  # the images are in a sibling folder
         folder = folder.parent
     if data.is_dir():
         folder, files = data, [path for path in sorted(data.rglob("*.json")) if is_coco(path)]
@@ -47,12 +47,12 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
 
 
 def has_fruit(picture: OwnPicture) -> bool:
-    """Whether anything is labelled in it."""
+    """Return whether the image has any labeled fruit."""
     return bool(picture.boxes) or has_masks(picture)
 
 
 def has_masks(picture: OwnPicture) -> bool:
-    """Whether the outline of any fruitlet is known."""
+    """Return whether the image has any fruitlet mask."""
     return isinstance(picture, CocoPicture) and bool(picture.masks)
 
 

@@ -1,4 +1,4 @@
-"""A lab's first model: the heads of a network that knows fruit learn on, on the lab's labels."""
+"""Fine-tuning of the segmentation network's heads on custom labels."""
 
 import argparse
 import json
@@ -55,7 +55,7 @@ def train_on_labels(options: argparse.Namespace) -> None:
 
 
 def advice(before: CocoScores, after: CocoScores) -> str:
-    """Whether to use the network; the lab decides, since few pictures held back prove little."""
+    """Say whether the network improved; a small held-out set cannot decide for the user."""
     if not after.recall:
         return f"It finds no fruit. {ALL_THE_SAME}"
     shown_worse = after.precision * after.recall < before.precision * before.recall
@@ -71,7 +71,7 @@ def _scored(model: FruitletMaskRCNN, pictures: Sequence[OwnPicture]) -> CocoScor
 
 
 def own_recipe(options: argparse.Namespace) -> Recipe:
-    """Boxes, then masks where the labels have any; what few pictures cannot teach is kept."""
+    """Configure training of boxes, then any masks, with the backbone frozen by default."""
     pictures = own_pictures(options.labels, tuple(filter(None, options.fruitlet.split(","))))
     train, held_back = split(pictures, options.folds, options.fold)
     masked, fresh = any(map(has_masks, train)), str(options.start) == FRESH
@@ -108,7 +108,7 @@ def own_recipe(options: argparse.Namespace) -> Recipe:
 
 
 def _written(run: Run, quality: CocoScores) -> Path:
-    """The network for the app, with its description beside it."""
+    """Write the ONNX file and its sidecar, and return the ONNX path."""
     recipe = run.recipe
     model, about = load_weights(run.weights)
     graph = FruitletGraph(model)

@@ -1,4 +1,4 @@
-"""Changes of light, colour and sharpness for training crops; geometry stays as it is."""
+"""Photometric augmentation of training crops, which leaves their geometry unchanged."""
 
 import cv2
 import numpy as np
@@ -14,7 +14,7 @@ def _chance(rng: np.random.Generator, share: float) -> bool:
 
 
 def tint_fruit(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU8:
-    """Hue, saturation and brightness of the fruit alone; `fruit` is (H, W) 0 to 1."""
+    """Jitter the hue, saturation and brightness inside the (H, W) soft mask `fruit`."""
     hsv = cv2.cvtColor(image, cv2.COLOR_RGB2HSV).astype(np.int16)
     hsv[..., 0] = (hsv[..., 0] + int(rng.normal(0, 9))) % 180
     hsv[..., 1] = np.clip(hsv[..., 1] * rng.uniform(0.45, 1.6) + rng.normal(0, 10), 0, 255)
@@ -25,7 +25,7 @@ def tint_fruit(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> Im
 
 
 def _tone_table(rng: np.random.Generator) -> ImageU8:
-    """(256, 3) curve of each channel: cast, gamma, brightness, contrast."""
+    """Sample a (256, 3) lookup table with random color cast, gamma, gain and contrast."""
     levels = np.linspace(0, 1, 256, dtype=np.float32)[:, None]
     cast = np.exp(rng.normal(0, 0.13, 3))
     gamma = np.exp(rng.normal(0, 0.28)) * np.exp(rng.normal(0, 0.05, 3))
@@ -47,7 +47,7 @@ def _tone(image: ImageU8, rng: np.random.Generator) -> ImageU8:
 
 
 def _uneven_light(image: ImageU8, rng: np.random.Generator) -> ImageU8:
-    """Smooth light and dark patches, as from sun through leaves."""
+    """Add smooth light and dark patches, like sunlight through leaves."""
     cells = int(rng.integers(2, 8))
     field = np.exp(rng.normal(0, rng.uniform(0.1, 0.5), (cells, cells))).astype(np.float32)
     size = (image.shape[1], image.shape[0])
@@ -66,7 +66,8 @@ def _hard_shadow(image: ImageU8, rng: np.random.Generator) -> ImageU8:
 
 
 def _motion_kernel(rng: np.random.Generator) -> npt.NDArray[np.float32]:
-    length = int(rng.choice([3, 5, 7]))  # an even one would move the picture against its masks
+    # an even length would shift the image relative to its masks
+    length = int(rng.choice([3, 5, 7]))
     kernel = np.zeros((length, length), np.float32)
     angle = rng.uniform(0, np.pi)
     centre = (length - 1) / 2
@@ -109,7 +110,7 @@ def _jpeg(image: ImageU8, rng: np.random.Generator) -> ImageU8:
 
 
 def jitter(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU8:
-    """A crop under other light, through another camera."""
+    """Apply random lighting and camera effects to a crop."""
     for share, change in (
         (0.35, lambda i, r: tint_fruit(i, fruit, r)),
         (0.25, _uneven_light),

@@ -1,7 +1,7 @@
-"""Photographs of fruit with boxes in YOLO form: `images/X.jpg`, and `labels/X.txt` beside `images`.
+"""Loading of photos with YOLO boxes: `images/X.jpg` and `labels/X.txt`.
 
-A label is a line `class cx cy width height` in shares of the picture. Boxes go
-round the visible part. A tile that cannot be used is named and left out.
+Each label line is `class cx cy width height` in fractions of the image size. Boxes enclose the
+visible part of a fruit. Unusable tiles are reported and skipped.
 """
 
 import sys
@@ -19,20 +19,20 @@ from fieldcam.types import ImageU8
 
 PICTURES = {".jpg", ".jpeg", ".png"}
 HELD_BACK_OF = 12
-"""One photograph of so many is kept for validation."""
+"""One photo in this many is held out for validation."""
 SLIVER_SHARE = 0.01
-"""A box with a shorter side is what a tile's border left of a fruit: unknown."""
+"""A thinner box is a fruit cut off by the tile's border, and becomes an ignore region."""
 MAX_SHARE = 1.5
-"""A longer side is no overhang, but in pixels."""
+"""A larger side cannot be an overhang, so the label must be in pixels."""
 
 
 class LabelError(ValueError):
-    """A label file says what cannot be; the message names the line."""
+    """A label file is invalid. The message names the line."""
 
 
 @dataclass(frozen=True, slots=True)
 class Tile:
-    """One photograph and its boxes, in shares of its size."""
+    """One photo and its boxes, in fractions of its size."""
 
     path: Path
     boxes: tuple[Box, ...]
@@ -40,12 +40,12 @@ class Tile:
 
     @property
     def held_back(self) -> bool:
-        """Whether the photograph that the tile was cut from is kept for validation."""
+        """Whether the photo that this tile was cut from is held out for validation."""
         photograph = self.path.stem.rsplit("_", 1)[0]
         return zlib.crc32(photograph.encode()) % HELD_BACK_OF == 0
 
     def read(self) -> Window | None:
-        """The picture with its boxes; nothing, and a word, where it cannot be decoded."""
+        """Load the image with its boxes, or warn and return None if it cannot be decoded."""
         image = decoded(self.path)
         if image is None:
             return None
@@ -59,7 +59,7 @@ class Tile:
 
 
 def decoded(path: Path) -> ImageU8 | None:
-    """(H, W, 3) RGB; nothing, and a word, where it cannot be decoded."""
+    """Read an (H, W, 3) RGB image, or warn and return None if it cannot be decoded."""
     data = np.fromfile(path, np.uint8)
     image = cv2.imdecode(data, cv2.IMREAD_COLOR_RGB) if len(data) else None
     if image is None:
@@ -69,12 +69,12 @@ def decoded(path: Path) -> ImageU8 | None:
 
 
 def read_labels(text: str, fruit: Sequence[str] = ()) -> tuple[Box, ...]:
-    """Boxes x0, y0, x1, y1 of a label file, in shares of the picture, cut at its border.
+    """Parse a label file into normalized x0, y0, x1, y1 boxes, clipped to the image.
 
-    Boxes without width or height are stray clicks of the labelling program.
+    Boxes with no width or height are stray clicks in the labeling tool and are dropped.
 
     Raises:
-        LabelError: a line is not five numbers, or its box lies outside the picture.
+        LabelError: If a line is not five numbers or its box lies outside the image.
     """
     boxes = []
     for number, line in enumerate(text.splitlines(), start=1):
@@ -99,7 +99,7 @@ def read_labels(text: str, fruit: Sequence[str] = ()) -> tuple[Box, ...]:
 
 
 def label_files(folder: Path) -> dict[Path, Path]:
-    """Where YOLO looks for each picture's labels: the last `images` of its path is `labels`."""
+    """Map each image to its label file, replacing the last `images` folder with `labels`."""
     found = {}
     for path in sorted(folder.rglob("*")):
         *folders, _ = path.parts
@@ -110,9 +110,10 @@ def label_files(folder: Path) -> dict[Path, Path]:
 
 
 def read_tiles(folder: Path, fruit: Sequence[str] = ()) -> tuple[Tile, ...]:
-    """Its pictures with their labels, of these classes alone where any are named.
+    """Load the labeled images in a folder, keeping only the `fruit` classes if given.
 
-    Those that cannot be decoded, or whose labels are missing or cannot be, are named on stderr.
+    Images that cannot be decoded, or whose labels are missing or invalid, are reported on stderr
+    and skipped.
     """
     tiles = (_read_tile(path, labels, fruit) for path, labels in label_files(folder).items())
     found = tuple(tile for tile in tiles if tile and decoded(tile.path) is not None)

@@ -1,10 +1,3 @@
-"""torchvision's detector stages, taught to leave some boxes out of the loss.
-
-A fruitlet of which almost nothing shows is neither a fruitlet to be found nor
-background to be learnt. Targets name it with label -1; anchors and proposals
-on it are then sampled neither as positives nor as negatives.
-"""
-
 import torch
 from torch import Tensor
 from torchvision.models.detection.roi_heads import RoIHeads, fastrcnn_loss
@@ -12,7 +5,7 @@ from torchvision.models.detection.rpn import RegionProposalNetwork
 from torchvision.ops import box_area, box_iou, clip_boxes_to_image
 
 IGNORED = -1
-"""Label of a target, and of an anchor or proposal, that takes no part in the loss."""
+"""The label of a target, anchor or proposal that is excluded from the loss."""
 
 IGNORE_IOU = 0.3
 IGNORE_COVER = 0.6
@@ -20,7 +13,7 @@ VOTING_IOU = 0.5
 
 
 def on_ignored(boxes: Tensor, ignored: Tensor) -> Tensor:
-    """(N,) bool: boxes (N, 4) that overlap or mostly lie on one of `ignored` (K, 4)."""
+    """Return an (N,) mask of the (N, 4) boxes that overlap any of the (K, 4) ignored ones."""
     if not len(ignored):
         return torch.zeros(len(boxes), dtype=torch.bool, device=boxes.device)
     low = torch.maximum(boxes[:, None, :2], ignored[None, :, :2])
@@ -32,12 +25,12 @@ def on_ignored(boxes: Tensor, ignored: Tensor) -> Tensor:
 
 
 class IgnoringRpn(RegionProposalNetwork):  # type: ignore[misc]
-    """The proposal network; targets with label -1 are neither positive nor negative."""
+    """A region proposal network that excludes targets with label -1 from the loss."""
 
     def assign_targets_to_anchors(
         self, anchors: list[Tensor], targets: list[dict[str, Tensor]]
     ) -> tuple[list[Tensor], list[Tensor]]:
-        """Labels 1, 0 or -1 for each anchor and the box that it should become."""
+        """Return each anchor's label (1, 0 or -1) and its target box."""
         kept = [{"boxes": t["boxes"][t["labels"] > 0]} for t in targets]
         labels, matched = super().assign_targets_to_anchors(anchors, kept)
         for own, boxes, target in zip(labels, anchors, targets, strict=True):
@@ -47,12 +40,12 @@ class IgnoringRpn(RegionProposalNetwork):  # type: ignore[misc]
 
 
 class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
-    """The box heads without masks; targets must list ignored boxes after the others."""
+    """Box heads that support ignored targets, which must be listed after the others."""
 
     def assign_targets_to_proposals(
         self, proposals: list[Tensor], gt_boxes: list[Tensor], gt_labels: list[Tensor]
     ) -> tuple[list[Tensor], list[Tensor]]:
-        """Index of the matched target and its label (0 background, -1 ignored)."""
+        """Return each proposal's target index and label (0 background, -1 ignored)."""
         kept = [labels > 0 for labels in gt_labels]
         matched, labels = super().assign_targets_to_proposals(
             proposals,
@@ -70,7 +63,7 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
         size: tuple[int, int],
         targets: list[dict[str, Tensor]],
     ) -> dict[str, Tensor]:
-        """Classification and regression loss over a sample of the proposals."""
+        """Return the classification and regression losses on a sample of the proposals."""
         chosen, _, labels, regression = self.select_training_samples(list(proposals), targets)
         logits, offsets = self.predict(features, chosen, size)
         of_class, of_box = fastrcnn_loss(logits, offsets, labels, regression)
@@ -79,7 +72,7 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
     def predict(
         self, features: dict[str, Tensor], proposals: list[Tensor], size: tuple[int, int]
     ) -> tuple[Tensor, Tensor]:
-        """Class logits and box offsets of each proposal."""
+        """Return the class logits and box offsets of each proposal."""
         pooled = self.box_roi_pool(features, proposals, [size] * len(proposals))
         logits, offsets = self.box_predictor(self.box_head(pooled))
         return logits, offsets
@@ -87,7 +80,7 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
     def detect(
         self, features: dict[str, Tensor], proposals: list[Tensor], size: tuple[int, int]
     ) -> tuple[list[Tensor], list[Tensor]]:
-        """Boxes and scores of each image, best first."""
+        """Return the boxes and scores for each image, highest score first."""
         logits, offsets = self.predict(features, proposals, size)
         boxes, scores, _ = self.postprocess_detections(
             logits, offsets, proposals, [size] * len(proposals)
@@ -100,9 +93,10 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
 
 
 def voted(kept: Tensor, boxes: Tensor, scores: Tensor) -> Tensor:
-    """Each of the kept boxes (K, 4) as the mean of its like among all (N, 4), by scores (N,).
+    """Replace each (K, 4) kept box with the score-weighted mean of similar (N, 4) boxes.
 
-    Which of them scores highest is chance (box voting, Gidaris and Komodakis 2015).
+    This is box voting (Gidaris and Komodakis 2015). It helps because the top score among
+    near-duplicate boxes is largely random.
     """
     weights = (box_iou(kept, boxes) - VOTING_IOU).clamp(min=0) * scores
     mean: Tensor = weights @ boxes / weights.sum(dim=1, keepdim=True)

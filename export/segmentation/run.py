@@ -1,10 +1,8 @@
-"""A training run of Mask R-CNN in stages: boxes, then all of it, then masks alone.
+"""The Mask R-CNN training loop, in three stages: boxes, the whole network, then masks.
 
-The paper trains boxes and then masks with frozen boxes. Between the two, boxes
-here learn on gently while the features learn what masks need of them.
-
-In each stage the rate is held until validation has stopped improving, then
-falls to almost nothing.
+The paper trains boxes and then masks with the boxes frozen. We add a stage in between, in which the
+boxes train at a low rate while the features adapt to the masks. In each stage the learning rate is
+held until validation stops improving and then decays to nearly zero.
 """
 
 import copy
@@ -40,12 +38,12 @@ LAST_RATE_SHARE = 0.01
 CLIP_NORM = 5.0
 WEIGHT_DECAY = 0.02
 GENTLE_SHARE = 0.2
-"""Rate of what is not to be forgotten, as a share of the highest one."""
+"""The fraction of the peak learning rate used for layers that should change slowly."""
 
 
 @dataclass(frozen=True, slots=True)
 class Recipe:
-    """All that a run depends on."""
+    """All settings of a segmentation training run."""
 
     sources: Sources
     out: Path
@@ -58,29 +56,29 @@ class Recipe:
     checkpoint_every_s: float = 120.0
     measure_every_s: float = 900.0
     patience: int = 4
-    """Validations without a better figure after which the rate begins to fall."""
+    """The number of validations without improvement after which the rate starts to decay."""
     held_minutes: tuple[float, ...] = (600.0, 600.0, 600.0)
-    """Longest time of each stage at the full rate."""
+    """The maximum time at the peak rate for each stage."""
     cooling_steps: int = 1500
     measured_pictures: int = 60
     bfloat16: bool = False
     rate: float = 1e-3
-    """The highest one."""
+    """The peak learning rate."""
     start: Path | None = None
-    """Weights to begin with; random ones only for tests."""
+    """The initial weights, or None for random ones (only useful in tests)."""
     stages: tuple[Stage, ...] = tuple(Stage)
-    """Later ones alone where the weights to begin with are as far."""
+    """Early stages may be omitted if the initial weights have already been through them."""
     keep_features: bool = False
-    """Train heads only: what few pictures cannot teach is not forgotten, and masks stay."""
+    """Train only the heads, which avoids forgetting on small datasets and preserves the masks."""
 
     def sources_of(self, stage: Stage) -> Sources:
-        """Photographs that have boxes alone teach no masks."""
+        """Return a stage's sources, excluding box-only photos from the mask stage."""
         if stage is Stage.MASKS and not any(map(has_masks, self.sources.own)):
             return replace(self.sources, shares={**self.sources.shares, Kind.REAL: 0.0})
         return self.sources
 
     def about(self) -> dict[str, Any]:
-        """Plain values for the log and the manifest; no paths."""
+        """Return the settings as plain values, without paths, for the log and the manifest."""
         return {
             "seed": self.seed,
             "batch": self.batch,
@@ -100,7 +98,7 @@ class Recipe:
 
 
 def rate_share(progress: Progress, cooling_steps: int) -> float:
-    """Warm-up, the full rate, then a straight line down."""
+    """Return the learning rate multiplier: warm-up, constant, then linear decay."""
     warm = min(1.0, (progress.step_in_stage + 1) / WARMUP_STEPS)
     if progress.cooling_from_step is None:
         return warm
@@ -111,7 +109,7 @@ def rate_share(progress: Progress, cooling_steps: int) -> float:
 def build_optimizer(
     model: FruitletMaskRCNN, stage: Stage, rate: float, keep_features: bool = False
 ) -> Muon:
-    """Parameter groups of a stage with their highest rate; all else is frozen."""
+    """Build the optimizer for a stage, and freeze all parameters that it does not train."""
     masks = list(model.masks.parameters())
     features = [] if keep_features else model.backbone.later_features()
     pyramid = [] if keep_features else list(model.backbone.pyramid.parameters())
@@ -132,14 +130,14 @@ def build_optimizer(
 
 
 def as_floats(batch: Batch) -> tuple[Tensor, list[dict[str, Tensor]]]:
-    """Images as float and masks as shares."""
+    """Convert the images to float and the masks to the range 0 to 1."""
     images, targets = batch
     pixels = images.float().contiguous(memory_format=torch.channels_last)
     return pixels, [{**t, "masks": t["masks"].float() / 255.0} for t in targets]
 
 
 def seconds_left(progress: Progress, recipe: Recipe) -> float:
-    """How long a run may take still, if validation never stops improving."""
+    """Estimate the remaining time, assuming that validation never stops improving."""
     step_s = progress.elapsed_s / max(progress.step, 1)
     held_s = progress.elapsed_s - progress.stage_start_s
     begun, cooling_from = recipe.stages.index(progress.stage), progress.cooling_from_step
@@ -151,7 +149,7 @@ def seconds_left(progress: Progress, recipe: Recipe) -> float:
 
 
 class Run:
-    """A training run: its state, one step, and what is written along the way."""
+    """A resumable segmentation training run, with its checkpoints and logs."""
 
     def __init__(self, recipe: Recipe) -> None:
         self.recipe = recipe
@@ -163,7 +161,7 @@ class Run:
         self.optimizer = self._new_optimizer()
         self.checkpoint = recipe.out / "last.pt"
         self.weights = recipe.out / "model.safetensors"
-        """Averaged, with their figures."""
+        """The file for the averaged weights and their metrics."""
         self.stopped = False
         recipe.out.mkdir(parents=True, exist_ok=True)
         if recipe.stages[0] is not Stage.BOXES:
@@ -173,7 +171,7 @@ class Run:
 
     @property
     def finished(self) -> bool:
-        """The rate of the last stage has fallen."""
+        """Whether the last stage has completed its learning rate decay."""
         return self._cooled() and self.progress.stage is self.recipe.stages[-1]
 
     def _cooled(self) -> bool:
@@ -185,7 +183,7 @@ class Run:
         return build_optimizer(self.model, self.progress.stage, recipe.rate, recipe.keep_features)
 
     def save(self) -> None:
-        """The whole state; a full disk is told."""
+        """Save a checkpoint, warning if the disk is full."""
         content = {
             "progress": {**asdict(self.progress), "stage": int(self.progress.stage)},
             "model": self.model.state_dict(),
@@ -196,7 +194,7 @@ class Run:
         save_checkpoint(content, self.checkpoint)
 
     def load(self) -> None:
-        """Takes up the state of the last checkpoint."""
+        """Restore the state from the last checkpoint."""
         with left_by_a_run(self.checkpoint) as content:
             kept = content["progress"]
             self.progress = Progress(**{**kept, "stage": Stage(kept["stage"])})
@@ -207,18 +205,18 @@ class Run:
             torch.set_rng_state(content["random"])
 
     def log(self, **values: object) -> None:
-        """One line of the log."""
+        """Append one line to the log."""
         append_line(self.recipe.out / "log.jsonl", {**asdict(self.progress), **values})
 
     def tell(self, what: str) -> None:
-        """How far the run is, on stderr."""
+        """Print the run's progress on stderr."""
         progress = self.progress
         left = format_time_left(seconds_left(progress, self.recipe))
         stage, most = progress.stage.name.lower(), " at most" if left else ""
         sys.stderr.write(f"{stage}, step {progress.step}: {what}{left}{most}\n")
 
     def start_stage(self, stage: Stage) -> None:
-        """Goes on from the averaged weights."""
+        """Start a stage from the averaged weights."""
         self.model.load_state_dict(self.average.state_dict())
         before = self.progress
         self.progress = Progress(
@@ -231,7 +229,7 @@ class Run:
         self.optimizer = self._new_optimizer()
 
     def step(self, batch: Batch) -> dict[str, float]:
-        """One update; returns the losses by name."""
+        """Perform one update and return the losses by name."""
         share = rate_share(self.progress, self.recipe.cooling_steps)
         for group in self.optimizer.param_groups:
             group["lr"] = group["top"] * share
@@ -254,7 +252,7 @@ class Run:
         return {name: round(float(loss.detach()), 4) for name, loss in losses.items()}
 
     def measure(self) -> float:
-        """Figures of the averaged weights, logged and stored; the one that decides."""
+        """Validate and save the averaged weights, and return the stage's deciding metric."""
         found = validated(self.average, self.recipe.validation, self.recipe.measured_pictures)
         quality = {kind: asdict(scores) for kind, scores in found.items()}
         self.log(quality=quality)
@@ -265,7 +263,7 @@ class Run:
         return decides
 
     def judge(self, figure: float) -> None:
-        """Begins to let the rate fall where validation has stopped improving."""
+        """Record a validation result, and start the decay if it has stopped improving."""
         progress = self.progress
         progress.since_best += 1
         if figure > progress.best:
@@ -282,14 +280,14 @@ class Run:
         return held_s >= 60 * self.recipe.held_minutes[self.progress.stage - 1]
 
     def stream(self) -> Iterator[Batch]:
-        """Batches from the sample where the run stands."""
+        """Return batches starting from the run's current sample."""
         recipe = self.recipe
         sources = recipe.sources_of(self.progress.stage)
         crops = CropStream(sources, recipe.crop, recipe.seed, self.progress.samples)
         return batches(crops, recipe.batch)
 
     def end_of_stage(self) -> None:
-        """After the rate has fallen: on to the next stage, if there is one."""
+        """Move to the next stage, if any, once the learning rate has decayed."""
         later = self.recipe.stages[self.recipe.stages.index(self.progress.stage) + 1 :]
         if later and self._cooled():
             with going_on_without("The weights"):
@@ -297,17 +295,17 @@ class Run:
             self.start_stage(later[0])
 
     def stop(self) -> None:
-        """After the step that is being made."""
+        """Request a stop after the current step."""
         self.stopped = True
 
     def train(self) -> None:
-        """All stages, until they are finished or the run is told to stop."""
+        """Run the stages until all are finished or a stop is requested."""
         torch.set_num_threads(self.recipe.threads)
         while not self.finished and not self.stopped:
             self._train_stage(self.progress.stage)
         self.save()
         if self.finished:
-            self.measure()  # also where an earlier try ended here, for want of room
+            self.measure()  # also retries if an earlier attempt failed here on a full disk
 
     def _train_stage(self, stage: Stage) -> None:
         stream = self.stream()
@@ -340,7 +338,7 @@ class Run:
 
 
 def train_until_stopped(recipe: Recipe) -> Run:
-    """Trains, or goes on training, to the end or to a signal that asks for one."""
+    """Start or resume training until it finishes or a stop signal arrives."""
     for stage in recipe.stages:
         if not has_pictures(recipe.sources_of(stage)):
             raise InputError(

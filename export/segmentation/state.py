@@ -1,4 +1,4 @@
-"""Averaged weights and resumable checkpoints of a segmentation training run."""
+"""The progress of a segmentation training run, and saving and loading of its weights."""
 
 import math
 from dataclasses import asdict, dataclass
@@ -13,7 +13,7 @@ EMA_DECAY = 0.997
 
 @dataclass(slots=True)
 class Progress:
-    """How far a run has come."""
+    """The progress of a training run."""
 
     stage: Stage = Stage.BOXES
     step: int = 0
@@ -22,23 +22,23 @@ class Progress:
     stage_start_s: float = 0.0
     samples: int = 0
     best: float = -math.inf
-    """Best validation figure of the stage so far."""
+    """The best validation metric of the stage so far."""
     since_best: int = 0
-    """Validations since then."""
+    """The number of validations since the best one."""
     cooling_from_step: int | None = None
-    """Step of the stage at which the rate began to fall; nothing while it is held."""
+    """The step of the stage at which the rate started to decay, or None before that."""
 
 
 def save_weights(model: FruitletMaskRCNN, about: dict[str, Any], path: Path) -> None:
-    """Weights and shape as safetensors; `about` goes to the manifest."""
+    """Save the weights and shape as safetensors, with `metadata` for the manifest."""
     save_tensors(model, asdict(model.shape), about, path)
 
 
 def load_weights(path: Path) -> tuple[FruitletMaskRCNN, dict[str, Any]]:
-    """The network of `save_weights`, ready for inference, and its description.
+    """Load a file written by `save_weights`; return the model in eval mode and metadata.
 
     Raises:
-        WeightsError: the file is no network of this kind.
+        WeightsError: If the file does not contain this kind of network.
     """
     return load_model(
         path, lambda shape: FruitletMaskRCNN(NetworkShape.from_dict(shape)), "Mask R-CNN"

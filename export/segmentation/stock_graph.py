@@ -1,4 +1,4 @@
-"""Mask R-CNN as torchvision and Detectron2 build it, as the graph that the app loads."""
+"""An export wrapper and parity check for torchvision and Detectron2 Mask R-CNNs."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ OVERLAP_LIMIT = 0.99
 
 
 class StockGraph(Graph):
-    """A network without its resizing and without pasting; of its classes only fruitlets."""
+    """A standard Mask R-CNN without resizing or mask pasting, limited to fruitlet classes."""
 
     channels = 1
     outputs = OUTPUTS
 
     def __init__(self, model: GeneralizedRCNN, fruitlets: Sequence[int] = (1,)) -> None:
-        """`fruitlets` are numbers of classes; that of the background is 0."""
+        """Wrap a model; `fruitlets` are the class IDs to keep, where 0 is the background."""
         super().__init__()
         self.model = model
         self.register_buffer("fruitlets", torch.tensor(fruitlets), persistent=False)
 
     def forward(self, image: Tensor) -> Outputs:
-        """Boxes, scores, mask windows and mask logits of one image (3, H, W), RGB 0 to 255."""
+        """Return boxes, scores, mask boxes and logits for one (3, H, W) RGB 0..255 image."""
         model = self.model
         height, width = image.shape[-2:]
         pixels = model.transform.normalize(image / 255.0)[None]
@@ -63,10 +63,10 @@ class StockGraph(Graph):
 
 
 def framed(boxes: Tensor, logits: Tensor) -> tuple[Tensor, Tensor]:
-    """Windows (N, 4) and logits (N, 1, M + 2, M + 2) of masks that cover their boxes.
+    """Pad masks by one cell; return (N, 4) windows and (N, 1, M + 2, M + 2) logits.
 
-    The cells around a mask say no, the more so the surer those beside them say yes: it then ends
-    where the network's own program ends it, which takes the probability beyond for zero.
+    The border logits are negative, and more so next to confident cells. The mask then ends where it
+    does in the original framework, which assumes zero probability outside the box.
     """
     cell = (boxes[:, 2:] - boxes[:, :2]) / logits.shape[-1]
     windows = torch.cat([boxes[:, :2] - cell, boxes[:, 2:] + cell], dim=1)
@@ -77,16 +77,16 @@ def framed(boxes: Tensor, logits: Tensor) -> tuple[Tensor, Tensor]:
 
 @dataclass(frozen=True, slots=True)
 class Agreement:
-    """How far two programs that run one network are apart, over all fruitlets that they find."""
+    """The largest differences between two runtimes, over all detected fruitlets."""
 
     fruitlets: int = 0
     box_px: float = 0.0
     score: float = 0.0
     mask_overlap: float = 1.0
-    """Intersection by union of the cells of a mask, of the worst one."""
+    """The lowest mask IoU."""
 
     def __or__(self, other: Agreement) -> Agreement:
-        """Over the fruitlets of both."""
+        """Combine the worst cases of both comparisons."""
         return Agreement(
             self.fruitlets + other.fruitlets,
             max(self.box_px, other.box_px),
@@ -96,7 +96,7 @@ class Agreement:
 
     @property
     def holds(self) -> bool:
-        """Whether the sizes would be the same."""
+        """Whether the differences are too small to affect the sizes."""
         near = self.box_px <= BOX_LIMIT_PX and self.score <= SCORE_LIMIT
         return near and self.mask_overlap >= OVERLAP_LIMIT
 
@@ -109,21 +109,21 @@ class Agreement:
 
 @torch.no_grad()
 def agreement(graph: StockGraph, path: Path, images: Sequence[Tensor]) -> Agreement:
-    """PyTorch against onnxruntime on pictures (3, H, W)."""
+    """Compare PyTorch with onnxruntime on (3, H, W) images."""
     heads = graph.model.roi_heads
     whole = Agreement()
     for image, found in zip(images, run_exported(path, images), strict=True):
         source = [values.numpy() for values in graph(image)]
         scores = source[1]
         full = len(scores) == heads.detections_per_img
-        # One that just passes may just fail elsewhere.
+        # A detection right at the threshold may fall below it in the other runtime.
         clear = scores > (scores[-1] if full else heads.score_thresh) + SCORE_LIMIT
         whole |= compared([values[clear] for values in source], found)
     return whole
 
 
 def compared(source: Sequence[np.ndarray], found: Sequence[np.ndarray]) -> Agreement:
-    """Each of the source's fruitlets with the one whose box is nearest; outputs as the graph's."""
+    """Compare two sets of graph outputs, matching each source box to the nearest one."""
     boxes, scores, _, masks = source
     if not len(boxes):
         return Agreement()

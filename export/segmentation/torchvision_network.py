@@ -1,4 +1,4 @@
-"""A Mask R-CNN of torchvision, from its weights and from what these do not tell."""
+"""Rebuilding of a torchvision Mask R-CNN from its weights and constructor arguments."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -14,14 +14,14 @@ from torchvision.models.detection.rpn import RPNHead
 from fieldcam.errors import InputError
 
 BODIES = {4: "resnet18", 12: "resnet34", 18: "resnet50", 69: "resnet101", 108: "resnet152"}
-"""By the convolutions of their third stage."""
+"""Backbone names, keyed by the number of convolutions in the third stage."""
 Positive = Annotated[float, msgspec.Meta(gt=0)]
 Count = Annotated[int, msgspec.Meta(gt=0)]
 Level = tuple[Positive, ...]
 
 
 class Arguments(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the network was made with; names and defaults are torchvision's."""
+    """The network's constructor arguments, with torchvision's names and defaults."""
 
     anchor_sizes: tuple[Level, Level, Level, Level, Level] = ((32,), (64,), (128,), (256,), (512,))
     aspect_ratios: Level = (0.5, 1.0, 2.0)
@@ -51,7 +51,12 @@ def read_arguments(path: Path) -> Arguments:
 
 
 def build_torchvision(weights: Mapping[str, Tensor], said: Arguments, from_coco: bool) -> MaskRCNN:
-    """Ready for inference; raises LookupError or RuntimeError for weights of another network."""
+    """Build the network in evaluation mode.
+
+    Raises:
+        LookupError: If a required parameter is missing or the backbone is unknown.
+        RuntimeError: If the weights do not fit the network.
+    """
     given = msgspec.structs.asdict(said)
     sizes, ratios = given.pop("anchor_sizes"), given.pop("aspect_ratios")
     given["num_classes"] = len(weights["roi_heads.box_predictor.cls_score.bias"])

@@ -15,7 +15,7 @@ Item = TypeVar("Item")
 
 
 def validated(model: FruitletMaskRCNN, kept: Sources, pictures: int) -> dict[str, CocoScores]:
-    """Figures by the kind of picture, on so many of each; empty where there are none."""
+    """Score up to `max_images` held-out images of each kind, omitting kinds with none."""
     shards = [path for folder in kept.rendered for path in list_shards(folder)]
     shards = shards or list_shards(kept.drawn)
     kinds: dict[str, list[Callable[[], Window | None]]] = {
@@ -30,11 +30,11 @@ def validated(model: FruitletMaskRCNN, kept: Sources, pictures: int) -> dict[str
 
 
 def deciding(found: Mapping[str, CocoScores], stage: Stage) -> float:
-    """What says when a stage has learnt enough: its boxes, then how true masks are."""
+    """Return the metric that ends a stage: box AP in the box stage, otherwise mask IoU."""
     figures = [s.boxes["all"] if stage is Stage.BOXES else s.mask_iou for s in found.values()]
     return mean([figure for figure in figures if figure is not None] or [0.0])
 
 
 def _evenly(items: Sequence[Item], count: int) -> Sequence[Item]:
-    """At most `count` of them, spread over all."""
+    """Return at most `count` evenly spaced items."""
     return items[:: max(1, -(-len(items) // count))]

@@ -1,6 +1,7 @@
-"""Pictures with fruit that is known by masks, by boxes or not at all, and crops of them.
+"""Labeled training windows and the random crops taken from them.
 
-Boxes are in pixel-edge coordinates: pixel i covers i to i + 1.
+Fruit may be labeled by masks or by boxes only, and some regions may be ignored. Boxes use
+pixel-edge coordinates: pixel i spans i to i + 1.
 """
 
 from __future__ import annotations
@@ -22,52 +23,52 @@ Box = tuple[float, float, float, float]
 MIN_VISIBLE_PX = 25.0
 MIN_VISIBLE_SHARE = 0.15
 MIN_BOX_SHARE = 0.45
-"""A box of which a crop's border leaves less is neither fruit nor background there."""
+"""A box with less than this fraction inside the crop becomes an ignore region."""
 ELLIPSE_IOU = 0.94
-"""Of a visible part with the ellipse of its moments, from which nothing of the fruit is hidden."""
+"""A mask with at least this IoU with its moment ellipse is considered unoccluded."""
 FRUIT_SHARE = 0.85
-"""Share of crops that are placed on a fruit."""
+"""The fraction of crops that are positioned on a fruit."""
 
 
 def boxes_array(boxes: Sequence[Box] = ()) -> F32:
-    """(N, 4)."""
+    """Convert boxes to an (N, 4) float32 array."""
     return np.array(boxes, np.float32).reshape(-1, 4)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Window:
-    """One picture with its fruit: what has a mask, what has a box alone, what is unknown."""
+    """One image with its fruit masks, box-only labels and ignore regions."""
 
     image: ImageU8
     """(H, W, 3) RGB."""
     labels: ImageU8
-    """(H, W) 0 none, k the visible pixels of fruitlet k."""
+    """(H, W) label map: 0 for background, k for the visible pixels of fruitlet k."""
     whole: BoolMask
-    """(K, H, W) silhouettes, hidden part included; all False where that is not known."""
+    """(K, H, W) amodal masks, including occluded parts; all False if unknown."""
     boxes: F32 = field(default_factory=boxes_array)
-    """(B, 4) fruit of which only the box is known."""
+    """(B, 4) boxes of fruit that has no mask."""
     unknown: F32 = field(default_factory=boxes_array)
-    """(U, 4) places that may or may not be fruit."""
+    """(U, 4) ignore regions, which may or may not be fruit."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Sample:
-    """One training crop, before it becomes tensors."""
+    """One training crop, before conversion to tensors."""
 
     image: ImageU8
     masks: ImageU8
-    """(K, 2, H, W) 0 to 255: visible part, whole fruitlet; of the first K boxes."""
+    """(K, 2, H, W) visible and amodal masks, 0 to 255, for the first K boxes."""
     boxes: F32
-    """(N, 4) of the visible part; those left out of the loss come last."""
+    """(N, 4) boxes around the visible parts, with ignored boxes last."""
     certain: int
-    """How many of the boxes are fruit; the others are left out of the loss."""
+    """The number of boxes that are fruit. The rest are excluded from the loss."""
     hidden: ImageU8
-    """(J, 2, H, W) of fruitlets of which too little is seen; the first J left-out boxes."""
+    """(J, 2, H, W) masks of mostly occluded fruitlets, for the first J ignored boxes."""
 
 
 @dataclass(frozen=True, slots=True)
 class CropSettings:
-    """How crops are cut from windows."""
+    """The size and scale range of training crops."""
 
     size_px: int = 320
     min_scale: float = 0.55
@@ -75,7 +76,7 @@ class CropSettings:
 
 
 def read_window(path: Path) -> Window:
-    """A rendered or drawn shard; only the arrays needed are read."""
+    """Read a rendered or synthetic shard, loading only the arrays that are needed."""
     with np.load(path) as shard:
         image = shard["left"] if "left" in shard.files else shard["image"]
         labels = shard["labels"]
@@ -85,7 +86,7 @@ def read_window(path: Path) -> Window:
 
 
 def tight_box(mask: ImageU8) -> tuple[int, int, int, int]:
-    """x0, y0, x1, y1 in pixel edges of the cells that are at least half covered."""
+    """Return the pixel-edge x0, y0, x1, y1 of the pixels that are at least half covered."""
     x, y, width, height = cv2.boundingRect((mask > 127).astype(np.uint8))
     return x, y, x + width, y + height
 
@@ -97,26 +98,26 @@ def _turn(array: ImageU8, turns: int, flip: bool) -> ImageU8:
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """Which part of a window becomes which part of a crop."""
+    """The transform from a square of a window to a crop."""
 
     x: int
     y: int
     side: int
-    """Pixels of the window that are cut, square."""
+    """The side of the source square, in window pixels."""
     out: int
-    """Pixels of the crop that they fill, from the corner."""
+    """The side that the square fills in the crop, from the top left corner."""
     turns: int
     flip: bool
 
     def image(self, array: ImageU8) -> ImageU8:
-        """(out, out[, 3]) antialiased."""
+        """Apply the transform to an image, giving an antialiased (out, out[, 3]) array."""
         cut = array[self.y : self.y + self.side, self.x : self.x + self.side]
         way = cv2.INTER_AREA if self.out < self.side else cv2.INTER_LINEAR
         resized = cv2.resize(cut, (self.out, self.out), interpolation=way)
         return _turn(np.asarray(resized, dtype=np.uint8), self.turns, self.flip)
 
     def boxes(self, boxes: F32) -> F32:
-        """(N, 4) the same boxes in the crop, not yet cut at its border."""
+        """Apply the transform to (N, 4) boxes, without clipping them."""
         moved = (boxes - np.array([self.x, self.y] * 2, np.float32)) * (self.out / self.side)
         for _ in range(self.turns):
             x0, y0, x1, y1 = moved.T
@@ -129,14 +130,14 @@ class Placement:
 
 
 def _corner(focus: float, side: int, room: int, rng: np.random.Generator) -> int:
-    """Start of a random span of `side` pixels out of `room` that holds `focus`."""
+    """Sample the start of a `side`-pixel span within `extent` that contains `focus`."""
     low = max(0, int(focus) - side + 1)
     high = min(room - side, int(focus))
     return int(rng.integers(low, high + 1))
 
 
 def _focus(window: Window, rng: np.random.Generator) -> tuple[float, float]:
-    """A place on a fruit, or anywhere: x, y."""
+    """Sample an x, y position, usually on a fruit."""
     height, width = window.labels.shape
     fruit = np.flatnonzero(window.labels)
     spots = len(fruit) + len(window.boxes)
@@ -151,7 +152,7 @@ def _focus(window: Window, rng: np.random.Generator) -> tuple[float, float]:
 
 
 def place(window: Window, settings: CropSettings, rng: np.random.Generator) -> Placement:
-    """A random square of a window at a random scale, mostly one with fruit in it."""
+    """Sample a square of the window at a random scale, usually one that contains fruit."""
     height, width = window.labels.shape
     low, high = np.log(settings.min_scale), np.log(settings.max_scale)
     scale = float(np.exp(rng.uniform(low, high)))
@@ -176,7 +177,7 @@ def _padded(array: ImageU8, size: int, fill: int) -> ImageU8:
 
 
 def cut(window: Window, placement: Placement, size_px: int, fill: int = 40) -> Sample:
-    """The crop of a placement with its targets; where it is too small, a flat border."""
+    """Cut a crop with its targets, padding it with a flat border if it is too small."""
     image = _padded(placement.image(window.image), size_px, fill)
     kept, hidden = _masks(window, placement, size_px)
     certain, uncertain = _cut_boxes(placement.boxes(window.boxes), placement.out)
@@ -186,7 +187,7 @@ def cut(window: Window, placement: Placement, size_px: int, fill: int = 40) -> S
 
 
 def _masks(window: Window, placement: Placement, size_px: int) -> tuple[ImageU8, ImageU8]:
-    """Masks of fruitlets that are seen well enough, and of those that are not."""
+    """Return the masks of sufficiently visible fruitlets, and of mostly occluded ones."""
     kept: list[ImageU8] = []
     hidden: list[ImageU8] = []
     zoom = (placement.out / placement.side) ** 2
@@ -203,14 +204,14 @@ def _masks(window: Window, placement: Placement, size_px: int) -> tuple[ImageU8,
 
 
 def seen_enough(visible_px: float, whole_px: float) -> bool:
-    """Whether a fruitlet is one to be found; `whole_px` is 0 where that is not known."""
+    """Return whether a fruitlet should be detected; `whole_px` is 0 if unknown."""
     return visible_px >= MIN_VISIBLE_PX and visible_px >= MIN_VISIBLE_SHARE * whole_px
 
 
 def silhouette(seen: ImageU8) -> ImageU8:
-    """(H, W) of a fruitlet whose visible part (H, W) is all that is known: that, or nothing.
+    """Infer an (H, W) amodal mask from a visible one, or return an empty mask.
 
-    A visible part that is an ellipse is the whole fruitlet.
+    A visible mask that is an ellipse is assumed to be the whole fruitlet.
     """
     y, x = np.nonzero(seen > 127)
     from_middle = np.stack([x - x.mean(), y - y.mean()]).astype(np.float64)
@@ -229,7 +230,7 @@ def _mask_boxes(masks: ImageU8) -> F32:
 
 
 def _cut_boxes(boxes: F32, side: int, least: float = MIN_BOX_SHARE) -> tuple[F32, F32]:
-    """Boxes (N, 4) cut at the crop's border: those mostly inside, and the rest that shows."""
+    """Clip (N, 4) boxes to the crop; return those mostly inside and those partly inside."""
     inside = np.clip(boxes, 0, side)
     area = np.prod(inside[:, 2:] - inside[:, :2], axis=1)
     before = np.prod(boxes[:, 2:] - boxes[:, :2], axis=1).clip(1e-6)

@@ -1,1 +1,1 @@
-"""RAFT-Stereo's training: pairs, losses, runs."""
+"""Training and fine-tuning of the segmentation and stereo networks."""

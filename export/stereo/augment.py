@@ -9,11 +9,11 @@ from export.stereo.sample import StereoSample
 from fieldcam.types import ImageU8
 
 MISALIGNED_PX = 0.7
-"""Largest vertical error of a worn calibration, in px of the network's input."""
+"""The largest vertical error of a drifted calibration, in network input pixels."""
 
 
 def disturb(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
-    """The sample with other light, blur, noise, a vertical shift and patches erased."""
+    """Apply random lighting, blur, noise, a vertical shift and erased patches."""
     look = _Look(rng, 1.0)
     left, right = look.apply(sample.left), look.apply(sample.right)
     if rng.random() < 0.7:
@@ -27,7 +27,7 @@ def disturb(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
 
 
 class _Look:
-    """A gamma, a gain for each colour, a contrast and an offset, as one table."""
+    """A lookup table that combines random gamma, channel gains, contrast and offset."""
 
     def __init__(self, rng: np.random.Generator, strength: float) -> None:
         gamma = np.exp(strength * rng.normal(0, 0.2))
@@ -72,7 +72,7 @@ def _with_noise(left: ImageU8, right: ImageU8, rng: np.random.Generator) -> tupl
 
 
 def _with_patches_erased(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
-    """Patches of the right eye in one colour; what they hide is no longer seen."""
+    """Fill patches of the right image with one color and mark their matches as occluded."""
     height, width = sample.disparity.shape
     right, erased = sample.right.copy(), np.zeros((height, width), bool)
     for _ in range(int(rng.integers(1, 3))):

@@ -1,4 +1,4 @@
-"""Training batches of stereo pairs, from rendered windows and from drawn layers."""
+"""Stereo training batches from rendered windows and synthetic layered scenes."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -16,44 +16,44 @@ from export.stereo.sample import StereoSample, mirrored_swap, shrink
 from export.stereo.scenes import LayeredScenes
 
 SEARCH_PX = 32.0
-"""Residuals that the network must find, in px of its input, either way."""
+"""The range of residual disparities in each direction, in network input pixels."""
 
 SHRINK = 2.0
-"""Pixels of a rendered window in one pixel of the network's input."""
+"""The number of rendered pixels per network input pixel."""
 
 JITTER_PX = 48
-"""Largest change of a window's offset, in px of the window."""
+"""The largest random change to a window's offset, in window pixels."""
 
 SHAPES = ((4, 192), (6, 160))
-"""Pairs in a batch and the side of their crops, taken in turn."""
+"""The (batch size, crop size) combinations, which are used in rotation."""
 
 RELIST_EVERY = 25
-"""Batches after which the folder is looked at again: it may still be filling."""
+"""The number of batches between folder scans, since shards may still be added."""
 
 REDRAW_EVERY = 150
-"""Batches after which drawn scenes get new textures, which cost more than a batch."""
+"""The number of batches between texture refreshes, which cost more than a batch."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoBatch:
-    """Pairs and truth; (B, 3, h, w) and (B, 1, h, w), disparities in input px."""
+    """(B, 3, h, w) images and (B, 1, h, w) ground truth, with disparities in input pixels."""
 
     left: Tensor
     right: Tensor
     disparity: Tensor
     """0 where `known` is false."""
     known: Tensor
-    """Where the true disparity is known and within SEARCH_PX."""
+    """Pixels whose true disparity is known and within SEARCH_PX."""
     matched: Tensor
-    """1.0 where the pixel is visible in both eyes and inside the searched window."""
+    """1.0 where the pixel is visible in both images and inside the search window."""
     decided: Tensor
-    """Where `matched` is known."""
+    """Pixels for which `matched` is known."""
     fruit: Tensor
-    """Where a fruitlet is seen."""
+    """Pixels that show a fruitlet."""
 
 
 def read_shard(path: Path) -> StereoSample:
-    """One rendered window at full resolution, its disparity less its offset."""
+    """Read a rendered window at full resolution, subtracting its disparity offset."""
     with np.load(path) as arrays:
         disparity = arrays["disparity"] - np.float32(arrays["offset_px"])
         known = np.isfinite(disparity)
@@ -68,10 +68,10 @@ def read_shard(path: Path) -> StereoSample:
 
 
 def cut(window: StereoSample, top: int, start: int, side: int, later: int) -> StereoSample:
-    """A square of the window, its right eye cut `later` px further right.
+    """Cut a square from the window, with the right crop moved `shift_px` to the right.
 
-    Residuals grow by `later`. Where the right eye's cut leaves the window it
-    repeats the window's edge, and what would be seen there counts as unseen.
+    Residual disparities increase by `shift_px`. Where the right crop leaves the window, the edge is
+    repeated and the matches there count as occluded.
     """
     width = window.disparity.shape[1]
     rows, columns = np.arange(top, top + side), np.arange(start, start + side)
@@ -87,7 +87,7 @@ def cut(window: StereoSample, top: int, start: int, side: int, later: int) -> St
 
 
 def random_crop(window: StereoSample, rng: np.random.Generator, side: int) -> StereoSample:
-    """A crop of `side` px at about half the window's resolution, somewhere in it."""
+    """Take a random crop of `side` pixels at about half the window's resolution."""
     height = window.disparity.shape[0]
     smallest = max(0.6, SHRINK * side / height)
     scale = float(np.exp(rng.uniform(np.log(smallest), np.log(1.5))))
@@ -104,7 +104,7 @@ def random_crop(window: StereoSample, rng: np.random.Generator, side: int) -> St
 
 
 def to_batch(samples: list[StereoSample]) -> StereoBatch:
-    """Samples of one size, stacked, with what the losses need."""
+    """Stack equally sized samples into a batch with the masks that the losses need."""
     width = samples[0].disparity.shape[1]
     disparity = np.stack([sample.disparity for sample in samples])
     known = np.isfinite(disparity) & (np.abs(np.nan_to_num(disparity)) <= SEARCH_PX)
@@ -130,7 +130,7 @@ def _images(images: list[np.ndarray[tuple[int, ...], np.dtype[np.uint8]]]) -> Te
 
 
 class StereoBatches(Dataset[StereoBatch]):
-    """Batch number n of a training run, always the same for a seed and a folder's content."""
+    """Training batches by number, deterministic for a given seed and folder content."""
 
     def __init__(
         self, folder: Path, seed: int, drawn_share: float, photographs: Sequence[Path] = ()
@@ -168,7 +168,7 @@ class StereoBatches(Dataset[StereoBatch]):
 
 
 def validation_batches(folder: Path, limit: int, side: int = 224) -> Iterator[StereoBatch]:
-    """The middle of each window at half resolution, undisturbed; drawn pairs where none are."""
+    """Yield unaugmented center crops at half resolution, or synthetic pairs if none exist."""
     shards = list_shards(folder)[:limit]
     for path in shards:
         window = read_shard(path)
@@ -180,7 +180,7 @@ def validation_batches(folder: Path, limit: int, side: int = 224) -> Iterator[St
 
 
 def drawn_batches(count: int, side: int = 224) -> Iterator[StereoBatch]:
-    """Layered pairs that training never sees, with a little noise."""
+    """Yield synthetic validation pairs with a little noise, from a seed unused in training."""
     scenes = LayeredScenes(seed=2**31 - 1)
     rng = np.random.default_rng(2**31 - 1)
     for _ in range(count):

@@ -11,19 +11,19 @@ from export.raft import StereoPrediction
 from export.stereo.data import StereoBatch
 
 GAMMA = 0.9
-"""Weight of an iteration relative to the next, at the published 16 iterations."""
+"""The weight of an iteration relative to the next, at the paper's 16 iterations."""
 
 UNSEEN_WEIGHT = 0.4
-"""Weight of pixels without a match, whose disparity follows from what is around."""
+"""The weight of occluded pixels, whose disparity must be inferred from their surroundings."""
 
 RIGHT_PX = 2.0
-"""An estimate that is off by less, in px of the input, is one to be confident of."""
+"""An error below this, in input pixels, counts as correct for the confidence target."""
 
 FRUIT_WEIGHT = 10.0
-"""Weight of pixels on fruitlets: smooth, few, and the only ones that are sized."""
+"""The weight of fruitlet pixels, which are smooth, rare, and the only ones used for sizing."""
 
 FINE_PX = 0.5
-"""Errors of about this size and below, in px of the input, count more than their share."""
+"""Errors up to about this size, in input pixels, get extra weight."""
 
 CONFIDENCE_WEIGHT = 1.0
 MATCHING_WEIGHT = 0.3
@@ -31,7 +31,7 @@ MATCHING_WEIGHT = 0.3
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoLoss:
-    """Terms of the loss, scalars."""
+    """The scalar terms of the supervised loss."""
 
     sequence: Tensor
     confidence: Tensor
@@ -39,14 +39,15 @@ class StereoLoss:
 
     @property
     def total(self) -> Tensor:
+        """The weighted sum of the terms."""
         return self.sequence + CONFIDENCE_WEIGHT * self.confidence + MATCHING_WEIGHT * self.matching
 
 
 def stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> StereoLoss:
-    """Error of every iteration, cross-entropy of the confidence and of the correlations.
+    """Compute the sequence error and the confidence and matching cross-entropies.
 
-    Confidence is learnt as the chance that the estimate is right, not as the chance
-    that the other eye sees the pixel: behind an edge the surface often goes on.
+    The confidence target is whether the estimate is correct, not whether the right camera sees the
+    pixel, because a surface often continues predictably behind an edge.
     """
     seen = batch.matched * batch.decided
     weight = batch.known * (UNSEEN_WEIGHT + (1 - UNSEEN_WEIGHT) * seen)
@@ -63,23 +64,22 @@ def stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> StereoLoss:
 
 
 def penalty(error_px: Tensor) -> Tensor:
-    """L1 that is three times as steep near zero, where sizes are decided; any shape."""
+    """Apply an elementwise L1 penalty that is three times as steep near zero error."""
     return error_px.abs() + 2 * FINE_PX * torch.log1p(error_px.abs() / FINE_PX)
 
 
 def weighed_up(terms: Sequence[Tensor]) -> Tensor:
-    """The sum of every iteration's term, later ones counting more."""
+    """Sum the terms of all iterations, weighting later ones more."""
     last = len(terms) - 1
     gamma = GAMMA ** (15 / max(last, 1))
     return torch.stack([gamma ** (last - i) * term for i, term in enumerate(terms)]).sum()
 
 
 def matching_loss(volume: Tensor, batch: StereoBatch) -> Tensor:
-    """Cross-entropy of each left cell's correlations with where its match really is.
+    """Return the cross-entropy of each left cell's correlations against its true match.
 
-    Not part of the published recipe: it teaches the encoder directly, without
-    waiting for gradients through the iterations. Cells whose pixels disagree
-    or have no match take no part.
+    This loss is not in the paper. It trains the encoder directly instead of through the iterations.
+    Cells whose pixels disagree or have no match are excluded.
     """
     cells = volume.shape[2]
     factor = batch.disparity.shape[3] // cells

@@ -14,12 +14,12 @@ from export.stereo.data import StereoBatch, StereoBatches, drawn_batches, valida
 from export.stereo.run import Judged
 
 DRAWN, RENDERED = 6, 12
-"""Pairs that each measurement is made of."""
+"""The numbers of synthetic and rendered pairs in each validation."""
 
 
 @dataclass(frozen=True, slots=True)
 class RenderedPairs:
-    """Windows of DATA/train and DATA/val, and pairs drawn anew."""
+    """Rendered windows from DATA/train and DATA/val, mixed with synthetic pairs."""
 
     data: Path
     seed: int
@@ -29,10 +29,10 @@ class RenderedPairs:
     workers: int
 
     def batches(self, first: int) -> Iterator[StereoBatch]:
-        """From number `first` on, prepared by other processes."""
+        """Yield batches from number `first` on, prepared by worker processes."""
         train = self.data / "train"
         data = StereoBatches(train, self.seed, self.drawn_share, self.photographs)
-        # A forked child would wait for ever on the thread pools that it did not inherit.
+        # A forked process would deadlock on thread pools that it does not inherit.
         yield from DataLoader(
             Subset(data, range(first, len(data))),
             batch_size=None,
@@ -42,7 +42,7 @@ class RenderedPairs:
         )
 
     def judge(self, model: RaftStereo) -> Judged:
-        """Errors on rendered windows kept apart, and on drawn pairs."""
+        """Measure the errors on held-out rendered windows and on synthetic pairs."""
         kinds: dict[str, Iterable[StereoBatch]] = {"drawn": drawn_batches(DRAWN)}
         folder = self.data / "val"
         if list_shards(folder):
@@ -54,6 +54,7 @@ class RenderedPairs:
         return Judged(report, sum(each["epe_px"] for each in found.values()))
 
     def about(self) -> dict[str, Any]:
+        """Return the data mix for the weights' metadata."""
         windows = len(list_shards(self.data / "train"))
         return {
             "drawn_share": self.drawn_share,
@@ -64,7 +65,7 @@ class RenderedPairs:
 
 @torch.no_grad()
 def measure(model: RaftStereo, batches: Iterable[StereoBatch], iterations: int) -> dict[str, float]:
-    """End-point error of matched pixels in input px, and how well confidence tells them."""
+    """Return end-point errors of matched pixels (input px) and the confidence accuracy."""
     model.eval()
     errors, hits, signed = [], [], []
     for batch in batches:

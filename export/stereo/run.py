@@ -1,4 +1,7 @@
-"""A training run of the stereo network: until its time is spent, or it learns no more."""
+"""The stereo training loop, and the rendered data on which the bundled network trains.
+
+A run ends when its time is used up or validation stops improving.
+"""
 
 import sys
 from collections.abc import Iterable
@@ -28,24 +31,24 @@ Loss = StereoLoss | ReprojectionLoss
 
 @dataclass(frozen=True, slots=True)
 class StereoRecipe:
-    """How a run learns."""
+    """The settings of a stereo training run."""
 
     out: Path
     start: Path | None = None
-    """Weights to begin with; None for random ones."""
+    """The initial weights, or None for random ones."""
     minutes: float = 60.0
     iterations: int = 4
     rate: float = 2e-4
-    """The highest one."""
+    """The peak learning rate."""
     seed: int = 1
     threads: int = 1
     bfloat16: bool = False
     measure_every_s: float = 600.0
     patience: int | None = None
-    """Validations without a better figure after which it ends; None for all of its time."""
+    """Validations without improvement before stopping early, or None to use all the time."""
 
     def about(self) -> dict[str, Any]:
-        """What the weights depend on, as plain values without paths."""
+        """Return the settings that affect the weights as plain values, without paths."""
         return {
             "seed": self.seed,
             "minutes": self.minutes,
@@ -57,28 +60,28 @@ class StereoRecipe:
 
 @dataclass(frozen=True, slots=True)
 class Judged:
-    """Figures of a network on pairs kept apart, and the one that is to become smaller."""
+    """Validation metrics, and the single objective to minimize."""
 
     quality: dict[str, Any]
     decides: float
 
 
 class Pairs(Protocol):
-    """What a run learns from."""
+    """The training and validation data of a run."""
 
     def batches(self, first: int) -> Iterable[Batch]:
-        """Without end, from the batch of this number on."""
+        """Yield batches endlessly, starting at batch number `first`."""
         ...
 
     def judge(self, model: RaftStereo) -> Judged: ...
 
     def about(self) -> dict[str, Any]:
-        """Plain values for the manifest."""
+        """Return plain values that describe the data for the manifest."""
         ...
 
 
 class StereoRun:
-    """Can be stopped at any moment, and goes on from its last checkpoint."""
+    """A stereo training run that can be stopped at any time and resumed."""
 
     def __init__(self, recipe: StereoRecipe, pairs: Pairs, network: RaftStereo) -> None:
         self.recipe, self._pairs = recipe, pairs
@@ -88,7 +91,7 @@ class StereoRun:
         )
         self.checkpoint = recipe.out / "stereo.pt"
         self.weights = recipe.out / "stereo.safetensors"
-        """The best so far, with their figures."""
+        """The file for the best weights so far and their metrics."""
         self._log = recipe.out / "stereo.jsonl"
         self.stopped = False
         if self.checkpoint.exists():
@@ -96,22 +99,22 @@ class StereoRun:
 
     @property
     def finished(self) -> bool:
-        """Its time is spent, or it has not become better for long."""
+        """Whether the time is used up or validation has stopped improving."""
         progress, patience = self.state.progress, self.recipe.patience
         late = progress.seconds >= 60 * self.recipe.minutes
         return late or (patience is not None and progress.since_best >= patience)
 
     def stop(self) -> None:
-        """After the step that is being made."""
+        """Request a stop after the current step."""
         self.stopped = True
 
     def train_until_stopped(self) -> None:
-        """To the end, or to a signal that asks for one."""
+        """Train until the run finishes or a stop signal arrives."""
         with told_to_stop(self.stop):
             self.train()
 
     def train(self) -> None:
-        """Steps until it is finished or told to stop."""
+        """Train until the run is finished or a stop is requested."""
         torch.set_num_threads(self.recipe.threads)
         progress = self.state.progress
         saved = measured = progress.seconds
@@ -131,14 +134,14 @@ class StereoRun:
                 self.state.save(self.checkpoint)
         self.state.save(self.checkpoint)
         if not self.stopped:
-            self._measure()  # also where an earlier try ended here, for want of room
+            self._measure()  # also retries if an earlier attempt failed here on a full disk
 
     def _step(self, batch: Batch) -> None:
-        """The rate follows the time that is spent."""
+        """Perform one update, with the learning rate set by the elapsed time."""
         progress, recipe = self.state.progress, self.recipe
         share = progress.seconds / (60 * recipe.minutes)
         rate = self.state.set_rate(share)
-        # Few iterations suffice while the features are still being learned.
+        # Fewer iterations are enough while the features are still being learned.
         iterations = max(3, recipe.iterations - (share < 0.3) - (share < 0.6))
         fixed_norms = recipe.start is not None
         loss = step(self.state, batch, iterations, fixed_norms, recipe.bfloat16)
@@ -149,7 +152,7 @@ class StereoRun:
             self._tell(f"loss {float(loss.total):.2f}")
 
     def _measure(self) -> None:
-        """Keeps the averaged weights where they are better than any before."""
+        """Validate the averaged weights and save them if they are the best so far."""
         progress = self.state.progress
         judged = self._pairs.judge(self.state.average)
         append_line(self._log, {"batches": progress.batches, **judged.quality})
@@ -163,7 +166,7 @@ class StereoRun:
             progress.since_best += 1
 
     def _tell(self, what: str) -> None:
-        """How far the run is, on stderr."""
+        """Print the run's progress on stderr."""
         progress = self.state.progress
         left = format_time_left(60 * self.recipe.minutes - progress.seconds)
         sys.stderr.write(f"step {progress.batches}: {what}{left}{' at most' if left else ''}\n")
@@ -176,9 +179,9 @@ def step(
     fixed_norms: bool = False,
     bfloat16: bool = False,
 ) -> Loss:
-    """One update of the network and of its average; a loss that is not finite is skipped.
+    """Update the network and its average once, skipping non-finite gradients.
 
-    `fixed_norms` keeps what batch normalisation knows, as weights of an earlier run want it.
+    `fixed_norms` freezes the batch normalization statistics, as fine-tuning requires.
     """
     state.model.train()
     if fixed_norms:

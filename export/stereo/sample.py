@@ -1,4 +1,7 @@
-"""One pair for training, and the half-pixel bookkeeping that makes it smaller."""
+"""Stereo training samples, with subpixel-exact resizing and augmentation.
+
+The augmentation imitates the ways in which two real cameras differ from two rendered ones.
+"""
 
 from dataclasses import dataclass, fields
 from typing import Self
@@ -10,32 +13,32 @@ import numpy.typing as npt
 from fieldcam.types import BoolMask, FloatMap, ImageU8
 
 AGREEMENT_PX = 1.0
-"""Truth is taken where the source pixels around a sample differ by no more."""
+"""Ground truth is kept only where the neighboring source pixels agree within this limit."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoSample:
-    """A pair with its truth, all of one size; right column = left column - disparity."""
+    """An equally sized pair and its ground truth; right column = left column - disparity."""
 
     left: ImageU8
     """(h, w, 3) RGB."""
     right: ImageU8
     disparity: FloatMap
-    """(h, w) residual in px of this pair; NaN where not known."""
+    """(h, w) residual disparity in this pair's pixels; NaN where unknown."""
     seen: BoolMask
-    """(h, w): the left pixel is visible in the right eye, if inside its picture."""
+    """(h, w) mask of left pixels that are not occluded in the right view."""
     decided: BoolMask
-    """(h, w): `seen` is known."""
+    """(h, w) mask of pixels for which `seen` is known."""
     fruit: BoolMask
-    """(h, w): the pixel shows a fruitlet, whose disparity matters most."""
+    """(h, w) mask of fruitlet pixels, whose disparity matters most."""
 
     def at(self, *place: slice | npt.NDArray[np.intp]) -> Self:
-        """What an index gives of each of its arrays."""
+        """Return a sample with the same index applied to every array."""
         return type(self)(*(getattr(self, each.name)[place] for each in fields(self)))
 
 
 def sample_columns(x: FloatMap, values: FloatMap) -> FloatMap:
-    """Linear samples of `values` (h, w) along its rows at columns `x` (h, w), clamped."""
+    """Sample each row of (h, w) `values` linearly at the clamped (h, w) columns `x`."""
     last = values.shape[1] - 1
     x = np.clip(np.nan_to_num(x), 0, last)
     whole = np.minimum(x.astype(np.intp), last - 1)
@@ -46,18 +49,18 @@ def sample_columns(x: FloatMap, values: FloatMap) -> FloatMap:
 
 
 def _corners(size: int, factor: float, limit: int) -> tuple[npt.NDArray[np.intp], FloatMap]:
-    """Index of the pixel before, and the way to the next one, for each shrunk pixel."""
+    """Return the lower source index and the interpolation weight for each output pixel."""
     at = np.clip(factor * (np.arange(size) + 0.5) - 0.5, 0, limit - 1.001)
     whole = at.astype(np.intp)
     return whole, (at - whole).astype(np.float32)
 
 
 def shrink(sample: StereoSample, height: int, width: int) -> StereoSample:
-    """The sample at `height` by `width`, images averaged over areas.
+    """Downscale a sample to `height` by `width`, area-averaging the images.
 
-    The centre of shrunk pixel u lies at factor * (u + 0.5) - 0.5 in both eyes, so
-    disparities are divided by the factor, and truth is read at that very place
-    from the four pixels around it, where they agree.
+    The center of output pixel u is at factor * (u + 0.5) - 0.5 in both images, so disparities are
+    divided by the factor. Ground truth is interpolated at that position from the four surrounding
+    pixels, if they agree.
     """
     full_height, full_width = sample.disparity.shape
     factor = full_width / width
@@ -92,12 +95,11 @@ def _averaged(image: ImageU8, height: int, width: int) -> ImageU8:
 
 
 def mirrored_swap(sample: StereoSample) -> StereoSample:
-    """The pair seen in a mirror: eyes change places, each turned left to right.
+    """Mirror a pair by swapping the images and flipping each horizontally.
 
-    What only the right eye saw has no truth here, and nothing is decided about it.
-
-    The right eye's disparity is found by carrying the left eye's over, then
-    refined by two rounds of x = x_right + disparity(x).
+    Pixels that only the right camera saw have no ground truth and unknown visibility. The right
+    disparity is found by warping the left one, then refined with two iterations of x = x_right +
+    disparity(x).
     """
     width = sample.disparity.shape[1]
     carried = _carry_over(np.where(sample.seen, sample.disparity, np.nan))
@@ -113,7 +115,7 @@ def mirrored_swap(sample: StereoSample) -> StereoSample:
 
 
 def visible_in_right(disparity: FloatMap) -> BoolMask:
-    """(h, w): which pixels of known disparity no nearer surface hides from the right eye."""
+    """Return an (h, w) mask of known disparities that are unoccluded in the right view."""
     width = disparity.shape[1]
     columns = np.rint(np.arange(width) - np.nan_to_num(disparity)).astype(np.intp)
     inside = (columns >= 0) & (columns < width) & np.isfinite(disparity)
@@ -124,7 +126,7 @@ def visible_in_right(disparity: FloatMap) -> BoolMask:
 
 
 def _carry_over(disparity: FloatMap) -> FloatMap:
-    """(h, w) disparity of the right eye's pixels, the nearest surface winning; NaN elsewhere."""
+    """Warp (h, w) disparities to the right view with a z-buffer; NaN marks holes."""
     height, width = disparity.shape
     rows, columns = np.nonzero(np.isfinite(disparity))
     values = disparity[rows, columns]

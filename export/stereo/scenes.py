@@ -1,8 +1,8 @@
-"""Textured layers at known disparities, drawn in both eyes: no orchard, no renderer.
+"""Synthetic stereo pairs made of textured layers at known disparities.
 
-They keep the network from learning only one renderer's light and surfaces. The
-textures are noise, and cut-outs of photographs where there are any: single
-photographs teach matching almost as well as real pairs (Watson et al., ECCV 2020).
+They keep the network from overfitting to one renderer's lighting and surfaces. Textures are noise
+or, if available, crops of photos: single photos teach matching almost as well as real pairs (Watson
+et al., ECCV 2020).
 """
 
 from dataclasses import dataclass
@@ -18,15 +18,15 @@ from fieldcam.types import FloatMap, ImageU8
 ATLAS_PX = 768
 
 TEXTURES = 24
-"""Pictures that the surfaces of one set of scenes are cut from."""
+"""The number of textures in one set of scenes."""
 
 PHOTOGRAPH_SHARE = 0.75
-"""Of these, while there are photographs."""
+"""The fraction of textures taken from photos, if there are any."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Layer:
-    """One surface; its disparity is base + slope . (x, y), bulging inside an ellipse."""
+    """One surface, with disparity base + slope . (x, y) plus a bulge inside its outline."""
 
     base: float
     slope: tuple[float, float]
@@ -35,13 +35,13 @@ class _Layer:
     radii: tuple[float, float]
     angle: float
     squareness: float
-    """Exponent of the outline: 2 an ellipse, more a rounded rectangle; 0 covers all."""
+    """The superellipse exponent: 2 is an ellipse, more is a rounded rectangle, 0 covers all."""
     shift: tuple[float, float]
     texture: ImageU8
 
 
 def noise_atlas(rng: np.random.Generator) -> ImageU8:
-    """(ATLAS_PX, ATLAS_PX, 3) noise of several scales in random colours."""
+    """Make an (ATLAS_PX, ATLAS_PX, 3) texture of multiscale noise in random colors."""
     total = np.zeros((ATLAS_PX, ATLAS_PX, 3), np.float32)
     fall = rng.uniform(0.4, 1.0)
     for octave in range(8):
@@ -59,7 +59,7 @@ def noise_atlas(rng: np.random.Generator) -> ImageU8:
 
 
 def photograph_atlas(path: Path, rng: np.random.Generator) -> ImageU8 | None:
-    """(ATLAS_PX, ATLAS_PX, 3) a photograph, turned and zoomed; nothing where it is damaged."""
+    """Make an (ATLAS_PX, ATLAS_PX, 3) texture from a photo, or None if it is corrupted."""
     data = np.fromfile(path, np.uint8)
     image = cv2.imdecode(data, cv2.IMREAD_COLOR_RGB) if len(data) else None
     if image is None:
@@ -84,7 +84,7 @@ def _texture(photographs: list[Path], rng: np.random.Generator) -> ImageU8:
 
 
 class LayeredScenes:
-    """Draws random scenes; the costly textures are made once."""
+    """A generator of random layered scenes that creates its costly textures only once."""
 
     def __init__(
         self, seed: int, textures: int = TEXTURES, photographs: list[Path] | None = None
@@ -93,7 +93,7 @@ class LayeredScenes:
         self._textures = [_texture(photographs or [], rng) for _ in range(textures)]
 
     def draw(self, rng: np.random.Generator, size: int, search_px: float) -> StereoSample:
-        """A (size, size) pair whose disparities lie mostly within +-search_px."""
+        """Draw a (size, size) pair whose disparities are mostly within +/- `search_px`."""
         layers = self._layers(rng, size, search_px)
         left, nearest, disparity = _render(layers, size, 0)
         right, seen_by_right, _ = _render(layers, size, 1)
@@ -136,7 +136,7 @@ class LayeredScenes:
 def _render(
     layers: list[_Layer], size: int, eye: int
 ) -> tuple[ImageU8, npt.NDArray[np.int16], FloatMap]:
-    """Picture, index of the visible layer, and disparity (of the left eye) of one eye."""
+    """Render one view; return its image, visible layer indices and left-view disparity."""
     picture = np.zeros((size, size, 3), np.float32)
     nearest = np.zeros((size, size), np.int16)
     disparity = np.zeros((size, size), np.float32)
@@ -164,7 +164,7 @@ def _render(
 def _paint(
     layer: _Layer, window: tuple[int, int, int, int], eye: int
 ) -> tuple[FloatMap, FloatMap, FloatMap]:
-    """Colour, cover (0..1) and disparity of a layer in a window of one eye."""
+    """Return a layer's color, coverage (0 to 1) and disparity in a window of one view."""
     x0, y0, x1, y1 = window
     x, y = np.meshgrid(np.arange(x0, x1, dtype=np.float32), np.arange(y0, y1, dtype=np.float32))
     moved = _disparity_at(layer, x, y)
@@ -187,7 +187,7 @@ def _paint(
 
 
 def _radius(layer: _Layer, x: FloatMap, y: FloatMap) -> FloatMap:
-    """1 on the outline, less inside."""
+    """Return the normalized radius, which is 1 on the outline and less inside."""
     dx, dy = x - layer.center[0], y - layer.center[1]
     cos, sin = np.cos(layer.angle), np.sin(layer.angle)
     along = np.abs(cos * dx + sin * dy) / layer.radii[0]
@@ -201,6 +201,6 @@ def _disparity_at(layer: _Layer, x: FloatMap, y: FloatMap) -> FloatMap:
     plane = layer.base + layer.slope[0] * dx + layer.slope[1] * dy
     if not layer.bulge:
         return plane.astype(np.float32)
-    # A paraboloid: steep rims would fold over in the other eye.
+    # Use a paraboloid, because steep rims would fold over in the other view.
     inside = np.clip(1 - _radius(layer, x, y) ** 2, 0, 1)
     return np.asarray(plane + layer.bulge * inside, np.float32)

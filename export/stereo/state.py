@@ -1,4 +1,4 @@
-"""A training run that can be stopped at any moment and taken up again."""
+"""The resumable state of a stereo training run, and saving and loading of its weights."""
 
 import copy
 import math
@@ -20,18 +20,18 @@ EMA_DECAY = 0.995
 
 @dataclass(slots=True)
 class Progress:
-    """How far a run has come."""
+    """The progress of a training run."""
 
     batches: int = 0
     seconds: float = 0.0
     best: float = math.inf
-    """The smallest figure of a validation so far."""
+    """The lowest validation objective so far."""
     since_best: int = 0
-    """Validations since then."""
+    """The number of validations since the best one."""
 
 
 class TrainingState:
-    """Network, averaged network, optimiser and progress."""
+    """The network, its moving average, the optimizer and the progress."""
 
     def __init__(self, network: RaftStereo, peak_rate: float, seed: int) -> None:
         torch.manual_seed(seed)
@@ -42,7 +42,7 @@ class TrainingState:
         self._peak_rate = peak_rate
 
     def set_rate(self, share: float) -> float:
-        """Learning rate when `share` (0..1) of the time is spent: short rise, cosine fall."""
+        """Set and return the warm-up and cosine rate for a `fraction` (0 to 1) of the time."""
         if share < WARM_UP_SHARE:
             rate = self._peak_rate * (0.1 + 0.9 * share / WARM_UP_SHARE)
         else:
@@ -54,7 +54,7 @@ class TrainingState:
         return rate
 
     def save(self, path: Path) -> None:
-        """Writes everything; a full disk is told."""
+        """Save a checkpoint, warning if the disk is full."""
         content = {
             "model": self.model.state_dict(),
             "average": self.average.state_dict(),
@@ -64,7 +64,7 @@ class TrainingState:
         save_checkpoint(content, path)
 
     def restore(self, path: Path) -> None:
-        """Continues from a saved run of the same configuration; raises WeightsError."""
+        """Restore a checkpoint of the same configuration, or raise WeightsError."""
         with left_by_a_run(path) as saved:
             self.model.load_state_dict(saved["model"])
             self.average.load_state_dict(saved["average"])
@@ -73,14 +73,14 @@ class TrainingState:
 
 
 def save_network(model: RaftStereo, about: dict[str, Any], path: Path) -> None:
-    """Weights and configuration as safetensors."""
+    """Save the weights and configuration as safetensors."""
     save_tensors(model, model.config.as_dict(), about, path)
 
 
 def load_network(path: Path) -> tuple[RaftStereo, dict[str, Any]]:
-    """The network of `save_network`, ready for inference, and its description.
+    """Load a file written by `save_network`; return the model in eval mode and metadata.
 
     Raises:
-        WeightsError: the file is no network of this kind.
+        WeightsError: If the file does not contain this kind of network.
     """
     return load_model(path, lambda config: RaftStereo(RaftConfig.from_dict(config)), "RAFT-Stereo")

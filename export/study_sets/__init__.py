@@ -1,1 +1,1 @@
-"""The growth study's rendered sets: what was photographed, read, and true."""
+"""Accuracy evaluation, threshold tuning and the simulated growth study."""

@@ -1,4 +1,4 @@
-"""What the growth study kept, as the values that association and evaluation take."""
+"""Loading of the growth study's saved results and ground truth for evaluation."""
 
 import gzip
 import json
@@ -22,19 +22,21 @@ Json = dict[str, Any]
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StudyCluster:
-    """One cluster on all days that were photographed so far, and the truth about it."""
+    """One cluster on all study days, with its ground truth."""
 
     plan: ClusterPlan
     visits: tuple[ClusterVisit, ...]
     identities: Mapping[FruitletRef, int]
-    """Which true fruitlet each fruitlet of a reading is; those of no target fruitlet lack."""
+    """The true fruitlet ID of each detection that matches a target fruitlet."""
     visible: Mapping[str, Mapping[int, float]]
-    """Visible fraction of each true fruitlet of the target, by reading; of one that has
-    fallen, what it would be if it still hung there."""
+    """The visible fraction of each true target fruitlet, by result.
+
+    For a dropped fruitlet, this is the fraction that would be visible if it were still attached.
+    """
 
     @property
     def named(self) -> NamedCluster:
-        """By the true identities."""
+        """The cluster with its fruitlets named by their true IDs."""
         names = {place: str(id_) for place, id_ in self.identities.items()}
         return NamedCluster(
             self.plan.tag_id, self.visits, names, out_of_sight=frozenset(self._out_of_sight())
@@ -49,25 +51,26 @@ class StudyCluster:
 
 
 def day_of(day: int) -> date:
+    """Return the calendar date of a study day."""
     return FIRST_DAY + timedelta(days=day)
 
 
 def study_clusters(
     of: StudySet, stereo: str = "raft", views: int = VIEWS, clusters: int | None = None
 ) -> Iterator[StudyCluster]:
-    """The clusters that were photographed on every day."""
+    """Yield the clusters that have been captured on every study day."""
     for index, plan in enumerate(of.block().clusters[:clusters]):
         if all(Job(of, index, day, 0).path.exists() for day in DAYS):
             yield _cluster(of, index, plan, stereo, views)
 
 
 def with_counts(cluster: StudyCluster) -> StudyCluster:
-    """The same cluster where the operator said at each tag how many are missing, and why."""
+    """Add the operator's counts of dropped and occluded fruitlets to each visit."""
     return replace(cluster, visits=tuple(_counted(cluster, k) for k in range(len(DAYS))))
 
 
 def _counted(cluster: StudyCluster, visit: int) -> ClusterVisit:
-    """Of the fruitlets that an earlier picture showed."""
+    """Count the dropped and occluded fruitlets among those seen on earlier visits."""
     known = set().union(*(_shown(cluster, k) for k in range(visit)))
     missing = known - _shown(cluster, visit)
     hangs = {f.id: [f.is_present(day) for day in DAYS] for f in cluster.plan.fruitlets}

@@ -14,14 +14,18 @@ from fieldcam.types import Calibration, ImageU8, Region, StereoPair
 from fieldcam.vision.regions import REGION_MM
 
 MARGIN_PX = 64
-"""The tag is found a little beside its true place, and the right eye looks a little wider."""
+"""Allows for error in the detected tag position and the wider crop of the right image."""
 GREY = 70
 
 
 def photograph(
     block: BlockPlan, cluster_index: int, day: float, view: int
 ) -> tuple[StereoPair, Truth]:
-    """A rectified pair and the truth about its fruitlets."""
+    """Render a rectified pair and its ground truth, only in the region around the tag.
+
+    Apart from sensor noise, that region matches what `capture` gives, in less than half the time.
+    The rest of each image is gray.
+    """
     aimed = frame_cluster(block, cluster_index, day, view, Faults())
     renderer, camera = aimed.renderer, aimed.renderer.calibration
     region, beside = _regions(renderer)
@@ -32,7 +36,7 @@ def photograph(
 
 
 def _regions(renderer: Renderer) -> tuple[Region, Region]:
-    """What is rendered for the left eye and for the right one."""
+    """Return the regions to render in the left and right images."""
     c = renderer.calibration
     tag_mm = renderer.pose.apply(renderer.scene.tag_center_mm)
     half = REGION_MM / 2 * c.px_per_mm(float(tag_mm[2])) + MARGIN_PX

@@ -23,7 +23,12 @@ POINTS = 200
 
 
 def sights(job: Job) -> Mapping[int, float]:
-    """Visible fraction of each fruitlet that has fallen by then, kept beside the capture."""
+    """Return the fraction of each dropped fruitlet that would be visible if still attached.
+
+    A capture that would not show a fruitlet cannot show that it dropped. Each dropped fruitlet is
+    put back where the simulator would have placed it that day, and rays are cast from its front
+    surface to the camera. The result is cached next to the capture.
+    """
     path = job.path.with_name(f"sights_{job.path.name}")
     if not path.exists():
         attempts = json.loads(gzip.decompress(job.path.read_bytes()))["attempts"]
@@ -50,7 +55,7 @@ def _looked_for(job: Job, view: int) -> dict[str, float]:
 
 
 def _front(center_mm: F32, radius_mm: float) -> F32:
-    """Points (POINTS, 3) of its surface that stand evenly in its image."""
+    """Return (POINTS, 3) points on the front surface, evenly spaced in the image."""
     disk = disk_points(POINTS)
     toward = -center_mm / np.linalg.norm(center_mm)
     across = np.cross(toward, [0.0, 1.0, 0.0])

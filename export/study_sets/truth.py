@@ -15,16 +15,16 @@ from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, Size
 
 @dataclass(frozen=True, slots=True)
 class StudyTruth:
-    """Two records of the same clusters."""
+    """The exact sizes and the simulated caliper measurements of the same clusters."""
 
     exact: BlockRecord
-    """Every fruitlet's size as it is; the model on it is the truth for a forecast."""
+    """Noise-free sizes. The growth model's output on these is the true forecast."""
     calipers: BlockRecord
-    """With the paper's caliper errors."""
+    """The sizes with the paper's caliper errors added."""
 
 
 def study_truth(of: StudySet, clusters: Sequence[ClusterPlan]) -> StudyTruth:
-    """Of the clusters that were photographed; fruitlets are named by their identity."""
+    """Build the ground truth of the given clusters, naming fruitlets by their true IDs."""
     rng = np.random.default_rng([of.seed, 9])
     days = [day_of(day) for day in DAYS]
     visited = dict.fromkeys(days, frozenset(c.tag_id for c in clusters))
