@@ -36,14 +36,14 @@ Rows = dict[str, list[Outcome]]
 
 NOTHING = Corrections(False, False, False, False, False)
 LABELS = {
-    "subpixel": "edges to a fraction of a pixel",
-    "own_edge": "only its own edges",
+    "subpixel": "subpixel edges",
+    "own_edge": "occluded edges excluded",
     "robust": "robust fit with priors",
-    "center_depth": "depth of the centre",
+    "center_depth": "center depth",
     "perspective": "perspective",
 }
 """Table labels of the corrections, in the order in which they are enabled."""
-DEFAULT = "all of them: the default"
+DEFAULT = "all corrections (default)"
 OTHER_WAYS = {
     "`--stereo sgbm`": Settings(stereo=Matcher.SGBM),
     "`--method paper`": Settings(method=Method.PAPER),
@@ -69,13 +69,13 @@ def ways(parameters: SizingParameters) -> dict[str, Sizing]:
 
     found: dict[str, Sizing] = {"the paper's formula": size_by_paper}
     corrections = NOTHING
-    found["refusing what is hidden or rough"] = with_some(corrections)
+    found["rejecting occluded or rough outlines"] = with_some(corrections)
     for name, label in LABELS.items():
         corrections = replace(corrections, **{name: True})
         found[f"+ {label}"] = with_some(corrections)
     found[DEFAULT] = found.pop(f"+ {LABELS['perspective']}")
     for name, label in LABELS.items():
-        found[f"the default without: {label}"] = with_some(replace(Corrections(), **{name: False}))
+        found[f"default without: {label}"] = with_some(replace(Corrections(), **{name: False}))
     return found
 
 
@@ -91,7 +91,9 @@ def measure(folders: Sequence[Path], settings: Mapping[str, Settings]) -> Rows:
         for label, sizing in sizings.items():
             rows[label].append(with_sizes(outcome, map(sizing, observed)))
         if rows[DEFAULT][-1].errors_mm.keys() != outcome.errors_mm.keys():
-            raise SystemExit(f"{folder}: the table's default is not what the pipeline gives")
+            raise SystemExit(
+                f"{folder}: the table's default variant does not match the pipeline's result"
+            )
         for label, other in settings.items():
             rows[label].append(analyse(pipeline, folder, other))
     return rows
@@ -117,8 +119,8 @@ def table(rows: Rows) -> Iterator[str]:
     """Yield the lines of the Markdown table, with errors in millimeters."""
     common = _common(rows)
     yield (
-        f"| sizing | sizes | MAE | bias | 95 % within | MAE on the {len(common)} that every row "
-        "sizes | sized of those >= 60 % visible | of all |"
+        f"| variant | sizes | MAE | bias | 95th percentile | MAE on the {len(common)} sized"
+        " by all variants | sized, >= 60% visible | sized, all |"
     )
     yield "| --- |" + " ---: |" * 7
     for label, outcomes in rows.items():
@@ -144,12 +146,14 @@ def main() -> None:
     """Run the ablation study and print its table."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=VALIDATION)
-    parser.add_argument("--pairs", type=int, help="only the first N")
-    parser.add_argument("--networks-once", action="store_true", help="leave out the last rows")
+    parser.add_argument("--pairs", type=int, help="use only the first N pairs")
+    parser.add_argument(
+        "--networks-once", action="store_true", help="omit the rows that run the networks again"
+    )
     options = parser.parse_args()
     folders = list(islice(pairs_in(options.folder), options.pairs))
     rows = measure(folders, {} if options.networks_once else OTHER_WAYS)
-    sys.stdout.write(f"{len(folders)} rendered pairs of {options.folder}; errors in mm.\n\n")
+    sys.stdout.write(f"{len(folders)} rendered pairs in {options.folder}; errors in mm.\n\n")
     sys.stdout.write("\n".join(table(rows)) + "\n")
 
 

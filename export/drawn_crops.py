@@ -293,7 +293,7 @@ def main(argv: list[str] | None = None) -> int:
         path = options.out / f"{number}.npz"
         if not path.exists():
             save_canvas(draw_canvas(np.random.default_rng((7, number))), path)
-    sys.stderr.write(f"{options.count} drawn windows in {options.out}\n")
+    sys.stderr.write(f"{options.count} synthetic windows in {options.out}\n")
     return 0
 
 

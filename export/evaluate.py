@@ -147,7 +147,7 @@ def _outcome(folder: Path, extra: Sequence[str]) -> Outcome:
     with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(io.StringIO()):
         status = fieldcam(argv)
     if status != 0:
-        raise SystemExit(f"fieldcam size failed with {status} on {folder}")
+        raise SystemExit(f"fieldcam size failed with exit status {status} on {folder}")
     return Outcome.of(folder, json.loads(printed.getvalue()))
 
 
@@ -192,7 +192,7 @@ def main() -> None:
             status = o.report["verdict"]["status"]
             codes = [r["code"] for r in o.report["verdict"]["reasons"]]
             rounded = [round(e, 2) for e in o.errors_mm.values()]
-            sys.stderr.write(f"{o.name} {status} {codes} foreign={o.foreign} {rounded}\n")
+            sys.stderr.write(f"{o.name} {status} {codes} false_positives={o.foreign} {rounded}\n")
     counted = Counter(r["code"] for o in outcomes for r in o.report["verdict"]["reasons"])
     sys.stdout.write(json.dumps(asdict(figures(outcomes)) | {"reasons": counted}, indent=1) + "\n")
 

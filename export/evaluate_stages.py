@@ -44,14 +44,14 @@ def disparity_errors(reading: AnalysisResult, truth: PixelTruth) -> Floats:
 def table(ious: Floats, errors: dict[Matcher, Floats]) -> Iterator[str]:
     """Yield the lines of the Markdown table."""
     found = ious[ious >= FOUND_IOU]
-    yield "| measure | value |"
+    yield "| metric | value |"
     yield "| --- | ---: |"
     yield f"| fruitlets with a mask at IoU >= {FOUND_IOU} | {found.size / ious.size:.1%} |"
     yield f"| IoU of these masks, median | {np.median(found):.3f} |"
     for matcher, each in errors.items():
         known = each[np.isfinite(each)]
         yield f"| disparity error on fruit, {matcher}, median | {np.median(np.abs(known)):.2f} px |"
-        yield f"| its bias (median of the signed error) | {np.median(known):+.2f} px |"
+        yield f"| bias (median signed error) | {np.median(known):+.2f} px |"
         yield f"| over 3 px | {(np.abs(known) > 3).mean():.1%} |"
         yield f"| unknown | {1 - known.size / each.size:.1%} |"
 
@@ -82,7 +82,7 @@ def main() -> None:
     parser.add_argument("--folder", type=Path, default=VALIDATION)
     folder = parser.parse_args().folder
     folders = list(pairs_in(folder))
-    sys.stdout.write(f"{len(folders)} rendered pairs of {folder}\n\n")
+    sys.stdout.write(f"{len(folders)} rendered pairs in {folder}\n\n")
     sys.stdout.write("\n".join(table(*measure(folders))) + "\n")
 
 

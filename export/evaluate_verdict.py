@@ -212,8 +212,8 @@ def _share(values: Iterable[bool]) -> float:
 def markdown(rows: Sequence[dict[str, Any]]) -> str:
     """Format the rows as a Markdown table."""
     lines = [
-        "| fault | severity | pairs | RETAKE | RETAKE, right reason | CONFIRM | ACCEPT "
-        "| accepted with a size off by > 0.5 mm |",
+        "| fault | severity | pairs | RETAKE | RETAKE, correct reason | CONFIRM | ACCEPT |"
+        " accepted with a size error > 0.5 mm |",
         "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |",
     ]
     for row in rows:
@@ -243,8 +243,12 @@ def run(wanted: Sequence[Order], workers: int, minutes: float) -> list[Outcome]:
 def main() -> None:
     """Run the evaluation, save report.json and print the table."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--clusters", type=int, default=4, help="clusters to spoil")
-    parser.add_argument("--good", type=int, default=20, help="clusters to take without a fault")
+    parser.add_argument(
+        "--clusters", type=int, default=4, help="number of clusters to render with faults"
+    )
+    parser.add_argument(
+        "--good", type=int, default=20, help="number of clusters to render without faults"
+    )
     parser.add_argument("--workers", type=int, default=2)
     parser.add_argument("--minutes", type=float, default=60.0)
     parser.add_argument("--each", action="store_true", help="also print a line for each pair")

@@ -142,9 +142,9 @@ def main(argv: list[str] | None = None) -> int:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("checkpoint", type=Path)
-    parser.add_argument("--out", type=Path, required=True, help="folder of the manifest")
+    parser.add_argument("--out", type=Path, required=True, help="folder that holds the manifest")
     parser.add_argument("--name", default="segmentation.onnx")
-    parser.add_argument("--about", type=Path, help="JSON that goes to the manifest entry")
+    parser.add_argument("--about", type=Path, help="JSON file to merge into the manifest entry")
     return run_command(lambda: _export(parser.parse_args(argv)))
 
 

@@ -87,8 +87,8 @@ def export_onnx(
     parity = max(parity_px(graph, path, size) for size in sizes)
     if not parity < limit_px:
         raise ParityError(
-            f"The ONNX graph differs by {parity:.2g} px from PyTorch's network, "
-            f"and {limit_px:g} px are the limit."
+            f"The ONNX graph differs from the PyTorch network by {parity:.2g} px (limit"
+            f" {limit_px:g} px)."
         )
     return parity
 
@@ -153,8 +153,10 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--name", default="stereo.onnx")
     parser.add_argument("--iterations", type=int, default=6)
     parser.add_argument("--least-confidence", type=float, default=0.0,
-                        help="logit of the network from which an estimate counts")  # fmt: skip
-    parser.add_argument("--about", type=Path, help="JSON with recipe, data and measured quality")
+                        help="minimum confidence logit for a disparity to be used")  # fmt: skip
+    parser.add_argument(
+        "--about", type=Path, help="JSON file with the training recipe, data and measured quality"
+    )
     return parser
 
 

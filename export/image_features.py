@@ -52,7 +52,7 @@ def main() -> None:
     """Download the features and write the initial weights."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("out", type=Path)
-    parser.add_argument("--masks", type=Path, help="a network whose mask branch is taken over")
+    parser.add_argument("--masks", type=Path, help="weights file to copy the mask branch from")
     arguments = parser.parse_args()
     features = load_file(hf_hub_download(REPOSITORY, "model.safetensors"))
     masks = {}

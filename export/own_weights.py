@@ -63,9 +63,9 @@ def hand_over(built: Path, out: Path, facts: Mapping[str, Any]) -> Path:
 def add_held_back(group: argparse._ArgumentGroup, noun: str) -> None:
     """Add the arguments that select the validation fold."""
     group.add_argument("--folds", type=parse_positive_count, default=5, metavar="N",
-                       help=f"one {noun} of so many is held back (%(default)s)")  # fmt: skip
+                       help=f"hold out one {noun} in N for validation (default: %(default)s)")  # fmt: skip
     group.add_argument("--fold", type=parse_positive_count, default=1, metavar="K",
-                       help="which of these (%(default)s)")  # fmt: skip
+                       help="which fold to hold out (default: %(default)s)")  # fmt: skip
 
 
 def in_folds(
@@ -77,7 +77,7 @@ def in_folds(
         InputError: there is no fold of this number, which counts from 1.
     """
     if fold > folds:
-        raise InputError(f"There are {folds} folds, and none of number {fold}.")
+        raise InputError(f"Fold {fold} does not exist; there are only {folds} folds.")
     shuffled = sorted(
         items, key=lambda each: (zlib.crc32(Path(name(each)).name.encode()), name(each))
     )
@@ -98,8 +98,8 @@ def keep_to_fold(checkpoint: Path, train: Iterable[str], held_back: Iterable[str
         write_durably(path, noted)
     elif path.read_bytes() != noted:
         raise InputError(
-            f"{path.parent} holds a run on other pictures, or with others held back.",
-            "Name another folder with --out.",
+            f"{path.parent} contains a run with different images or a different validation split.",
+            "Choose another folder with --out.",
         )
 
 
@@ -107,7 +107,7 @@ def compared(
     noun: str, before: Mapping[str, float | None], after: Mapping[str, float | None]
 ) -> str:
     """Format a table of validation metrics before and after training."""
-    rows = [(f"on held-back {noun}", "before", "after")]
+    rows = [(f"on held-out {noun}", "before", "after")]
     rows += [
         (what, format_optional(before.get(what), ".2f"), format_optional(figure, ".2f"))
         for what, figure in after.items()

@@ -42,8 +42,8 @@ def load_public(path: Path, slow_fast_gru: bool | None = None) -> RaftStereo:
         return _built(weights, found_config(weights, slow_fast_gru))
     except (LookupError, ValueError, RuntimeError) as problem:
         raise WeightsError(
-            f"{path} holds weights of another network than RAFT-Stereo.",
-            "Mask R-CNN goes through export.stock_mask_rcnn.",
+            f"{path} does not contain RAFT-Stereo weights.",
+            "For Mask R-CNN, use `python -m export import-mask-rcnn`.",
         ) from problem
 
 
@@ -56,10 +56,10 @@ def _built(weights: Mapping[str, Tensor], config: RaftConfig) -> RaftStereo:
 def described(config: RaftConfig) -> str:
     """Describe the architecture in terms of the authors' options."""
     backbone = "one backbone" if config.shared_backbone else "two backbones"
-    fast = ", the coarse ones twice as often" if config.slow_fast_gru else ""
+    fast = ", slow-fast updates" if config.slow_fast_gru else ""
     return (
-        f"RAFT-Stereo at 1/{config.factor}, {backbone}, context with {config.context_norm} "
-        f"normalisation, {config.n_gru_layers} GRUs{fast}"
+        f"RAFT-Stereo at 1/{config.factor}, {backbone}, context with {config.context_norm}"
+        f" normalization, {config.n_gru_layers} GRUs{fast}"
     )
 
 
@@ -79,26 +79,25 @@ def _export(options: argparse.Namespace) -> None:
         about = {"offset_px": options.disparity_offset, "made_from": options.checkpoint.name}
         facts = manifest_entry(config, iterations, parity, about)
         target = hand_over(built, options.out, facts)
-    sys.stdout.write(f"{target}: at most {parity:.1g} px from PyTorch (limit {LIMIT_PX} px)\n")
+    sys.stdout.write(
+        f"{target}: differs from PyTorch by at most {parity:.1g} px (limit {LIMIT_PX} px)\n"
+    )
 
 
 def _parser() -> Parser:
     parser = Parser(
-        prog="python -m export.raft_stereo",
+        prog="python -m export import-raft-stereo",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("checkpoint", type=Path, help="a .pth file of the authors' format")
+    parser.add_argument("checkpoint", type=Path, help="a .pth file in the authors' format")
     parser.add_argument("out", type=Path, help="an .onnx file, or the folder for stereo.onnx")
     parser.add_argument("--iterations", type=parse_positive_count, metavar="N",
-                        help=f"updates of the disparity ({ITERATIONS}, real-time networks "
-                        f"{FAST_ITERATIONS}, as their authors run them)")  # fmt: skip
+                        help=f"number of disparity updates (default: {ITERATIONS}, or" f" {FAST_ITERATIONS} for real-time networks, as the authors use)")  # fmt: skip
     parser.add_argument("--disparity-offset", type=parse_count, default=round(SEARCH_PX), metavar="PX",
-                        help="how much larger the app makes all disparities for this network "
-                        "(%(default)s): the public ones learnt none below zero")  # fmt: skip
+                        help="offset that fieldcam adds to all disparities for this network," " because the published weights were not trained on negative ones" " (default: %(default)s)")  # fmt: skip
     parser.add_argument("--slow-fast-gru", action=argparse.BooleanOptionalAction,
-                        help="whether it was trained so; no parameter tells (yes for the "
-                        "real-time configuration)")  # fmt: skip
+                        help="whether the network was trained with slow-fast GRUs, which the" " weights do not show (default: yes for the real-time" " configuration)")  # fmt: skip
     return parser
 
 

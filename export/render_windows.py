@@ -128,8 +128,14 @@ def main() -> None:
     parser.add_argument(
         "--count", type=int, default=1000, help="number of scenes, four windows each"
     )
-    parser.add_argument("--wild", action="store_true", help="looks that the orchard lacks")
-    parser.add_argument("--close", action="store_true", help="single clusters, for the masks")
+    parser.add_argument(
+        "--wild",
+        action="store_true",
+        help="randomize the appearance beyond that of the simulated orchard",
+    )
+    parser.add_argument(
+        "--close", action="store_true", help="render single clusters, for mask training"
+    )
     arguments = parser.parse_args()
     framing = close_up if arguments.close else stereo_window
     cv2.setNumThreads(1)

@@ -36,8 +36,9 @@ SCORE_THRESHOLD = 0.4
 FOR_EVALUATION = 0.05
 """The default threshold of both frameworks, which is meant for precision-recall curves."""
 ASSUMED = (
-    "Weights do not tell anchors, colours and thresholds: torchvision's defaults were taken"
-    " (anchors of 32 to 512 px). --config names others."
+    "The weights do not include anchors, color normalization or thresholds, so"
+    " torchvision's defaults were used (anchors of 32 to 512 px). Use --config to"
+    " override them."
 )
 
 
@@ -61,9 +62,9 @@ def load_network(path: Path, config: Path | None, from_coco: bool) -> Generalize
             StockGraph(network)(torch.zeros(3, 64, 64))
     except (LookupError, ValueError, RuntimeError) as problem:
         raise WeightsError(
-            f"{path} holds no Mask R-CNN on a ResNet with feature pyramid, or a configuration "
-            "of another one lies beside it.",
-            "RAFT-Stereo goes through export.raft_stereo.",
+            f"{path} does not contain a Mask R-CNN with a ResNet-FPN backbone, or the"
+            " configuration next to it belongs to a different network.",
+            "For RAFT-Stereo, use `python -m export import-raft-stereo`.",
         ) from problem
     return network
 
@@ -78,8 +79,8 @@ def fruitlet_classes(kinds: int, names: Sequence[str], fruitlets: Sequence[str])
         return [1]
     if len(names) != kinds:
         raise InputError(
-            f"The network tells {kinds} classes apart, and --classes names {len(names)}.",
-            "Name them all, in the order of their numbers.",
+            f"The network has {kinds} classes, but --classes lists {len(names)}.",
+            "List all of them in class ID order.",
         )
     missing = [name for name in fruitlets if name not in names]
     if missing or not fruitlets:
@@ -112,11 +113,12 @@ def export_proven(graph: StockGraph, path: Path) -> Agreement:
         found = _without_threshold(graph, path.with_name("all.onnx"), images)
     if not found.fruitlets:
         raise InputError(
-            "The network finds nothing at all, whatever its score, in pictures of drawn fruitlets.",
+            "The network detects nothing in the synthetic test images, even with no score"
+            " threshold.",
             "Its training may have diverged.",
         )
     if not found.holds:
-        raise InputError(f"The ONNX graph is too far from PyTorch's network: {found}.")
+        raise InputError(f"The ONNX graph differs too much from the PyTorch network: {found}.")
     return found
 
 
@@ -137,7 +139,7 @@ def main(argv: list[str] | None = None) -> int:
 
 def _export(options: argparse.Namespace) -> None:
     if (options.score_threshold or 0) >= 1:
-        raise InputError("--score-threshold must be below 1: no fruitlet scores more.")
+        raise InputError("--score-threshold must be less than 1.")
     network = load_network(options.checkpoint, options.config, options.from_coco)
     heads = network.roi_heads
     kinds = len(heads.box_predictor.cls_score.bias) - 1
@@ -152,36 +154,31 @@ def _export(options: argparse.Namespace) -> None:
         built = Path(folder) / "segmentation.onnx"
         found = export_proven(graph, built)
         target = hand_over(built, options.out, manifest_entry(graph, about))
-    sys.stdout.write(f"{target}: as PyTorch, {found}\n")
+    sys.stdout.write(f"{target}: matches PyTorch, {found}\n")
     if isinstance(network, MaskRCNN) and options.config is None:
         sys.stderr.write(f"{ASSUMED}\n")
 
 
 def _parser() -> Parser:
     parser = Parser(
-        prog="python -m export.stock_mask_rcnn",
+        prog="python -m export import-mask-rcnn",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("checkpoint", type=Path, help="a .pth file with the network's weights")
     parser.add_argument("out", type=Path, help="an .onnx file, or the folder for segmentation.onnx")
     parser.add_argument("--config", type=Path, metavar="YAML",
-                        help="Detectron2's configuration (config.yaml beside the "
-                        "checkpoint), or what a torchvision network was made with")  # fmt: skip
+                        help="Detectron2 configuration (default: config.yaml next to the" " checkpoint), or the constructor arguments of a torchvision" " network")  # fmt: skip
     parser.add_argument("--classes", type=_names, default=(), metavar="A,B,...",
-                        help="what the network tells apart, in the order of its "
-                        "classes")  # fmt: skip
+                        help="the network's class names, in class ID order")  # fmt: skip
     parser.add_argument("--fruitlet", type=_names, default=(), metavar="A",
-                        help="which of these are fruitlets")  # fmt: skip
+                        help="the classes that are fruitlets")  # fmt: skip
     parser.add_argument("--score-threshold", type=parse_positive_number, metavar="S",
-                        help="what scores less is no fruitlet for the app (as configured; "
-                        f"{SCORE_THRESHOLD} where that is meant for evaluation)")  # fmt: skip
+                        help="minimum score for fieldcam to accept a detection (default: from" f" the configuration, or {SCORE_THRESHOLD} if that value is meant" " for evaluation)")  # fmt: skip
     parser.add_argument("--scale", type=parse_positive_number, metavar="S",
-                        help="size at which the network gets the camera's pictures (as it resizes "
-                        "them itself)")  # fmt: skip
+                        help="factor by which camera images are resized for the network" " (default: the network's own resizing)")  # fmt: skip
     parser.add_argument("--from-coco", action="store_true",
-                        help="a torchvision network that was trained further from torchvision's "
-                        "weights for COCO: these normalise without an epsilon")  # fmt: skip
+                        help="the network was fine-tuned from torchvision's COCO weights, whose" " batch normalization uses no epsilon")  # fmt: skip
     return parser
 
 

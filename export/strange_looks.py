@@ -160,7 +160,9 @@ def found_share(outcome: Outcome) -> float | None:
 
 def table(outcomes: Sequence[Outcome]) -> Iterator[str]:
     """Yield the lines of the Markdown table, whose last row totals all variants."""
-    yield "| look | pairs | well visible found | ACCEPT | CONFIRM | RETAKE | ACCEPT over few |"
+    yield (
+        "| variant | pairs | recall, clearly visible | ACCEPT | CONFIRM | RETAKE | false ACCEPT |"
+    )
     yield "| --- |" + " ---: |" * 6
     for name in LOOKS:
         yield _row(name, [o for o in outcomes if o.name.startswith(f"{name}_")])

@@ -105,7 +105,7 @@ def forecast_table(results: Sequence[SetResult]) -> Iterator[str]:
     names = [r.evaluation.block for r in results]
     yield "| | " + " | ".join([*names, "mean"]) + " |"
     yield "| --- | " + " | ".join(["---:"] * (len(names) + 1)) + " |"
-    yield _row("clusters, pictures", [f"{r.clusters}, {r.pictures}" for r in results])
+    yield _row("clusters, captures", [f"{r.clusters}, {r.pictures}" for r in results])
     yield _row("persist %, exact sizes", [f"{r.true_persist_pct:.1f}" for r in results])
     yield _row("persist %, calipers", [_number(r.evaluation.persist_pct, ".1f") for r in results])
     for k, readings in enumerate(results[0].evaluation.result_sets):
@@ -136,10 +136,10 @@ def _fate_rows(results: Sequence[SetResult], k: int, n: int, name: str) -> Itera
     scores = [run.fates for run in _runs(results, k, n)]
     whole = sum(scores, NO_FATES)
     cells = [_number(score.right_pct, ".1f") for score in scores]
-    yield _row(f"{name}: fallen or not seen right %", cells, _number(whole.right_pct, ".1f"))
-    yield _row(f"{name}: of cases", [str(score.cases) for score in scores], str(whole.cases))
+    yield _row(f"{name}: dropped vs. occluded accuracy %", cells, _number(whole.right_pct, ".1f"))
+    yield _row(f"{name}: cases", [str(score.cases) for score in scores], str(whole.cases))
     wrongly = [score.fallen_but_hangs for score in scores]
-    yield _row(f"{name}: hidden, called fallen", map(str, wrongly), str(sum(wrongly)))
+    yield _row(f"{name}: occluded, reported as dropped", map(str, wrongly), str(sum(wrongly)))
 
 
 def _end_to_end_rows(results: Sequence[SetResult], k: int, n: int, name: str) -> Iterator[str]:
@@ -147,7 +147,7 @@ def _end_to_end_rows(results: Sequence[SetResult], k: int, n: int, name: str) ->
     yield _row(f"{name}: E2E persist %", [_number(x, ".1f") for x in found])
     yield _differences(f"{name}: E2E AAPD", results, found)
     exact = [aapd(x, r.true_persist_pct) for x, r in zip(found, results, strict=True)]
-    yield _measure(f"{name}: E2E off the truth", exact)
+    yield _measure(f"{name}: E2E AAPD vs. ground truth", exact)
 
 
 def _runs(results: Sequence[SetResult], k: int, n: int) -> list[TrackingScore]:

@@ -39,7 +39,7 @@ def _train(options: argparse.Namespace) -> None:
     elif options.rendered or options.drawn or options.real:
         train_until_stopped(recipe_of(options))
     else:
-        raise InputError("There is nothing to learn from.", "Name a folder of labelled pictures.")
+        raise InputError("No training data was given.", "Specify a folder of labeled images.")
 
 
 def recipe_of(options: argparse.Namespace) -> Recipe:
@@ -57,8 +57,8 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
     photographs = read_tiles(options.real) if options.real is not None else ()
     if options.real is not None and not photographs:
         raise InputError(
-            f"No labelled photograph can be read in {options.real}.",
-            "They lie in folders `images`, with `labels` beside them.",
+            f"No readable labeled photos were found in {options.real}.",
+            "Photos must be in `images` folders, each with a `labels` folder next to it.",
         )
     held_back = tuple(tile for tile in photographs if tile.held_back)
     own = tuple(tile for tile in photographs if not tile.held_back)
@@ -81,49 +81,55 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
 
 def _parser() -> Parser:
     parser = Parser(
-        prog="python -m export.train_segmentation",
+        prog="python -m export train-segmentation",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--out", type=Path, required=True, help="the folder that the run works in")
+    parser.add_argument("--out", type=Path, required=True, help="folder for checkpoints and output")
     parser.add_argument("--start", type=Path, default=SHIPPED,
-                        help=f"weights to begin with (those shipped); {FRESH}: none")  # fmt: skip
+                        help=f"initial weights (default: the bundled ones), or {FRESH} to train" " from scratch")  # fmt: skip
     parser.add_argument(
-        "--rate", type=parse_positive_number, default=1e-3, help="the highest learning rate"
+        "--rate", type=parse_positive_number, default=1e-3, help="peak learning rate"
     )
     parser.add_argument("--seed", type=parse_count, default=1)
     parser.add_argument("--batch", type=parse_positive_count, default=4)
     parser.add_argument("--crop", type=parse_positive_count, default=320)
     parser.add_argument("--threads", type=parse_positive_count, default=2)
-    parser.add_argument("--bfloat16", action="store_true", help="faster where the CPU knows it")
-    _add_own(parser.add_argument_group("labels of your own"))
-    _add_all(parser.add_argument_group("all of a network"))
+    parser.add_argument(
+        "--bfloat16",
+        action="store_true",
+        help="use bfloat16, which is faster on CPUs that support it",
+    )
+    _add_own(parser.add_argument_group("fine-tuning on custom labels"))
+    _add_all(parser.add_argument_group("full training"))
     return parser
 
 
 def _add_own(group: argparse._ArgumentGroup) -> None:
     group.add_argument("labels", type=Path, nargs="?", help="a folder, or a COCO file")
     group.add_argument("--fruitlet", metavar="NAMES", default="",
-                       help="classes that are fruitlets, where there are several")  # fmt: skip
+                       help="the classes that are fruitlets, if there are several classes")  # fmt: skip
     group.add_argument("--minutes", type=parse_positive_number, default=40.0,
-                       help="longest time at the full learning rate (%(default)g)")  # fmt: skip
+                       help="maximum minutes at the peak learning rate (default: %(default)g)")  # fmt: skip
     add_held_back(group, "picture")
     group.add_argument("--learn-features", action="store_true",
-                       help="let all of it learn on, from some hundred pictures")  # fmt: skip
+                       help="also train the backbone; needs several hundred images")  # fmt: skip
 
 
 def _add_all(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--rendered", type=Path, nargs="+", default=(),
                        help="folders of rendered shards, with train/ and val/")  # fmt: skip
-    group.add_argument("--drawn", type=Path, help="drawn shards, with train/ and val/")
-    group.add_argument("--real", type=Path, help="folder of photographs with YOLO boxes")
+    group.add_argument(
+        "--drawn", type=Path, help="folder of synthetic 2D shards, with train/ and val/"
+    )
+    group.add_argument("--real", type=Path, help="folder of photos with YOLO boxes")
     group.add_argument("--held-minutes", type=float, nargs=len(Stage), default=[600.0] * 3,
-                       help="longest of each stage at the full rate")  # fmt: skip
+                       help="maximum minutes at the peak learning rate for each stage")  # fmt: skip
     group.add_argument("--cooling-steps", type=int, default=1500)
     group.add_argument("--shares", type=float, nargs=len(Kind), default=DEFAULT_SHARES.values(),
-                       help=f"of crops from: {', '.join(Kind)}")  # fmt: skip
+                       help=f"fractions of crops to take from: {', '.join(Kind)}")  # fmt: skip
     group.add_argument("--stages", type=int, nargs="+", choices=list(Stage), default=list(Stage),
-                       help="1 boxes, 2 all of it, 3 masks")  # fmt: skip
+                       help="stages to run: 1 boxes, 2 whole network, 3 masks")  # fmt: skip
 
 
 if __name__ == "__main__":

@@ -35,9 +35,9 @@ def main(argv: list[str] | None = None) -> int:
 
 def _train(options: argparse.Namespace) -> None:
     if options.pairs is None and options.data is None:
-        raise InputError("There is nothing to learn from.", "Name a folder of pairs.")
+        raise InputError("No training data was given.", "Specify a folder of stereo pairs.")
     if options.crop % CROP_STEP:
-        raise InputError(f"A crop of {options.crop} px is none: take a multiple of {CROP_STEP}.")
+        raise InputError(f"Invalid crop size of {options.crop} px. Use a multiple of {CROP_STEP}.")
     start = None if str(options.start) == FRESH else options.start
     network = load_network(start)[0] if start else RaftStereo(SHIPPED)
     recipe = StereoRecipe(
@@ -68,45 +68,57 @@ def _train(options: argparse.Namespace) -> None:
 def _photographs(folder: Path) -> tuple[Path, ...]:
     found = tuple(path for path in label_files(folder) if decoded(path) is not None)
     if not found:
-        raise InputError(f"No photograph can be read in {folder}.", "They lie in folders `images`.")
+        raise InputError(
+            f"No readable photos were found in {folder}.", "Photos must be in `images` folders."
+        )
     return found
 
 
 def _parser() -> Parser:
     parser = Parser(
-        prog="python -m export.train_stereo",
+        prog="python -m export train-stereo",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--out", type=Path, required=True, help="the folder that the run works in")
+    parser.add_argument("--out", type=Path, required=True, help="folder for checkpoints and output")
     parser.add_argument("--start", type=Path, default=WEIGHTS / "stereo.safetensors",
-                        help=f"weights to begin with (those shipped); {FRESH}: none")  # fmt: skip
+                        help=f"initial weights (default: the bundled ones), or {FRESH} to train" " from scratch")  # fmt: skip
     parser.add_argument("--minutes", type=parse_positive_number, default=40.0,
-                        help="longest time in all (%(default)g)")  # fmt: skip
+                        help="maximum total minutes (default: %(default)g)")  # fmt: skip
     parser.add_argument("--iterations", type=parse_positive_count, default=4,
-                        help="updates of the disparity (%(default)s)")  # fmt: skip
+                        help="number of disparity updates (default: %(default)s)")  # fmt: skip
     parser.add_argument(
-        "--rate", type=parse_positive_number, default=2e-4, help="highest learning rate"
+        "--rate", type=parse_positive_number, default=2e-4, help="peak learning rate"
     )
     parser.add_argument("--seed", type=parse_count, default=1)
     parser.add_argument("--threads", type=parse_positive_count, default=2)
-    parser.add_argument("--bfloat16", action="store_true", help="faster where the CPU knows it")
-    own = parser.add_argument_group("pairs of your own")
-    own.add_argument("pairs", type=Path, nargs="?", help="their folder")
-    own.add_argument("--batch", type=parse_positive_count, default=4, help="pairs in a step")
+    parser.add_argument(
+        "--bfloat16",
+        action="store_true",
+        help="use bfloat16, which is faster on CPUs that support it",
+    )
+    own = parser.add_argument_group("fine-tuning on custom pairs")
+    own.add_argument("pairs", type=Path, nargs="?", help="folder of stereo pairs")
+    own.add_argument(
+        "--batch", type=parse_positive_count, default=4, help="pairs per training step"
+    )
     own.add_argument("--crop", type=parse_positive_count, default=192, metavar="PX",
-                     help="side of what is cut from them, at half their resolution")  # fmt: skip
+                     help="side length of training crops, at half resolution")  # fmt: skip
     add_held_back(own, "pair")
-    _add_all(parser.add_argument_group("all of a network"))
+    _add_all(parser.add_argument_group("full training"))
     return parser
 
 
 def _add_all(group: argparse._ArgumentGroup) -> None:
-    group.add_argument("--data", type=Path, help="rendered shards, with train/ and val/")
-    group.add_argument("--drawn-share", type=float, default=0.5, help="share of drawn pairs")
-    group.add_argument("--photographs", type=Path, help="their FOLDER/*/images become textures")
+    group.add_argument("--data", type=Path, help="folder of rendered shards, with train/ and val/")
     group.add_argument(
-        "--workers", type=parse_count, default=1, help="processes that prepare batches"
+        "--drawn-share", type=float, default=0.5, help="fraction of synthetic 2D pairs"
+    )
+    group.add_argument(
+        "--photographs", type=Path, help="folder whose */images are used as textures"
+    )
+    group.add_argument(
+        "--workers", type=parse_count, default=1, help="number of data loader processes"
     )
 
 

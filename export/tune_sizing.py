@@ -47,9 +47,9 @@ def see(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Iterator[Seen]:
 
 def table(seen: Sequence[Seen], now: SizingParameters) -> Iterator[str]:
     """Yield the lines of the Markdown table, starting with the current defaults."""
-    yield "| setting | sizes | MAE | bias | 95 % within | sized of those >= 60 % visible |"
+    yield "| setting | sizes | MAE | bias | 95th percentile | sized, >= 60% visible |"
     yield "| --- |" + " ---: |" * 5
-    yield _row("as shipped", seen, now)
+    yield _row("defaults", seen, now)
     for name, values in GRID.items():
         for value in values:
             if value != getattr(now, name):

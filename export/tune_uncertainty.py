@@ -101,11 +101,13 @@ def lines(errors: Errors, found: Uncertainty) -> Iterator[str]:
     """Yield the lines of the report on the fit."""
     sds, off = errors.sds(found), np.abs(errors.error_mm)
     yield json.dumps(asdict(found))
-    yield f"{len(off)} sizes, median |error| / sd {np.median(off / sds):.2f} (0.67 if true)"
-    yield f"within 1 sd {np.mean(off < sds):.1%} (68 %), 1.96 sd {np.mean(off < 1.96 * sds):.1%}"
+    yield f"{len(off)} sizes, median |error| / sd {np.median(off / sds):.2f} (expected 0.67)"
+    yield f"within 1 sd {np.mean(off < sds):.1%} (68%), 1.96 sd {np.mean(off < 1.96 * sds):.1%}"
     gap = np.abs(errors.seen - errors.visible)
-    yield f"visible fraction off by {gap.mean():.3f}, 95 % within {np.quantile(gap, 0.95):.3f}"
-    yield "| sd at most, mm | sizes | MAE | bias | 95 % within | above 1 mm | within 1 sd | 1.96 |"
+    yield f"visible fraction MAE {gap.mean():.3f}, 95% within {np.quantile(gap, 0.95):.3f}"
+    yield (
+        "| max sd, mm | sizes | MAE | bias | 95th percentile | above 1 mm | within 1 sd | 1.96 sd |"
+    )
     yield "| ---: |" + " ---: |" * 7
     for limit in LIMITS_MM:
         kept = sds <= limit

@@ -101,19 +101,19 @@ def degradations() -> Iterator[tuple[str, Edit]]:
     for gain in (1 / 4, 1 / 8, 1 / 16, 1 / 32, 1 / 64, 2.0, 3.0, 4.0, 6.0, 9.0):
         yield f"exposure x{gain:.3g}", _on_both(partial(exposed, gain=gain))
     for sigma in (1.0, 1.5, 2.0, 2.5, 3.5, 5.0):
-        yield f"soft {sigma} px", _on_both(partial(soft, sigma_px=sigma))
+        yield f"Gaussian blur {sigma} px", _on_both(partial(soft, sigma_px=sigma))
     for length in (4.0, 6.0, 9.0, 13.0, 20.0):
         for degrees in (0, 50):
             edit = partial(smeared, length_px=length, angle_rad=np.deg2rad(degrees))
-            yield f"smeared {length:g} px at {degrees} degrees", _on_both(edit)
+            yield f"motion blur {length:g} px at {degrees} degrees", _on_both(edit)
     yield "noise 8", _on_both(noisy)
     for rows in (0.8, 1.5, 2.5, 5.0):
-        yield f"right eye {rows} px lower", _on_right(partial(lowered, rows_px=rows))
+        yield f"right image {rows} px lower", _on_right(partial(lowered, rows_px=rows))
     for shift in ((5, 4), (-14, 10), (30, -20)):
-        yield f"right eye moved by {shift}", _on_right(partial(rolled, shift_px=shift))
-    yield "eyes swapped", lambda pair, _: StereoPair(pair.right, pair.left)
-    yield "right eye of another tree", lambda pair, other: StereoPair(pair.left, other.right)
-    yield "right eye at x0.1 light", _on_right(partial(exposed, gain=0.1))
+        yield f"right image shifted by {shift}", _on_right(partial(rolled, shift_px=shift))
+    yield "images swapped", lambda pair, _: StereoPair(pair.right, pair.left)
+    yield "right image of another tree", lambda pair, other: StereoPair(pair.left, other.right)
+    yield "right image at x0.1 exposure", _on_right(partial(exposed, gain=0.1))
     for factor in (0.6, 1.6):
         yield f"scaled x{factor}", _on_both(partial(scaled, factor=factor))
 
@@ -261,8 +261,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=TUNING)
     parser.add_argument("--photographs", type=Path, default=PHOTOGRAPHS)
-    parser.add_argument("--spoiled", type=int, default=8, help="pairs to spoil")
-    parser.add_argument("--sized", type=int, default=0, help="pairs to size at each strength")
+    parser.add_argument("--spoiled", type=int, default=8, help="number of pairs to degrade")
+    parser.add_argument(
+        "--sized", type=int, default=0, help="number of pairs to size at each strength"
+    )
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
     folders = list(pairs_in(arguments.folder))
@@ -285,7 +287,7 @@ def main() -> None:
 
 def _print_measure(measure: str, measured: dict[str, list[Measures]]) -> None:
     print(f"\n### {measure}\n")
-    print("| pairs | n | least | 5 % | median | 95 % | most | beyond |")
+    print("| pairs | n | min | 5% | median | 95% | max | beyond threshold |")
     print("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
     beyond = BEYOND.get(measure, _is_missing)
     for name in ("good", "photographs", *(n for n in measured if n not in ("good", "photographs"))):
@@ -306,12 +308,12 @@ def _as_it_is(pair: StereoPair, _other: StereoPair) -> StereoPair:
 
 
 def _print_sizes(goods: list[GoodPair], other: StereoPair) -> None:
-    print("\n### sizes of well visible fruitlets\n")
+    print("\n### sizes of clearly visible fruitlets\n")
     print("| pairs | fruitlets | sized | mean absolute error mm | bias mm |")
     print("| --- | ---: | ---: | ---: | ---: |")
     pipeline = Pipeline.from_models(find_models())
     for name, edit in (("good", _as_it_is), *degradations()):
-        if name.startswith(("scaled", "eyes swapped", "right eye of")):
+        if name.startswith(("scaled", "images swapped", "right image of")):
             continue
         errors = np.array(
             [e for g in goods for e in size_errors_mm(pipeline, g, edit(g.pair, other))]

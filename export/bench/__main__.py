@@ -49,7 +49,7 @@ class Bench:
         """The shortcuts that make this run's results unfit to publish, or an empty string."""
         cut = []
         if self.scale != 1:
-            cut.append(f"pictures at {self.scale:g} of their size")
+            cut.append(f"images scaled by {self.scale:g}")
         if self.iterations != PUBLISHED_ITERATIONS:
             cut.append(f"{self.iterations} iterations instead of {PUBLISHED_ITERATIONS}")
         return ", ".join(cut)
@@ -119,7 +119,7 @@ def rendered_pair() -> Path:
 
 def _parser() -> Parser:
     parser = Parser(
-        prog="python -m export.bench",
+        prog="python -m export benchmark",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
@@ -127,17 +127,17 @@ def _parser() -> Parser:
                         help=f"{', '.join([TIMES, *QUESTIONS])} (all)")  # fmt: skip
     parser.add_argument("--only", nargs="+", choices=CONTENDERS, default=list(CONTENDERS),
                         metavar="CONTENDER",
-                        help=f"of the times: {', '.join(CONTENDERS)}")  # fmt: skip
+                        help=f"candidates to time: {', '.join(CONTENDERS)}")  # fmt: skip
     parser.add_argument("--pairs", type=parse_positive_count, default=500,
-                        help="at most so many in each part (%(default)s)")  # fmt: skip
+                        help="maximum number of pairs in each part (default: %(default)s)")  # fmt: skip
     parser.add_argument("--repeats", type=parse_positive_count, default=7)
     parser.add_argument("--threads", type=parse_positive_count, default=2)
     parser.add_argument("--iterations", type=parse_positive_count, default=PUBLISHED_ITERATIONS,
-                        help="of the published RAFT-Stereo (%(default)s)")  # fmt: skip
-    parser.add_argument("--scale", type=float, default=1.0, help="of the pictures' sides")
+                        help="iterations of the published RAFT-Stereo (default: %(default)s)")  # fmt: skip
+    parser.add_argument("--scale", type=float, default=1.0, help="scale factor for the image size")
     parser.add_argument("--pair", type=Path, help="folder with left.png, right.png, calibration")
     parser.add_argument("--quick", action="store_true",
-                        help="few small pictures, one iteration")  # fmt: skip
+                        help="use a few small images and one iteration")  # fmt: skip
     return parser
 
 
@@ -146,7 +146,7 @@ def main(argv: list[str] | None = None) -> int:
     parser = _parser()
     options = parser.parse_args(argv)
     if unknown := [part for part in options.parts if part not in (TIMES, *QUESTIONS)]:
-        parser.error(f"there is no part {unknown[0]}: {', '.join([TIMES, *QUESTIONS])}")
+        parser.error(f"unknown part {unknown[0]}; choose from {', '.join([TIMES, *QUESTIONS])}")
     if options.quick:
         vars(options).update(QUICK)
     parts = options.parts or [TIMES, *QUESTIONS]
@@ -170,7 +170,7 @@ def report(result: Json) -> Iterator[str]:
     if TIMES in result:
         yield from ("", *times(result[TIMES]))
         for name, why in result["left out"].items():
-            yield f"Left out, {name}: {why}."
+            yield f"Skipped {name}: {why}."
     for part, title in QUESTIONS.items():
         if part in result:
             yield from ("", f"{title}:", "", *plain(result[part]))

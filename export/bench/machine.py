@@ -59,10 +59,10 @@ def playable(flags: frozenset[str] | None = None) -> tuple[list[Played], dict[st
 def _why_not_hidden(flags: frozenset[str]) -> str:
     """Build the CPUID mask library; return the reason if it is unusable, else ""."""
     if "cpuid_fault" not in flags:
-        return "this processor cannot hide what it has more (no cpuid_fault)"
+        return "this processor cannot mask its features (no cpuid_fault)"
     compiler = shutil.which("cc")
     if compiler is None:
-        return "there is no C compiler to build what hides the rest (cc)"
+        return "no C compiler (cc) is available to build the CPUID mask"
     build_mask(compiler, MASK)
     return ""
 

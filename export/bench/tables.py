@@ -11,11 +11,11 @@ CONTENDERS = {
     "whole": "fieldcam size --whole-image",
     "paper-method": "fieldcam size --method paper",
     "sgbm-region": "fieldcam size --stereo sgbm",
-    "networks": "its two networks alone, in turn",
-    "networks-beside": "its two networks alone, side by side on one thread each",
+    "networks": "its two networks alone, in sequence",
+    "networks-beside": "its two networks alone, in parallel on one thread each",
     "sgbm-whole": "SGBM, whole image, 360 disparities",
     "mask-rcnn": "Mask R-CNN R50-FPN, torchvision",
-    "mask-rcnn-onnx": "Mask R-CNN R50-FPN, onnxruntime, masks not drawn",
+    "mask-rcnn-onnx": "Mask R-CNN R50-FPN, onnxruntime, without mask pasting",
     "raft-realtime": "RAFT-Stereo, real-time configuration, whole image",
     "raft-realtime-onnx": "RAFT-Stereo, real-time configuration, whole image, onnxruntime",
     "raft-stereo": "RAFT-Stereo, published configuration, whole image",
@@ -25,10 +25,10 @@ PUBLISHED_ITERATIONS = 32
 SUMMED = ("median_ms", "worst_ms", "cpu_ms", "peak_mib")
 STAGES = ("tags", "segmentation", "stereo")
 QUESTIONS = {
-    "accuracy": "Sizes on the validation orchard, mm",
-    "image-size": "Time by the size of the pictures",
-    "fruitlets": "Time by the number of fruitlets in a picture",
-    "memory": "Memory while crops of ever other sizes are read",
+    "accuracy": "Accuracy on the validation orchard, mm",
+    "image-size": "Time by image size",
+    "fruitlets": "Time by number of fruitlets in the image",
+    "memory": "Memory while analyzing crops of varying size",
 }
 
 
@@ -43,7 +43,7 @@ def described(result: Json) -> Iterator[str]:
         f"{about['at']}."
     )
     if result["shortened"]:
-        yield f"SHORTENED, for a look at the benchmark itself: {result['shortened']}."
+        yield f"SHORTENED run, for testing the benchmark only: {result['shortened']}."
 
 
 def times(measured: Json) -> Iterator[str]:
@@ -63,9 +63,9 @@ def times(measured: Json) -> Iterator[str]:
             yield from ("", *faster)
     yield ""
     yield (
-        "first: reads the pair, checks the networks' files, opens them and runs them once; "
-        "imports are left out everywhere. CPU: of all threads together. Peak memory: of the "
-        "whole process. Random weights take the same time as trained ones."
+        "first: reading the pair, verifying and opening the networks, and one run. Imports"
+        " are never included. CPU: total of all threads. Peak memory: whole process."
+        " Random weights take the same time as trained ones."
     )
 
 

@@ -47,7 +47,7 @@ def read_weights(path: Path) -> dict[str, Tensor]:
         if isinstance(value, Tensor)
     }
     if not weights:
-        raise WeightsError(f"{path} holds no weights by name.", "Save the network's state_dict().")
+        raise WeightsError(f"{path} contains no named weights.", "Save the network's state_dict().")
     return weights
 
 
@@ -73,8 +73,8 @@ def load_checkpoint(path: Path) -> object:
             if not stream.read(2).startswith(BEGINNINGS):
                 raise _no_checkpoint(path) from problem
         raise WeightsError(
-            f"{path} holds something else than weights, and code in it is not run.",
-            "Save the network's state_dict() alone.",
+            f"{path} contains objects other than weights, and loading them could run code.",
+            "Save only the network's state_dict().",
         ) from problem
     except DAMAGED as problem:
         raise _no_checkpoint(path) from problem
@@ -89,6 +89,6 @@ def _is_plain_pickle(path: Path) -> bool:
 
 def _no_checkpoint(path: Path) -> WeightsError:
     return WeightsError(
-        f"{path} is no checkpoint of PyTorch, or only a part of one.",
+        f"{path} is not a PyTorch checkpoint, or it is truncated.",
         "Compare its size with the original's.",
     )

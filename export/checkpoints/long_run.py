@@ -58,8 +58,8 @@ def left_by_a_run(path: Path) -> Iterator[Any]:
         yield load_checkpoint(path)
     except (WeightsError, LookupError, TypeError, ValueError, RuntimeError) as problem:
         raise WeightsError(
-            f"{path} is damaged or of another run: this one cannot go on from it.",
-            "Name another folder with --out, or remove the file to begin anew.",
+            f"Cannot resume from {path}: it is corrupted or belongs to a different run.",
+            "Choose another folder with --out, or remove the file to start over.",
         ) from problem
 
 

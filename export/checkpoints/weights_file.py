@@ -51,7 +51,7 @@ def load_model(
         model = build(shape)
         model.load_state_dict(weights)
     except (TypeError, KeyError, ValueError, RuntimeError) as problem:
-        raise WeightsError(f"{path.name} holds another network than {kind}.") from problem
+        raise WeightsError(f"{path.name} does not contain {kind}.") from problem
     model.eval()
     return model, about
 
@@ -63,11 +63,11 @@ def load_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, Any], dict[st
         WeightsError: If the file is missing or was not written by `save_tensors`.
     """
     if not path.is_file():
-        raise WeightsError(f"There is no file {path}.")
+        raise WeightsError(f"File {path} does not exist.")
     try:
         with safe_open(path, "pt") as file:
             notes = file.metadata() or {}
             weights = {name: torch.as_tensor(file.get_tensor(name)) for name in list(file.keys())}
         return weights, json.loads(notes["shape"]), json.loads(notes["about"])
     except (OSError, SafetensorError, KeyError, ValueError) as problem:
-        raise WeightsError(f"{path.name} holds no weights of this project: {problem}") from problem
+        raise WeightsError(f"{path.name} is not a fieldcam weights file: {problem}") from problem

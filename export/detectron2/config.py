@@ -100,11 +100,11 @@ def read_config(path: Path) -> Detectron2Config:
     said = _flat(_merged(path, MAX_BASES))
     for name, (default, known) in NEEDED.items():
         if (found := said.get(name, default)) != known:
-            raise InputError(f"{path} says {name}: {found}, and only {known} is known here.")
+            raise InputError(f"{path} sets {name} to {found}, but only {known} is supported.")
     try:
         return _config(DEFAULTS | said)
     except (TypeError, ValueError) as problem:
-        raise InputError(f"{path} has a value that cannot be: {problem}.") from problem
+        raise InputError(f"{path} has an invalid value: {problem}.") from problem
 
 
 def _config(said: Mapping[str, Any]) -> Detectron2Config:
@@ -155,7 +155,7 @@ def _merged(path: Path, bases_left: int) -> Document:
     if base is None:
         return document
     if not isinstance(base, str) or not bases_left:
-        raise InputError(f"{path} rests on other configurations without end.")
+        raise InputError(f"{path} has an invalid or circular chain of _BASE_ configurations.")
     return _over(_merged(path.parent / base, bases_left - 1), document)
 
 
@@ -165,12 +165,12 @@ def _document(path: Path) -> Document:
     except OSError as problem:
         raise InputError(
             f"{path} cannot be read: {problem.strerror}.",
-            "Detectron2 writes config.yaml into the folder that it trains in.",
+            "Detectron2 writes config.yaml to its training output folder.",
         ) from problem
     except (yaml.YAMLError, ValueError, RecursionError) as problem:
-        raise InputError(f"{path} is no configuration of Detectron2 in YAML.") from problem
+        raise InputError(f"{path} is not a Detectron2 YAML configuration.") from problem
     if not isinstance(document, dict):
-        raise InputError(f"{path} is no configuration of Detectron2 in YAML.")
+        raise InputError(f"{path} is not a Detectron2 YAML configuration.")
     return document
 
 

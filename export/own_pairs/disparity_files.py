@@ -26,8 +26,8 @@ def read_disparity(path: Path) -> FloatMap:
     found = _of_pfm(content) if content.startswith(b"Pf") else _of_png(content)
     if found is None:
         raise InputError(
-            f"{path} holds no disparities.",
-            "Known are PFM, and PNG of 16 bits with 256 steps to a pixel; 8 bits say no scale.",
+            f"{path} is not a disparity map.",
+            "Use PFM, or a 16-bit PNG with 256 steps per pixel. An 8-bit PNG has no defined scale.",
         )
     return np.where(np.isfinite(found) & (found > 0), found, np.nan).astype(np.float32)
 

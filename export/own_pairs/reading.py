@@ -30,8 +30,8 @@ from fieldcam.store.results import fetch_result
 from fieldcam.types import EntryId, FloatMap, StereoPair
 
 EXPECTED = (
-    "Pairs are expected as <n>_left.png and <n>_right.png, or of the same names in the folders"
-    " left and right; a data folder of fieldcam will do too."
+    "Name the images <n>_left.png and <n>_right.png, or give them the same names in"
+    " folders called left and right. A fieldcam data folder also works."
 )
 MIN_SIDE_PX = 128
 BENCHMARKS = Naming(
@@ -84,7 +84,7 @@ class FilePair:
             return _sample(pair)
         disparity = read_disparity(self.truth)
         if disparity.shape != pair.left.shape[:2]:
-            raise InputError(f"{self.truth} is not of the size of {self.left.name}.")
+            raise InputError(f"{self.truth} is not the same size as {self.left.name}.")
         return _sample(pair, disparity)
 
 
@@ -120,18 +120,18 @@ def own_pairs(data: Path) -> tuple[OwnPair, ...]:
         InputError: there are none.
     """
     if not data.is_dir():
-        raise InputError(f"There is no folder {data}.", EXPECTED)
+        raise InputError(f"Folder {data} does not exist.", EXPECTED)
     listed = _stored(data) if (data / MARKER_NAME).exists() else _in_folders(data)
     found = tuple(pair for pair in listed if _readable(pair))
     if not found:
-        raise InputError(f"{data} holds no pairs to learn from.", EXPECTED)
+        raise InputError(f"{data} contains no usable stereo pairs.", EXPECTED)
     return found
 
 
 def _sample(pair: StereoPair, disparity: FloatMap | None = None) -> StereoSample:
     height, width = pair.left.shape[:2]
     if min(height, width) < MIN_SIDE_PX:
-        raise InputError(f"{width} x {height} pixels are too few to learn from.")
+        raise InputError(f"An image of {width} x {height} pixels is too small for training.")
     if disparity is None:
         disparity = np.full((height, width), np.nan, np.float32)
     return StereoSample(
@@ -148,7 +148,7 @@ def _readable(pair: OwnPair) -> bool:
     try:
         pair.read()
     except FieldcamError as problem:
-        sys.stderr.write(f"Left out: {pair.name}: {problem}\n")
+        sys.stderr.write(f"Skipped {pair.name}: {problem}\n")
         return False
     return True
 
@@ -168,7 +168,7 @@ def _in_folders(data: Path) -> Iterator[FilePair]:
         except InputError:  # this folder has no pairs, but others may
             continue
         for problem in found.problems:
-            sys.stderr.write(f"Left out: {problem.text}\n")
+            sys.stderr.write(f"Skipped: {problem.text}\n")
         for pair in found.pairs:
             yield FilePair(pair.left, pair.right, _truth_of(pair.left))
 

@@ -30,10 +30,10 @@ class PairScores:
     def told(self) -> dict[str, float | None]:
         """The available metrics, keyed by table label."""
         with_truth = {
-            "mean error of the disparity, px": self.error_px,
-            f"share that is off by over {WRONG_PX:g} px": self.wrong_share,
+            "mean disparity error, px": self.error_px,
+            f"fraction with error over {WRONG_PX:g} px": self.wrong_share,
         }
-        without = {"difference of the two pictures, grey levels": self.difference}
+        without = {"photometric error, gray levels": self.difference}
         told = {} if self.error_px is None else with_truth
         return told | ({} if self.difference is None else without)
 

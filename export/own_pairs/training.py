@@ -23,7 +23,7 @@ from fieldcam.errors import InputError
 
 PATIENCE = 3
 NO_BETTER = (
-    "It has not become better than what it began with, so no network was written for the app."
+    "The network did not improve on its starting weights, so no ONNX file was written."
     " Try more pairs, more --minutes, or a lower --rate."
 )
 
@@ -67,7 +67,7 @@ def train_on_pairs(options: argparse.Namespace, recipe: StereoRecipe, network: R
     keep_to_fold(run.checkpoint, *names)
     run.train_until_stopped()
     if not run.finished:
-        sys.stderr.write("Stopped; the same command goes on from here.\n")
+        sys.stderr.write("Stopped. Run the same command to resume.\n")
         return
     best, about = load_network(run.weights)
     after = score_pairs(best, pairs.held_back, recipe.iterations)
@@ -83,7 +83,7 @@ def lab_pairs(options: argparse.Namespace) -> LabPairs:
     if not train or not held_back:
         raise InputError(
             f"{format_count(len(found), 'pair')} are too few: one of {options.folds} is held back.",
-            "Take some more, or hold more of them back: --folds 2.",
+            "Add more pairs, or hold out a larger fraction with --folds 2.",
         )
     known = sum(pair.has_truth for pair in found)
     sys.stderr.write(
@@ -104,4 +104,4 @@ def _finished(recipe: StereoRecipe, network: RaftStereo, about: dict[str, Any]) 
         facts = manifest_entry(network.config, recipe.iterations, parity, about | carried)
         target = hand_over(built, recipe.out, facts)
     sys.stderr.write(f"{target}: differs from PyTorch by at most {parity:.1g} px\n")
-    return f"Put it to use: fieldcam models add stereo {target}"
+    return f"To use it, run: fieldcam models add stereo {target}"

@@ -63,14 +63,16 @@ def main(argv: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("models", type=Path, help="folder of networks in float32")
+    parser.add_argument("models", type=Path, help="folder of float32 networks")
     parser.add_argument("--out", type=Path, required=True)
     return run_command(lambda: _write(parser.parse_args(argv)))
 
 
 def _write(options: argparse.Namespace) -> None:
     models = find_models(shipped=Precision.FLOAT32.folder, named=options.models)
-    sys.stderr.write(f"Calibrating on {TUNING}; pairs that are missing take minutes to render.\n")
+    sys.stderr.write(
+        f"Calibrating on {TUNING}. Rendering any missing pairs takes several minutes.\n"
+    )
     folders = list(pairs_in(TUNING))
     inputs = inputs_of_pairs(models, folders[:: len(folders) // PAIRS])
     options.out.mkdir(parents=True, exist_ok=True)

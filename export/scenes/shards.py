@@ -21,8 +21,9 @@ def check_shards(root: Path) -> None:
     """Names on stderr what is cut off in `train/` and `val/`; raises InputError without `train/`."""
     if not (root / "train").is_dir():
         raise InputError(
-            f"There is no folder {root / 'train'}.", "docs/training.md says how windows are made."
+            f"Folder {root / 'train'} does not exist.",
+            "See docs/training.md for how to generate training windows.",
         )
     for folder in (root / "train", root / "val"):
         for path in sorted(set(folder.glob("*.npz")).difference(list_shards(folder))):
-            sys.stderr.write(f"{path} is not whole, and is left out.\n")
+            sys.stderr.write(f"Skipped {path}: the file is truncated.\n")

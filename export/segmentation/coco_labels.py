@@ -118,34 +118,38 @@ class CocoReader:
                 known.setdefault(file.name, []).append(file)
         for image in content.images:
             if image.lacks_fruit:
-                self.told["pictures have fruit to be drawn; then set without_mask to 0"] += 1
+                self.told[
+                    "images have fruit without a mask; draw it, then set without_mask to 0"
+                ] += 1
                 continue
             found = self._find(path, image, known)
             if found is not None and (size := self._size(found, image)):
                 if (first := self.labelled_in.setdefault(found.resolve(), path)) != path:
                     raise InputError(
-                        f"{found.name} is labelled in {first} and in {path}.",
-                        "Keep only the file that counts in this folder.",
+                        f"{found.name} is labeled in both {first} and {path}.",
+                        "Keep only one of these files in the folder.",
                     )
                 yield self._picture(found, labels.get(image.id, []), *size)
         for absent in labels.keys() - {image.id for image in content.images}:
-            self.told["labels are of no picture that their file lists"] += len(labels[absent])
+            self.told["labels refer to an image that their file does not list"] += len(
+                labels[absent]
+            )
 
     def _classes(self, path: Path, content: CocoFile) -> set[int | str]:
         used = {each.category_id for each in content.annotations}
         names = {each.id: each.name for each in content.categories if each.id in used}
         if not used:
-            raise InputError(f"{path} has pictures, but no labels.")
+            raise InputError(f"{path} has images but no labels.")
         plain = len(content.categories) <= 1 or all(map(NAMES_FRUIT.search, names.values()))
         if not self.fruit and len(used) == 1 and plain:
             return used
         chosen = {key for key, name in names.items() if name in self.fruit}
         if missing := [name for name in self.fruit if name not in names.values()]:
-            raise InputError(f"{path} has no label of class {missing[0]}.", _has(names.values()))
+            raise InputError(f"{path} has no labels of class {missing[0]}.", _has(names.values()))
         if not chosen:
             raise InputError(
                 f"{path} has several classes.",
-                f"Name the fruit: --fruitlet. {_has(names.values())}",
+                f"Select the fruit class with --fruitlet. {_has(names.values())}",
             )
         return chosen
 
@@ -159,7 +163,7 @@ class CocoReader:
         if len(best) == 1:
             return best[0]
         self.told[
-            "pictures have a name that fits several files" if best else "pictures are missing"
+            "images have a name that matches several files" if best else "images are missing"
         ] += 1
         return None
 
@@ -170,7 +174,7 @@ class CocoReader:
             return None
         height, width = image.shape[:2]
         if said.height not in (0, height) or said.width not in (0, width):
-            self.told["pictures were resized or turned since they were labelled"] += 1
+            self.told["images were resized or rotated after labeling"] += 1
             return None
         return height, width
 
@@ -185,7 +189,7 @@ class CocoReader:
             if mask is not None and len(masks) < MAX_MASKS:
                 masks.append(mask)
             elif (box := _clipped(each.bbox, height, width)) is None:
-                self.told["labels lie outside their picture or enclose nothing"] += 1
+                self.told["labels are empty or outside their image"] += 1
             else:
                 (unknown if each.iscrowd else boxes).append(box)
         return CocoPicture(path, tuple(masks), tuple(boxes), tuple(unknown))
@@ -201,7 +205,7 @@ class CocoReader:
         except (TypeError, ValueError, KeyError):
             packed = None
         if packed is None:
-            self.told["outlines have fewer than three points, or are damaged"] += 1
+            self.told["outlines are malformed or have fewer than three points"] += 1
             return None
         return packed if coco_mask.area(packed) else None
 
@@ -268,7 +272,7 @@ def _decoded_file(path: Path) -> CocoFile:
     try:
         return _decode(path, CocoFile)
     except msgspec.ValidationError as error:
-        raise InputError(f"{path} is no COCO file: {error}.") from error
+        raise InputError(f"{path} is not a valid COCO file: {error}.") from error
 
 
 def _decode(path: Path, kind: type[_File]) -> _File:
@@ -280,8 +284,8 @@ def _decode(path: Path, kind: type[_File]) -> _File:
     except OSError as error:
         raise InputError(f"{path} cannot be read: {error.strerror}.") from error
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise InputError(f"{path} is damaged: {error}.") from error
+        raise InputError(f"{path} is corrupted: {error}.") from error
 
 
 def _has(names: Iterable[str]) -> str:
-    return f"It has: {', '.join(sorted(set(names)))}."
+    return f"Its classes are: {', '.join(sorted(set(names)))}."

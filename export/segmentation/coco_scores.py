@@ -48,8 +48,8 @@ class CocoScores:
         return {
             **{f"boxes, average precision, {size}": self.boxes[size] for size in SIZES},
             **masks,
-            "precision of what the app shows": self.precision,
-            "recall of what the app shows": self.recall,
+            "precision of reported fruitlets": self.precision,
+            "recall of reported fruitlets": self.recall,
         }
 
 

@@ -14,8 +14,8 @@ from fieldcam.errors import InputError
 
 OwnPicture = CocoPicture | Tile
 SHAPES = (
-    "Known are COCO files (*.json) beside or above their pictures, and boxes of YOLO:"
-    " images/*.jpg with labels/*.txt."
+    "Supported formats are COCO (*.json next to or above the images) and YOLO boxes"
+    " (images/*.jpg with labels/*.txt)."
 )
 
 
@@ -28,7 +28,7 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
         InputError: there are none, or it is not said which class is fruit.
     """
     if not data.exists():
-        raise InputError(f"There is no {data}.", SHAPES)
+        raise InputError(f"{data} does not exist.", SHAPES)
     folder, files = data.parent, [data]
     if folder.name == "annotations":  # the images are in a sibling folder
         folder = folder.parent
@@ -37,12 +37,12 @@ def own_pictures(data: Path, fruit: Sequence[str] = ()) -> tuple[OwnPicture, ...
     reader = CocoReader(folder, fruit)
     found: list[OwnPicture] = [picture for path in files for picture in reader.read(path)]
     for what, times in reader.told.items():
-        sys.stderr.write(f"Left out: {times} {what}.\n")
+        sys.stderr.write(f"Skipped: {times} {what}.\n")
     if not files:
         _check_classes(folder, fruit)
         found += read_tiles(folder, fruit)
     if not any(has_fruit(picture) for picture in found):
-        raise InputError(f"{data} holds no pictures with labels.", SHAPES)
+        raise InputError(f"{data} contains no labeled images.", SHAPES)
     return tuple(found)
 
 
@@ -67,8 +67,8 @@ def split(
     kept, held_back = in_folds(pictures, lambda each: str(each.path), folds, fold)
     if not any(map(has_fruit, kept)) or not any(map(has_fruit, held_back)):
         raise InputError(
-            f"{len(pictures)} labelled pictures are too few: one of {folds} is held back.",
-            "Label some more, or keep more of them back: --folds 2.",
+            f"Too few labeled images to hold out one in {folds}: found {len(pictures)}.",
+            "Label more images, or hold out a larger fraction with --folds 2.",
         )
     return kept, held_back
 
@@ -80,6 +80,6 @@ def _check_classes(folder: Path, fruit: Sequence[str]) -> None:
     classes = sorted({line.split()[0] for line in lines if line.strip()})
     if classes and (set(fruit) - set(classes) if fruit else len(classes) > 1):
         raise InputError(
-            f"The labels in {folder} are of classes {', '.join(classes)}.",
-            f"Say which is fruit, by its number: --fruitlet {classes[0]}.",
+            f"The labels in {folder} have the classes {', '.join(classes)}.",
+            f"Select the fruit class by its number, for example --fruitlet {classes[0]}.",
         )

@@ -30,7 +30,7 @@ from fieldcam.errors import InputError
 SHIPPED = WEIGHTS / "segmentation.safetensors"
 COOLING_STEPS = 200
 SAME_IOU = 0.005
-ALL_THE_SAME = "To use it all the same"
+ALL_THE_SAME = "To use it anyway"
 
 
 def train_on_labels(options: argparse.Namespace) -> None:
@@ -46,7 +46,7 @@ def train_on_labels(options: argparse.Namespace) -> None:
     keep_to_fold(recipe.out / "last.pt", *names)
     run = train_until_stopped(recipe)
     if not run.finished:
-        sys.stderr.write("Stopped; the same command goes on from here.\n")
+        sys.stderr.write("Stopped. Run the same command to resume.\n")
         return
     after = _scored(run.average, held_back)
     sys.stdout.write(compared("pictures", before.told, after.told))
@@ -57,13 +57,13 @@ def train_on_labels(options: argparse.Namespace) -> None:
 def advice(before: CocoScores, after: CocoScores) -> str:
     """Say whether the network improved; a small held-out set cannot decide for the user."""
     if not after.recall:
-        return f"It finds no fruit. {ALL_THE_SAME}"
+        return f"The new network detects no fruit. {ALL_THE_SAME}"
     shown_worse = after.precision * after.recall < before.precision * before.recall
     if shown_worse or (after.boxes["all"] or 0) < (before.boxes["all"] or 0):
-        return f"It finds fruit less well than before. {ALL_THE_SAME}"
+        return f"The new network detects fruit less well than before. {ALL_THE_SAME}"
     if (after.mask_iou or 0) < (before.mask_iou or 0) - SAME_IOU:
-        return f"It draws outlines less well than before. {ALL_THE_SAME}"
-    return "Put it to use"
+        return f"The new network's masks are less accurate than before. {ALL_THE_SAME}"
+    return "To use it, run"
 
 
 def _scored(model: FruitletMaskRCNN, pictures: Sequence[OwnPicture]) -> CocoScores:
@@ -78,8 +78,8 @@ def own_recipe(options: argparse.Namespace) -> Recipe:
     keep_features = not (fresh or options.learn_features)
     if not masked and not keep_features:
         raise InputError(
-            "Boxes alone teach no outlines.",
-            "Begin with weights that know them, and let their features be.",
+            "Masks cannot be learned from boxes alone.",
+            "Start from trained weights, and do not use --learn-features.",
         )
     stages = (Stage.BOXES, Stage.MASKS) if masked else (Stage.BOXES,)
     minutes = options.minutes / len(stages)

@@ -63,7 +63,7 @@ def decoded(path: Path) -> ImageU8 | None:
     data = np.fromfile(path, np.uint8)
     image = cv2.imdecode(data, cv2.IMREAD_COLOR_RGB) if len(data) else None
     if image is None:
-        sys.stderr.write(f"{path.name} cannot be decoded and is left out.\n")
+        sys.stderr.write(f"Skipped {path.name}: it cannot be decoded.\n")
         return None
     return np.asarray(image, np.uint8)
 
@@ -90,9 +90,9 @@ def read_labels(text: str, fruit: Sequence[str] = ()) -> tuple[Box, ...]:
             min(cx + width / 2, 1.0), min(cy + height / 2, 1.0),
         )  # fmt: skip
         if not (width >= 0 and height >= 0 and box[0] <= box[2] and box[1] <= box[3]):
-            raise LabelError(f"the box of line {number} lies outside the picture")
+            raise LabelError(f"the box on line {number} is outside the image")
         if max(width, height) > MAX_SHARE:
-            raise LabelError(f"the box of line {number} is not in shares of the picture")
+            raise LabelError(f"the box on line {number} is not in fractions of the image size")
         if box[0] < box[2] and box[1] < box[3] and (not fruit or kind in fruit):
             boxes.append(box)
     return tuple(boxes)
@@ -119,7 +119,7 @@ def read_tiles(folder: Path, fruit: Sequence[str] = ()) -> tuple[Tile, ...]:
     found = tuple(tile for tile in tiles if tile and decoded(tile.path) is not None)
     if bare := [tile.path.name for tile in found if not tile.boxes and not tile.unknown]:
         count = format_count(len(bare), "picture")
-        sys.stderr.write(f"Without a box, and learnt as without fruit: {count}, first {bare[0]}.\n")
+        sys.stderr.write(f"No boxes, so treated as background: {count}, starting with {bare[0]}.\n")
     return found
 
 
@@ -127,7 +127,7 @@ def _read_tile(path: Path, labels: Path, fruit: Sequence[str]) -> Tile | None:
     try:
         boxes = read_labels(labels.read_text("utf-8-sig"), fruit)
     except (OSError, UnicodeDecodeError, LabelError) as problem:
-        sys.stderr.write(f"{path.name} is left out: {labels.name}: {problem}\n")
+        sys.stderr.write(f"Skipped {path.name}: {labels.name}: {problem}\n")
         return None
     slivers = [b for b in boxes if min(b[2] - b[0], b[3] - b[1]) < SLIVER_SHARE]
     return Tile(path, tuple(b for b in boxes if b not in slivers), tuple(slivers))

@@ -315,7 +315,8 @@ class Run:
             if (batch := next(stream, None)) is None:
                 self.save()
                 raise InputError(
-                    "No picture can be read any more.", "With them back, the run goes on."
+                    "The training images can no longer be read.",
+                    "Restore them and run the command again to resume.",
                 )
             losses = self.step(batch)
             now = time.monotonic()
@@ -342,12 +343,14 @@ def train_until_stopped(recipe: Recipe) -> Run:
     for stage in recipe.stages:
         if not has_pictures(recipe.sources_of(stage)):
             raise InputError(
-                f"Stage {stage.value} ({stage.name.lower()}) has no picture to learn from.",
-                "Name rendered or drawn windows, or leave it out with --stages.",
+                f"Stage {stage.value} ({stage.name.lower()}) has no training images.",
+                "Provide --rendered or --drawn windows, or omit the stage with --stages.",
             )
     run = Run(recipe)
     if run.finished:
-        sys.stderr.write(f"The run in {recipe.out} has ended; another --out learns anew.\n")
+        sys.stderr.write(
+            f"The run in {recipe.out} has already finished. Use another --out to train again.\n"
+        )
     with told_to_stop(run.stop):
         run.train()
     return run

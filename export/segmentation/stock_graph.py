@@ -102,8 +102,8 @@ class Agreement:
 
     def __str__(self) -> str:
         return (
-            f"{self.fruitlets} boxes to {self.box_px:.1g} px, scores to {self.score:.1g}, "
-            f"masks overlapping by {self.mask_overlap:.3f} or more"
+            f"{self.fruitlets} boxes within {self.box_px:.1g} px, scores within"
+            f" {self.score:.1g}, mask IoU at least {self.mask_overlap:.3f}"
         )
 
 

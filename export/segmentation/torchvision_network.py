@@ -45,8 +45,8 @@ def read_arguments(path: Path) -> Arguments:
         raise InputError(f"{path} cannot be read: {problem.strerror}.") from problem
     except msgspec.DecodeError as problem:
         raise InputError(
-            f"{path} describes no network of torchvision: {' '.join(str(problem).split())}.",
-            f"It may name {', '.join(Arguments.__struct_fields__)}.",
+            f"{path} is not a valid torchvision configuration: {' '.join(str(problem).split())}.",
+            f"The allowed keys are {', '.join(Arguments.__struct_fields__)}.",
         ) from problem
 
 
@@ -79,8 +79,8 @@ def build_torchvision(weights: Mapping[str, Tensor], said: Arguments, from_coco:
 def _set_anchors(model: MaskRCNN, anchors: AnchorGenerator, learnt: int) -> None:
     if other := set(anchors.num_anchors_per_location()) - {learnt}:
         raise InputError(
-            f"The network has {learnt} anchors at each place, not {min(other)}.",
-            "Name its anchor_sizes and aspect_ratios in a file, with --config.",
+            f"The network has {learnt} anchors per location, not {min(other)}.",
+            "Set its anchor_sizes and aspect_ratios in a file passed to --config.",
         )
     model.rpn.anchor_generator = anchors
     model.rpn.head = RPNHead(model.backbone.out_channels, learnt, len(model.rpn.head.conv))
