@@ -1,15 +1,15 @@
-"""Found boxes beside true ones."""
+"""Precision and recall of detected boxes against ground truth."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 Box = tuple[float, float, float, float]
-"""x0, y0, x1, y1: edges, so pixel i spans i to i + 1."""
+"""x0, y0, x1, y1 in pixel edge coordinates, so pixel i spans i to i + 1."""
 
 
 @dataclass(frozen=True, slots=True)
 class BoxScore:
-    """How many boxes were found, were there, and are both."""
+    """Counts of detected, true and matched boxes."""
 
     found: int
     true: int
@@ -25,7 +25,7 @@ class BoxScore:
 
 
 def score_boxes(found: Sequence[Box], true: Sequence[Box], least_iou: float = 0.5) -> BoxScore:
-    """Best found box first, each takes the free true box that it overlaps most."""
+    """Greedily match each detection, best first, to the free true box with the highest IoU."""
     free = list(true)
     matched = 0
     for box in found:
@@ -37,7 +37,7 @@ def score_boxes(found: Sequence[Box], true: Sequence[Box], least_iou: float = 0.
 
 
 def total(scores: Iterable[BoxScore]) -> BoxScore:
-    """Of several pictures, each box counted once."""
+    """Sum the scores of several images."""
     each = list(scores)
     return BoxScore(
         sum(s.found for s in each), sum(s.true for s in each), sum(s.matched for s in each)
@@ -45,7 +45,7 @@ def total(scores: Iterable[BoxScore]) -> BoxScore:
 
 
 def box_iou(a: Box, b: Box) -> float:
-    """Shared area over the area of both together."""
+    """Return the intersection over union of two boxes."""
     width = min(a[2], b[2]) - max(a[0], b[0])
     height = min(a[3], b[3]) - max(a[1], b[1])
     if width <= 0 or height <= 0:
@@ -55,7 +55,7 @@ def box_iou(a: Box, b: Box) -> float:
 
 
 def yolo_boxes(text: str, size_px: tuple[int, int]) -> list[Box]:
-    """Boxes in px from lines of class, centre x, centre y, width, height over the image's."""
+    """Parse YOLO labels (class, normalized center x, y, width, height) into pixel boxes."""
     width, height = size_px
     boxes = []
     for line in text.splitlines():

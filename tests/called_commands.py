@@ -1,4 +1,4 @@
-"""Commands called as from a shell, and what a refusal looks like."""
+"""Helpers for running CLI commands and checking their error output."""
 
 import pytest
 

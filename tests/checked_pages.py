@@ -1,4 +1,4 @@
-"""What every page of a report has to be: whole, closed, and in need of nothing else."""
+"""Checks that a report page is well-formed and self-contained."""
 
 from html.parser import HTMLParser
 
@@ -30,7 +30,7 @@ class _Reader(HTMLParser):
 
 
 def words_of(page: str) -> str:
-    """The page's text; fails where the page is not well-formed or fetches anything."""
+    """Return the page's text, failing if it is malformed or loads external resources."""
     reader = _Reader()
     reader.feed(page)
     reader.close()

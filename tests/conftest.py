@@ -1,4 +1,4 @@
-"""What several test files share: the folder of real cases, and what was measured on it."""
+"""Shared fixtures and pytest hooks."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from emulated_camera.plugged_bus import PluggedBus
     from emulated_camera.shapes import StereoHead
 
-# How long an example takes says more about the machine than about the code.
+# The duration of an example depends more on the machine than on the code.
 settings.register_profile("checks", deadline=None, max_examples=50)
 settings.register_profile(
     "fuzz",
@@ -62,7 +62,7 @@ def pytest_configure() -> None:
 
 @pytest.fixture(scope="session")
 def real() -> Path:
-    """The folder of photographs, pairs and calibrations that nobody here made."""
+    """The folder of third-party photographs, stereo pairs and calibrations."""
     if not REAL.is_dir():
         skip_unless_required(f"the real cases are not at {REAL}")
     return REAL
@@ -70,7 +70,7 @@ def real() -> Path:
 
 @pytest.fixture
 def served_bus() -> Iterator[PluggedBus]:
-    """A USB bus that other processes see through real libusb, in its `environment`."""
+    """A USB bus that subprocesses started with its `environment` see through real libusb."""
     from emulated_camera.bus import UsbBus
     from emulated_camera.plugged_bus import PluggedBus, why_not
 
@@ -82,7 +82,7 @@ def served_bus() -> Iterator[PluggedBus]:
 
 @pytest.fixture
 def usb_bus(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> UsbBus:
-    """The only USB bus that pyusb sees in this process; timeouts take no time."""
+    """The only USB bus that pyusb sees in this process, with instant timeouts."""
     import usb.core
     from emulated_camera.backend import EmulatedBackend
     from emulated_camera.bus import UsbBus
@@ -97,7 +97,7 @@ def usb_bus(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> UsbBus:
 
 @pytest.fixture
 def stereo_cameras(usb_bus: UsbBus) -> StereoHead:
-    """Two small cameras of one head, plugged in."""
+    """A plugged-in stereo rig of two small cameras."""
     from emulated_camera.pictures import gradients
     from emulated_camera.sensor import Sensor
     from emulated_camera.shapes import Shape, stereo_head
@@ -109,7 +109,7 @@ def stereo_cameras(usb_bus: UsbBus) -> StereoHead:
 
 @pytest.fixture
 def note(record_property: Callable[[str, object], None]) -> Callable[[str], None]:
-    """Takes a line that is printed after all tests, whether they passed or not."""
+    """A function that records a line to print in the summary at the end of the run."""
     return partial(record_property, MEASURED)
 
 
@@ -130,7 +130,7 @@ def watch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watch]:
 
 @pytest.fixture
 def gate(tmp_path: Path) -> Path:
-    """A pair whose left file is this says, once read, which process works on it."""
+    """A FIFO to use as a capture's left file; reading it gives the worker's process ID."""
     path = tmp_path / "gate"
     os.mkfifo(path)
     return path
@@ -138,7 +138,7 @@ def gate(tmp_path: Path) -> Path:
 
 @pytest.fixture(scope="session", autouse=True)
 def own_cache(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """What is kept to save time is kept for these tests alone."""
+    """Use a cache folder that is private to this test run."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.mktemp("cache")))
         yield
@@ -146,7 +146,7 @@ def own_cache(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 
 @pytest.fixture
 def own_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing is read from or written to the user's own folders."""
+    """Keep tests from reading or writing the user's real folders."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "xdg-data"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "xdg-state"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
@@ -154,7 +154,7 @@ def own_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def pair(tmp_path: Path) -> tuple[Path, Path, Path]:
-    """Left and right image with tag 17 in them, and their calibration."""
+    """Left and right images that show tag 17, and their calibration."""
     left = np.full((HEIGHT, WIDTH, 3), 120, np.uint8)
     card = cv2.resize(tag_cells(17), (96, 96), interpolation=cv2.INTER_NEAREST)
     left[200:296, 300:396] = card[..., None]
@@ -167,7 +167,7 @@ def pair(tmp_path: Path) -> tuple[Path, Path, Path]:
 
 @pytest.fixture
 def data(tmp_path: Path) -> Path:
-    """A data folder with two networks that can be verified, though not run."""
+    """A data folder with two networks that pass verification but cannot be run."""
     folder = tmp_path / "data" / "models"
     folder.mkdir(parents=True)
     content = b"network"
@@ -190,7 +190,7 @@ def fresh_networks() -> None:
 
 @pytest.fixture
 def pipeline(monkeypatch: pytest.MonkeyPatch) -> FakePipeline:
-    """In place of the shipped networks."""
+    """A fake pipeline that replaces the shipped networks."""
     fake = FakePipeline()
     monkeypatch.setattr(Pipeline, "from_models", lambda models: fake)
     return fake
@@ -204,13 +204,13 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """The garbage collector would go through all modules and tests again and again."""
+    """Keep the garbage collector from repeatedly scanning all modules and tests."""
     gc.freeze()
     gc.set_threshold(50_000, 2, 10)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """From the reports, which come from every process that ran tests."""
+    """Print the notes from the test reports of all worker processes."""
     every = (each for group in terminalreporter.stats.values() for each in group)
     reports = [each for each in every if isinstance(each, pytest.TestReport)]
     ended = [each for each in reports if each.when == "call" or each.skipped]

@@ -1,4 +1,4 @@
-"""Pictures of AprilTags whose corners are known exactly."""
+"""Synthetic AprilTag images with exactly known corners."""
 
 import cv2
 import numpy as np
@@ -17,7 +17,7 @@ IMAGE_CORNERS = np.array([(-1, 1), (1, 1), (1, -1), (-1, -1)], dtype=np.float64)
 
 
 def tag_cells(tag_id: int) -> ImageU8:
-    """(12, 12) 0 or 255: an upright tag with its white border."""
+    """Return an upright tag with its white border as (12, 12) values of 0 or 255."""
     dictionary = cv2.aruco.getPredefinedDictionary(cv2.aruco.DICT_APRILTAG_36h11)
     # OpenCV draws the family upside down.
     cells = cv2.rotate(cv2.aruco.generateImageMarker(dictionary, tag_id, 8), cv2.ROTATE_180)
@@ -34,9 +34,9 @@ def draw_tag(
     blur_px: float = 0.7,
     noise: float = 2.0,
 ) -> ImageU8:
-    """A grey picture of one tag whose black square has these corners (4, 2).
+    """Draw a grayscale image of one tag whose black square has the given (4, 2) corners.
 
-    Corners in the order of IMAGE_CORNERS, with pixel centres at integers.
+    The corners are ordered like IMAGE_CORNERS, with pixel centers at integer coordinates.
     """
     width, height = size_px
     to_tag = cv2.getPerspectiveTransform(

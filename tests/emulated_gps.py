@@ -1,4 +1,4 @@
-"""GPS receivers in software: gpsd on loopback, and a serial line. Both speak of one walk."""
+"""Emulated GPS receivers (gpsd on loopback and a serial port) that report the same track."""
 
 import json
 import os
@@ -20,7 +20,7 @@ from fieldcam.types import GeoPoint, GpsStatus
 
 PATIENCE_S = 10.0
 TRACK = tuple(GeoPoint(42.2531 + n * 9e-6, -72.3601 - n * 2e-6) for n in range(8))
-"""A row that is walked, a metre a second."""
+"""A walk along a row at one meter per second."""
 
 
 def clock(second: int) -> str:
@@ -28,7 +28,7 @@ def clock(second: int) -> str:
 
 
 def sentence(words: str) -> bytes:
-    """With its checksum."""
+    """Build an NMEA sentence with its checksum."""
     return f"${words}*{reduce(xor, words.encode()):02X}\r\n".encode()
 
 
@@ -52,7 +52,7 @@ def tpv(at: GeoPoint, second: int, **errors_m: float) -> bytes:
 
 
 class EmulatedGpsd:
-    """Says what it is told to whoever watches."""
+    """A gpsd server that sends the given reports to every watching client."""
 
     def __init__(self, greeting: bytes = b'{"class":"VERSION","release":"3.25"}\r\n') -> None:
         self._server = socket.create_server(("127.0.0.1", 0))
@@ -72,7 +72,7 @@ class EmulatedGpsd:
             self._watching.get().close()
 
     def _serve(self) -> None:
-        with suppress(OSError):  # it was closed
+        with suppress(OSError):  # The socket was closed.
             while True:
                 watching, _ = self._server.accept()
                 watching.sendall(self._greeting)
@@ -81,10 +81,10 @@ class EmulatedGpsd:
 
 
 class EmulatedLine:
-    """A serial line with a receiver at its other end, which speaks whether it is heard or not."""
+    """A serial port with a receiver that transmits whether or not anyone is reading."""
 
     def __init__(self, speak: Callable[[int], bytes] = lambda second: b"") -> None:
-        """`speak` gives what it says in a second, of which many pass quickly here."""
+        """Start the receiver; `speak` returns the output for each (accelerated) second."""
         self._end, self._line = pty.openpty()
         tty.setraw(self._line)
         self.path = Path(os.ttyname(self._line))
@@ -107,12 +107,12 @@ class EmulatedLine:
 
 
 def told(fixes: Sequence[Fix | None]) -> Source:
-    """A receiver that says this, each time it is opened, and ends."""
+    """Return a source that yields these fixes each time it is opened, and then ends."""
     return lambda: iter(fixes)
 
 
 def reports(receiver: Receiver) -> Iterator[GpsStatus]:
-    """What it knows, again and again, until it took too long."""
+    """Yield the receiver's status repeatedly until a timeout."""
     deadline = monotonic() + PATIENCE_S
     while monotonic() < deadline:
         yield receiver.status()

@@ -1,4 +1,4 @@
-"""The emulated head behind the driver, in this process."""
+"""The emulated stereo rig behind the real driver, in this process."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -23,11 +23,11 @@ SMALL = Sensor(width_px=WIDTH, height_px=HEIGHT)
 SCENE = gradients(WIDTH, HEIGHT, DISPARITY)
 DEADLINE_S = 30.0
 QUICK = "flash_pause_s = 0\n"
-"""Of camera.toml: nothing is charged here."""
+"""A camera.toml setting: the emulated flash needs no time to recharge."""
 
 
 class Bench:
-    """A head on a bus of its own, a data folder, and what opens the head from there."""
+    """An emulated rig on a private bus, with a data folder and a finder that opens the rig."""
 
     def __init__(
         self,
@@ -51,11 +51,11 @@ class Bench:
         return self.emulated.cameras
 
     def write(self, settings: str) -> None:
-        """As camera.toml; counts from the next opening on."""
+        """Write camera.toml, which takes effect the next time the rig is opened."""
         (self.folder / "camera.toml").write_text(settings)
 
     def arm(self, fault: Fault, times: float = 1, skip: int = 0) -> None:
-        """In the left, or only, camera."""
+        """Arm a fault in the left (or only) camera."""
         self.cameras[0].faults.arm(fault, times, skip)
 
     @contextmanager

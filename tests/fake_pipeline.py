@@ -1,4 +1,4 @@
-"""A pipeline without networks, for tests of what stands around it."""
+"""A pipeline without networks, for testing the code that calls it."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -10,7 +10,7 @@ from fieldcam.types import AnalysisResult, Calibration, Expectation, Settings, S
 
 
 class Asked(NamedTuple):
-    """One call."""
+    """The arguments of one call."""
 
     pair: StereoPair
     calibration: Calibration
@@ -20,7 +20,7 @@ class Asked(NamedTuple):
 
 @dataclass
 class FakePipeline:
-    """Gives each pair what `answer` makes of what is expected, and keeps what it was asked."""
+    """A pipeline that returns `answer(expectation)` for each pair and records its calls."""
 
     answer: Callable[[Expectation | None], AnalysisResult] = lambda expectation: made_reading(
         expectation=expectation

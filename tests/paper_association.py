@@ -1,8 +1,8 @@
-"""The paper's association recipe, written plainly to judge the simulated orchard by.
+"""A reference implementation of the paper's association, for validating the simulator.
 
-Whole-cluster clouds centred on their means, point-to-point ICP from the
-identity (30 mm, then 3 mm), Hungarian assignment of centroids, matches of
-10 mm and more discarded (paper, "Growth Rate Tracking").
+It centers whole-cluster point clouds on their means, runs point-to-point ICP from the identity (30
+mm, then 3 mm), matches centroids with the Hungarian algorithm, and discards matches of 10 mm or
+more (paper, "Growth Rate Tracking").
 """
 
 import numpy as np
@@ -15,7 +15,7 @@ GATE_MM = 10.0
 
 
 def associate(first: dict[int, Points], second: dict[int, Points]) -> list[tuple[int, int]]:
-    """Pairs of keys of two clusters, each a cloud (N, 3) in mm by fruitlet."""
+    """Return matched keys of two clusters, each with an (N, 3) cloud in mm per fruitlet."""
     source = np.concatenate(list(first.values()))
     target = np.concatenate(list(second.values()))
     source_mean, target_mean = source.mean(axis=0), target.mean(axis=0)

@@ -29,7 +29,7 @@ def restore_default_signal_handling() -> None:
 
 
 def children(parent: int) -> list[int]:
-    """Of all its threads; the kernel's list may miss some while the process is busy."""
+    """Return the children of all threads; the kernel may omit some while the process is busy."""
     found: list[int] = []
     with suppress(OSError):
         for task in Path(f"/proc/{parent}/task").iterdir():
@@ -38,12 +38,12 @@ def children(parent: int) -> list[int]:
 
 
 def cpu_s(process: int) -> float:
-    """Processor time of all its threads so far."""
+    """Return the CPU time used so far by all threads of a process."""
     fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def resident_mib(process: int) -> float:
-    """Memory that it holds now."""
+    """Return the current resident memory of a process."""
     pages = int(Path(f"/proc/{process}/statm").read_text().split()[1])
     return pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20)

@@ -1,4 +1,4 @@
-"""A folder that the kernel lets nobody write, not even root."""
+"""Folders that are read-only even for root."""
 
 import subprocess
 from collections.abc import Iterator
@@ -10,7 +10,7 @@ import pytest
 
 @contextmanager
 def read_only(folder: Path) -> Iterator[Path]:
-    """The folder as a disk of its own that the kernel lets nobody write."""
+    """Mount the folder as a separate read-only file system."""
     place = folder.with_name(f"{folder.name}-mounted")
     place.mkdir()
     try:

@@ -1,4 +1,4 @@
-"""Folders of small recorded pairs, and an analyst that reads whatever it is given, at once."""
+"""Folders of small recorded pairs, and fake analyzers that return immediately."""
 
 from collections.abc import Iterable
 from concurrent.futures import Future
@@ -55,7 +55,7 @@ def write_image(path: Path, seed: int, shape: tuple[int, ...] = (HEIGHT, WIDTH, 
 
 
 def write_pairs(folder: Path, stems: Iterable[str], suffix: str = ".png") -> Path:
-    """`stems` as `2026-05-21/17_1`; every picture is another one."""
+    """Write a distinct image pair for each stem, such as `2026-05-21/17_1`."""
     for number, stem in enumerate(stems):
         for eye, side in enumerate(("left", "right")):
             shape = (HEIGHT, WIDTH) if suffix == ".pgm" else (HEIGHT, WIDTH, 3)
@@ -65,7 +65,7 @@ def write_pairs(folder: Path, stems: Iterable[str], suffix: str = ".png") -> Pat
 
 
 def save(folder: Path, pair: StereoPair) -> SavedCapture:
-    """As a camera in the field gives it."""
+    """Save a pair as if a camera in the field had captured it."""
     taken_at = datetime(2026, 5, 21, tzinfo=UTC)
     raw = RawPair(pair.left, pair.right, PixelFormat.RGB8, taken_at, 0, 0, "L", "R", 1)
     with open_store(folder, DataKind.FIELD) as store:
@@ -73,7 +73,7 @@ def save(folder: Path, pair: StereoPair) -> SavedCapture:
 
 
 class Encoding:
-    """Reads in this process, and hands over what the analysis process would."""
+    """An in-process analyzer that returns encoded results, like the worker process."""
 
     def __init__(self, direct: CaptureAnalyzer) -> None:
         self._direct = direct
@@ -87,7 +87,7 @@ QUESTION = "3 fruitlets, last visit 4: fallen, or hidden by a leaf?"
 
 @dataclass
 class FakeAnalyst:
-    """Finds three fruitlets and the tag that was expected."""
+    """A fake analyzer that finds three fruitlets and the expected tag."""
 
     asked: list[tuple[SavedCapture, Expectation]] = field(default_factory=list)
     status: Status = Status.ACCEPT
@@ -108,14 +108,14 @@ class FakeAnalyst:
 
 
 class Analyst(Protocol):
-    """Reads a picture while one waits."""
+    """A synchronous analyzer."""
 
     def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult: ...
 
 
 @dataclass(frozen=True)
 class AtOnce:
-    """Has a picture read by the time it is submitted."""
+    """An analyzer whose futures are already complete when `submit` returns."""
 
     analyst: Analyst
 

@@ -1,4 +1,4 @@
-"""Small feature files, and registers in memory to bind them to."""
+"""Small GenICam feature files, and in-memory registers to bind them to."""
 
 from dataclasses import dataclass, field
 
@@ -13,7 +13,7 @@ DEVICE = '<Port Name="Device"/>'
 
 @dataclass
 class MemoryRegisters:
-    """Registers that count how often they were asked."""
+    """In-memory registers that record their accesses."""
 
     memory: bytearray = field(default_factory=lambda: bytearray(256))
     reads: list[int] = field(default_factory=list)
@@ -37,7 +37,7 @@ def node_map(*nodes: str, registers: MemoryRegisters | None = None) -> NodeMap:
 def register(
     name: str, address: int, *extra: str, tag: str = "IntReg", **settings: str | int | None
 ) -> str:
-    """A register node; settings such as Length replace what is usual."""
+    """Build a register node; settings such as Length override the defaults."""
     usual = {
         "Address": address,
         "Length": 4,
@@ -50,7 +50,7 @@ def register(
 
 
 def enumeration(name: str, held_by: str, *entries: str) -> str:
-    """An enumeration whose entries count from 0, in this register."""
+    """Build an enumeration, stored in the given register, with entries numbered from 0."""
     listed = "".join(
         f'<EnumEntry Name="{entry}"><Value>{code}</Value></EnumEntry>'
         for code, entry in enumerate(entries)

@@ -1,7 +1,7 @@
-"""Pictures of calibration boards by a stereo head that is known exactly.
+"""Rendered images of calibration boards from a stereo rig with known parameters.
 
-Each pixel's ray is bent back through the lens and meets the board's plane; nothing
-here uses what solves for the camera.
+Each pixel's ray is undistorted and intersected with the board's plane. The renderer shares no code
+with the calibration solver.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from fieldcam.types import ImageU8
 Array = npt.NDArray[np.float64]
 
 SAMPLES = 4
-"""To a side of a pixel, to soften edges."""
+"""Samples along each side of a pixel, for antialiasing."""
 DARK, LIGHT, BEHIND = 30.0, 205.0, 95.0
 CELLS_PER_SQUARE = 9
-"""Of a ChArUco board: seven of the marker, one of white on each side."""
+"""Cells per ChArUco square: seven for the marker and one white cell on each side."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lens:
-    """A pinhole with plumb-bob distortion."""
+    """A pinhole camera with plumb-bob distortion."""
 
     fx: float
     fy: float
@@ -47,7 +47,7 @@ class Lens:
         )
 
     def seen(self, points: Array) -> Array:
-        """(N, 2) pixels of (N, 3) points in the eye's own frame."""
+        """Project (N, 3) points in this camera's frame to (N, 2) pixels."""
         x, y = self.distorted(points[:, 0] / points[:, 2], points[:, 1] / points[:, 2])
         return np.column_stack((self.fx * x + self.cx, self.fy * y + self.cy))
 
@@ -58,7 +58,7 @@ class Lens:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Head:
-    """Two lenses; the right one's frame is rotation @ point + translation."""
+    """Two cameras; a point in the right camera's frame is rotation @ point + translation."""
 
     left: Lens
     right: Lens
@@ -87,7 +87,7 @@ class Head:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Pose:
-    """Board points become rotation @ point + place."""
+    """A board pose that maps board points to rotation @ point + place."""
 
     rotation: Array
     place_mm: Array
@@ -95,7 +95,7 @@ class Pose:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Printed:
-    """A board as it lies on the paper: cells from its upper left corner, 0 or 255."""
+    """A printed board as cells of 0 or 255, starting from its upper left corner."""
 
     cells: ImageU8
     cell_mm: float
@@ -118,7 +118,7 @@ def printed_charuco(
     family: int = cv2.aruco.DICT_5X5_1000,
     older: bool = False,
 ) -> Printed:
-    """`older`: as OpenCV drew it before 4.6."""
+    """Draw a ChArUco board; `older` selects the layout that OpenCV used before 4.6."""
     markers = cv2.aruco.getPredefinedDictionary(family)
     board = cv2.aruco.CharucoBoard((columns, rows), 9.0, 7.0, markers)
     board.setLegacyPattern(older)
@@ -128,7 +128,7 @@ def printed_charuco(
 
 
 def random_head(rng: np.random.Generator) -> Head:
-    """As the published calibrations of the authors' camera vary."""
+    """Sample a rig from the range of the published calibrations of the authors' camera."""
 
     def lens() -> Lens:
         fx = rng.uniform(1700, 1770)
@@ -155,9 +155,9 @@ def random_head(rng: np.random.Generator) -> Head:
 def random_poses(
     rng: np.random.Generator, head: Head, board: Printed, count: int, whole: bool = True
 ) -> Iterator[Pose]:
-    """Spread over the picture, tilted every way, 320 to 620 mm away.
+    """Yield poses spread over the image, tilted in all directions, 320 to 620 mm away.
 
-    `whole`: both eyes see all of it, as a checkerboard needs.
+    With `whole`, both cameras see the entire board, which a checkerboard requires.
     """
     given = 0
     while given < count:
@@ -208,7 +208,7 @@ def photograph(
     blur_px: float = 0.8,
     noise: float = 2.0,
 ) -> tuple[ImageU8, ImageU8]:
-    """Both eyes' grey pictures; `right`: where the board was when the right eye looked."""
+    """Render both grayscale images; `right` is the board's pose for the right exposure."""
     poses = pose, head.right_pose(right or pose)
     left, right_picture = (
         _picture(lens, head.size_px, board, own, rng, blur_px, noise)
@@ -232,7 +232,7 @@ def _picture(
     on_board = (rays * range_mm[..., None] - pose.place_mm) @ pose.rotation[:, :2] / board.cell_mm
     value = _softened(board, on_board)
     rows, columns = np.mgrid[0 : size_px[1], 0 : size_px[0]]
-    # A flash lights the middle most.
+    # A flash is brightest in the center.
     away = np.hypot(columns / size_px[0] - 0.5, rows / size_px[1] - 0.45)
     lit = value * (1.05 - 0.5 * away**2)
     blurred = cv2.GaussianBlur(lit.astype(np.float32), (0, 0), blur_px)
@@ -241,9 +241,9 @@ def _picture(
 
 
 def _softened(board: Printed, on_board: Array) -> Array:
-    """Mean over each pixel, inside which the board's coordinates are as good as linear."""
+    """Average over each pixel, within which board coordinates are nearly linear."""
     paper = DARK + (LIGHT - DARK) * np.pad(board.cells, 1, constant_values=255) / 255.0
-    margin = 6.0 / board.cell_mm  # of white paper around the board
+    margin = 6.0 / board.cell_mm  # White paper around the board.
     rows, columns = board.cells.shape
     value = np.full(on_board.shape[:2], BEHIND)
     nearly = np.abs(on_board - (columns / 2, rows / 2)) < (
@@ -270,7 +270,7 @@ def _softened(board: Printed, on_board: Array) -> Array:
 
 @lru_cache(maxsize=2)
 def _rays(lens: Lens, size_px: tuple[int, int]) -> Array:
-    """(H, W, 3), z = 1: where each pixel looks, the lens undone by fixed-point steps."""
+    """Return (H, W, 3) pixel rays with z = 1, undistorted by fixed-point iteration."""
     rows, columns = np.mgrid[0 : size_px[1], 0 : size_px[0]].astype(np.float64)
     wanted_x, wanted_y = (columns - lens.cx) / lens.fx, (rows - lens.cy) / lens.fy
     x, y = wanted_x.copy(), wanted_y.copy()

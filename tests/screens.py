@@ -1,4 +1,4 @@
-"""Drives the real app with a walk that only notes, and reads its screens as text."""
+"""Helpers that drive the real app with a stub walk and read its screens as text."""
 
 import asyncio
 import os
@@ -33,14 +33,14 @@ SMALL, LARGE = (80, 24), (120, 40)
 GOLDEN = Path(__file__).parent / "golden"
 WRITE = "FIELDCAM_WRITE_GOLDEN"
 ABOUT_TO_DRAW_S = 2 / 60
-"""Two frames of Textual: the next one may have been put off."""
+"""Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
-"""Two that wait at once would keep each other's loop busy."""
+"""Two concurrent waiters would keep each other's event loop busy."""
 
 
 def _share_style_sheets() -> None:
-    """Each app would parse the same ones anew: a seventh of the time that its tests take."""
+    """Parse style sheets only once; parsing them per app takes a seventh of the test time."""
     parse: Callable[..., list[RuleSet]] = Stylesheet._parse_rules
     known: dict[object, list[RuleSet]] = {}
 
@@ -54,11 +54,11 @@ def _share_style_sheets() -> None:
 
 
 async def until_still(least_s: float = 0, most_s: float = 30) -> None:
-    """Until the loop has nothing to do and no screen is about to be drawn.
+    """Wait until the event loop is idle and no screen is about to be drawn.
 
-    Textual's own sleeps for 20 ms at a time until the process was idle for as long, and gives
-    up after a second, which is short on a busy machine. An app that has ended may go on
-    drawing for ever.
+    Textual's version sleeps 20 ms at a time until the process has been idle that long, and gives up
+    after a second, which is too short on a busy machine. An app that has exited may keep drawing
+    forever.
     """
     loop: Any = asyncio.get_running_loop()
     async with _WAITING.setdefault(loop, asyncio.Lock()):
@@ -76,10 +76,10 @@ async def until_still(least_s: float = 0, most_s: float = 30) -> None:
 
 
 async def settled(pilot: Pilot[Any]) -> None:
-    """Until all that threads look up is shown."""
+    """Wait until the results of all background lookups are shown."""
     await pilot.pause()
-    # A look-up that another one has overtaken is cancelled while it is waited for; on a busy
-    # machine that one is overtaken too.
+    # A lookup is canceled while we wait for it if a newer one supersedes it. On a busy machine, the
+    # newer one can be superseded too.
     for _ in range(10):
         with suppress(WorkerCancelled):
             await _finished(pilot.app)
@@ -88,7 +88,7 @@ async def settled(pilot: Pilot[Any]) -> None:
 
 
 async def _finished(app: App[Any]) -> None:
-    """All work but that of a list of folders, which goes on for as long as it is shown."""
+    """Wait for all workers except the folder list's, which runs as long as it is shown."""
     finite = [worker for worker in app.workers if worker.group != "_loader"]
     if finite:
         await app.workers.wait_for_complete(finite)
@@ -102,7 +102,7 @@ basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 @dataclass
 class Heard:
-    """A sound that only remembers."""
+    """A fake sound player that records what it plays."""
 
     played: list[Tune] = field(default_factory=list)
 
@@ -111,7 +111,7 @@ class Heard:
 
 
 class Driven:
-    """The app under a pilot."""
+    """The app under the control of a pilot."""
 
     def __init__(
         self,
@@ -133,19 +133,19 @@ class Driven:
         self.pilot: Pilot[None]
 
     async def tell(self, *events: LiveEvent | WalkState) -> None:
-        """As the walk's threads do, and until it is shown."""
+        """Post events as the walk's threads do, and wait until they are shown."""
         for event in events:
             self._listener(Changed(event) if isinstance(event, WalkState) else event)
         await self.settle()
 
     async def press(self, *keys: str) -> None:
-        """Each one after what the one before it began."""
+        """Press keys, waiting for the effects of each before pressing the next."""
         for key in keys:
             await self.pilot.press(key)
             await self.settle()
 
     async def type(self, text: str) -> None:
-        """Into the field that has the focus, over what stands there."""
+        """Replace the text of the focused field."""
         self.pilot.app.screen.query_one("Input:focus", Input).value = text
         await self.press("enter")
 
@@ -189,13 +189,13 @@ def drive(
 
 
 def text_of(app: App[None]) -> str:
-    """What the terminal shows, without colours."""
+    """Return the terminal contents without colors."""
     strips = app.screen._compositor.render_strips()
     return "\n".join(strip.text.rstrip() for strip in strips) + "\n"
 
 
 def walk_text(size: tuple[int, int], state: WalkState) -> str:
-    """What the Walk screen shows of a state."""
+    """Return the text of the Walk screen for a state."""
     seen: list[str] = []
 
     async def script(driven: Driven) -> None:
@@ -207,7 +207,7 @@ def walk_text(size: tuple[int, int], state: WalkState) -> str:
 
 
 def check_golden(name: str, text: str) -> None:
-    """Compare with the file of this name; FIELDCAM_WRITE_GOLDEN=1 writes it anew."""
+    """Compare text with the named golden file; FIELDCAM_WRITE_GOLDEN=1 rewrites the file."""
     path = GOLDEN / f"{name}.txt"
     if os.environ.get(WRITE):
         GOLDEN.mkdir(exist_ok=True)
@@ -216,7 +216,7 @@ def check_golden(name: str, text: str) -> None:
 
 
 async def until(driven: Driven, text: str) -> None:
-    """Folders are read beside the screen."""
+    """Wait until the text appears, since folders are read in the background."""
     for _ in range(500):
         if text in driven.text:
             return

@@ -1,4 +1,4 @@
-"""What test processes do with a pair, by the pair's key; a stand-in for the networks."""
+"""Scripted stand-ins for the networks; a capture's key selects the worker's behavior."""
 
 import ctypes
 import os
@@ -19,7 +19,7 @@ from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.main import serve
 
 REPLIES = 4
-"""The descriptor on which the process answers: after the standard ones and the requests."""
+"""The worker's reply descriptor, which follows the standard streams and the requests."""
 
 
 def hang() -> None:
@@ -27,7 +27,7 @@ def hang() -> None:
 
 
 def hang_with_interpreter() -> None:
-    """As a native library that never lets go of the lock."""
+    """Hang like a native library that never releases the GIL."""
     ctypes.PyDLL(None).sleep(600)
 
 
@@ -44,7 +44,7 @@ def fall() -> None:
 
 
 def chatter() -> None:
-    """On standard output and error, from Python and from below it."""
+    """Write to stdout and stderr, both from Python and at the descriptor level."""
     sys.stdout.write("printed by a library\n")
     sys.stdout.flush()
     sys.stderr.write("a warning\n")
@@ -93,9 +93,9 @@ DEEDS: dict[str, Callable[[], None]] = {
 
 
 class Scripted:
-    """Does what the key's first word says and then finds nothing.
+    """An analyzer that runs the action named by the key's first word and finds nothing.
 
-    Where the left file is a fifo, it first writes there which process this is.
+    If the left file is a FIFO, it first writes its process ID there.
     """
 
     def __init__(self, setup: WorkerConfig) -> None:
@@ -117,12 +117,12 @@ class Scripted:
 
 
 def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:
-    """The same in a process of a pool."""
+    """Run the scripted analysis in a pool worker."""
     return dump_result(Scripted(setup).analyze(saved, expectation))
 
 
 class Untouched(Scripted):
-    """Has no networks."""
+    """An analyzer without networks."""
 
     def warm_up(self) -> None:
         raise ModelError("No stereo network is installed.", "Reinstall fieldcam.")
@@ -132,21 +132,21 @@ class Untouched(Scripted):
 
 
 class Falling(Scripted):
-    """Cannot even warm up."""
+    """An analyzer that crashes during warm-up."""
 
     def warm_up(self) -> None:
         segfault()
 
 
 class Leaving(Scripted):
-    """Leaves of its own will while nothing is asked of it."""
+    """An analyzer that exits voluntarily while idle."""
 
     def warm_up(self) -> None:
         Timer(0.2, leave).start()
 
 
 class Waiting(Scripted):
-    """Warms up only once a file named by `data` is there to be read (a fifo in tests)."""
+    """An analyzer whose warm-up blocks until the file `data` (a FIFO in tests) is readable."""
 
     def warm_up(self) -> None:
         assert self.setup.data is not None
@@ -154,7 +154,7 @@ class Waiting(Scripted):
 
 
 class Deaf(Scripted):
-    """Answers the warm-up and then nothing more, not even a ping."""
+    """An analyzer that answers the warm-up and then nothing else, not even a ping."""
 
     def warm_up(self) -> None:
         Timer(0.1, hang_with_interpreter).start()

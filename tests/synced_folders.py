@@ -1,4 +1,4 @@
-"""Laptops and an office in temporary folders, for tests of what goes between them."""
+"""Laptops and an office in temporary folders, for sync tests."""
 
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
@@ -23,18 +23,18 @@ from fieldcam.sync.status import SyncStatus, compute_sync_status
 
 
 def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
-    """As sticks and offices have; those of a test share one."""
+    """Make each folder appear to be on a separate disk, as real remotes are."""
     give_disks(patch, str)
 
 
 def give_disks(patch: MonkeyPatch, disk_of: Callable[[Path], str]) -> None:
-    """Wherever it is asked on which disk a folder lies."""
+    """Patch every lookup of the disk that a folder is on."""
     for module in ("places", "standing"):
         patch.setattr(f"fieldcam.sync.{module}.disk_of", disk_of)
 
 
 class Laptop:
-    """A data folder with a made-up block, opened for each use as the commands do."""
+    """A data folder with a synthetic block, opened for each use as the commands do."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -47,7 +47,7 @@ class Laptop:
             yield store
 
     def walk(self, *tags: int, days_later: int = 0) -> list[str]:
-        """Accepted pictures of these tags; their ids."""
+        """Add accepted captures of these tags and return their IDs."""
         with self.opened() as store:
             made = MadeWalk(store, self._seeds)
             visit = made.visit(days_later)
@@ -75,7 +75,7 @@ class Laptop:
 
 
 class Office(Laptop):
-    """Knows the devices that it is told of."""
+    """An office server that accepts the devices registered with it."""
 
     def admit(self, *laptops: Laptop) -> None:
         with self.opened() as store:
@@ -87,13 +87,13 @@ class Office(Laptop):
 
 
 def content(folder: Path) -> dict[str, dict[str, Any]]:
-    """All rows that a laptop wrote, by their ids, whichever device they are counted for."""
+    """Return all rows that a laptop wrote by ID, regardless of their assigned device."""
     with closing(connect_read_only(find_database(folder))) as database:
         kinds = {
             row["id"]: row["kind"] for row in fetch_rows(database, "SELECT id, kind FROM entry")
         }
         return {
-            # The same block has the id that was known first, which differs from place to place.
+            # A block keeps the first ID that a folder saw for it, which differs between folders.
             row["id"]: {name: value for name, value in row.items() if name != "block"}
             for kind in set(kinds.values())
             for row in fetch_rows(database, f"SELECT * FROM {kind}")
@@ -101,5 +101,5 @@ def content(folder: Path) -> dict[str, dict[str, Any]]:
 
 
 def images(folder: Path) -> set[str]:
-    """Names of the image files of a data folder or tree."""
+    """Return the names of the image files in a data folder or tree."""
     return {path.name for path in folder.glob("objects/*/*") if path.suffix in (".pgm", ".ppm")}

@@ -1,4 +1,4 @@
-"""Processes in a terminal of their own, and what they leave of it."""
+"""Helpers that run a process in a pseudo-terminal and check the state it leaves behind."""
 
 import fcntl
 import os
@@ -27,10 +27,10 @@ _USUALLY_ON = {"7", "25"}
 
 
 class Terminal:
-    """A pseudo-terminal with a process in front of it; used by one thread."""
+    """A pseudo-terminal with a foreground process; not thread-safe."""
 
     def __init__(self, run: Callable[[], object], size: tuple[int, int] = (80, 24)) -> None:
-        """`run` is called in a forked process, which leads a session of its own."""
+        """Call `run` in a forked process that leads its own session."""
         self.master, self.slave = os.openpty()
         columns, rows = size
         fcntl.ioctl(self.slave, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
@@ -44,22 +44,22 @@ class Terminal:
 
     @property
     def seen(self) -> str:
-        """All that was written so far, control sequences included."""
+        """All output so far, including control sequences."""
         return self._seen.decode(errors="replace")
 
     def forget(self) -> None:
-        """All that was written so far, which `seen` takes the longer over the more it is."""
+        """Discard the output so far, because `seen` slows down as it grows."""
         while self.look(0):
             pass
         self._seen.clear()
 
     def press(self, keys: str) -> None:
-        """A byte that is no UTF-8 is a surrogate, as in file names."""
+        """Send keys; bytes that are not UTF-8 are given as surrogates, as in file names."""
         with suppress(OSError):
             os.write(self.master, keys.encode(errors="surrogateescape"))
 
     def wait_for(self, text: str, since: int = 0, patience_s: float = PATIENCE_S) -> None:
-        """Until this text is there, behind the `since`-th character."""
+        """Wait until the text appears after character offset `since`."""
         until_s = monotonic() + patience_s
         while text not in ESCAPE.sub("", self.seen[since:]):
             assert monotonic() < until_s, f"{text!r} never came: {self.seen[-2000:]!r}"
@@ -68,24 +68,24 @@ class Terminal:
             self._ask_for_status()
 
     def look(self, longest_s: float) -> bool:
-        """Take in what is written within this time; whether anything was."""
+        """Read output that arrives within this time and return whether there was any."""
         if not select.select([self.master], [], [], longest_s)[0]:
             return False
         try:
             piece = os.read(self.master, 1 << 16)
         except OSError:
-            return False  # nobody is in front of it any more
+            return False  # No process has the terminal open anymore.
         self._seen += piece
         return bool(piece)
 
     def look_on(self, seconds: float) -> None:
-        """Take in what is written during this time."""
+        """Keep reading output for this long."""
         until_s = monotonic() + seconds
         while (left_s := until_s - monotonic()) > 0:
             self.look(left_s)
 
     def ended(self, patience_s: float = PATIENCE_S) -> int:
-        """The exit code of the process, or minus its signal, once it has ended."""
+        """Wait for the process and return its exit code, or the negated signal number."""
         until_s = monotonic() + patience_s
         while self._status is None:
             assert monotonic() < until_s, f"it never ended: {self.seen[-2000:]!r}"
@@ -96,7 +96,7 @@ class Terminal:
         return os.waitstatus_to_exitcode(self._status)
 
     def all_ended(self, patience_s: float = PATIENCE_S) -> None:
-        """Until no process has this terminal open any more."""
+        """Wait until no process has this terminal open."""
         os.close(self.slave)
         self.slave = -1
         until_s = monotonic() + patience_s
@@ -109,7 +109,7 @@ class Terminal:
         raise AssertionError("some process never ended")
 
     def left_on(self) -> list[str]:
-        """What the next program would find otherwise than this one did."""
+        """Return the terminal modes that the process did not restore."""
         last = {
             number: letter == "h"
             for numbers, letter in _MODE.findall(self.seen)
@@ -124,7 +124,7 @@ class Terminal:
         return found
 
     def close(self) -> None:
-        """Kill what is left of it."""
+        """Kill any remaining processes."""
         if self._status is None:
             with suppress(ProcessLookupError):
                 os.killpg(self.pid, signal.SIGKILL)
@@ -147,7 +147,7 @@ class Terminal:
 
 
 def _in_front_of(slave: int, master: int, run: Callable[[], object]) -> None:
-    """The forked process's whole life."""
+    """Run the forked process from start to exit."""
     status = 1
     try:
         os.setsid()
@@ -159,7 +159,7 @@ def _in_front_of(slave: int, master: int, run: Callable[[], object]) -> None:
         os.close(master)
         sys.stdin, sys.stdout, sys.stderr = (os.fdopen(n, mode) for n, mode in enumerate("rww"))
         for size in ("COLUMNS", "LINES"):
-            os.environ.pop(size, None)  # of another terminal; they would come before this one's
+            os.environ.pop(size, None)  # Inherited values would override this terminal's size.
         run()
         status = 0
     except SystemExit as end:

@@ -1,4 +1,4 @@
-"""The shape of the code: what is loaded, how much a folder holds, what the picture shows."""
+"""Architecture checks: imports, package boundaries and the documented layer diagram."""
 
 import pkgutil
 import re
@@ -31,7 +31,7 @@ HEAVY = {
 
 
 def loaded_by(statement: str) -> set[str]:
-    """Top-level modules in a fresh process after this statement."""
+    """Return the top-level modules loaded in a fresh process after running the statement."""
     code = f"{statement}\nimport sys\nprint(*{{name.split('.')[0] for name in sys.modules}})"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     return set(done.stdout.split())

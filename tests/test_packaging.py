@@ -1,4 +1,4 @@
-"""What is installed holds what it needs."""
+"""The installed package contains everything that it needs."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""The wheel with its own dependencies and nothing else: no simulator, no reports, no tests."""
+"""The wheel works with only its required dependencies: no simulator, reports or tests."""
 
 import json
 import subprocess
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.runtime
 
 @pytest.fixture(scope="module")
 def fieldcam(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The command, in an environment of its own."""
+    """The `fieldcam` command in an isolated environment."""
     folder = tmp_path_factory.mktemp("alone")
     wheels = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "-w", str(folder)]
     subprocess.run([*wheels, str(ROOT)], check=True)

@@ -1,4 +1,4 @@
-"""An analysis process with a scripted work, and all that its supervisor says."""
+"""A scripted worker process, and a recorder for its supervisor's status updates."""
 
 import threading
 from pathlib import Path
@@ -12,13 +12,13 @@ from fieldcam.worker.supervisor import Supervisor
 
 HERE = Path(__file__).resolve().parent
 LONG_S = 60.0
-"""Far more than anything here takes, but for a defect."""
+"""A timeout that is reached only if there is a bug."""
 PATIENT = WorkerLimits(pair_s=LONG_S, first_pair_s=LONG_S)
 HASTY = WorkerLimits(pair_s=0.3, first_pair_s=LONG_S)
 
 
 def scripted(work: str) -> tuple[str, ...]:
-    """The command of an analysis that does what a class of `scripted_analysis` says."""
+    """Return the command for a worker that runs a class from `scripted_analysis`."""
     return (*PYTHON, "-m", "scripted_analysis", work)
 
 
@@ -27,7 +27,7 @@ def pair(key: str, left: Path = Path("left.pgm")) -> SavedCapture:
 
 
 class Watched:
-    """A supervisor and all that its listener heard."""
+    """A supervisor and the status updates that its listener received."""
 
     def __init__(self, setup: WorkerConfig, log: Path, limits: WorkerLimits, work: str) -> None:
         self._news = threading.Condition()
@@ -41,13 +41,13 @@ class Watched:
             self._news.notify_all()
 
     def wait_for(self, state: AnalysisState, times: int = 1) -> AnalysisStatus:
-        """The status that was heard when this state was entered for the n-th time."""
+        """Wait until this state is entered for the nth time and return that status."""
         with self._news:
             assert self._news.wait_for(lambda: len(self._in(state)) >= times, LONG_S), self.heard
             return self._in(state)[times - 1]
 
     def settled(self) -> AnalysisStatus:
-        """The status once the last that was heard is READY."""
+        """Wait until the latest status is READY and return it."""
         with self._news:
             ready = self._news.wait_for(lambda: self.heard[-1].state is AnalysisState.READY, LONG_S)
             assert ready, self.heard

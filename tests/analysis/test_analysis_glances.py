@@ -1,4 +1,4 @@
-"""Previews are looked at between pairs, and cost none of them anything."""
+"""Previews are analyzed between captures without affecting them."""
 
 import json
 from pathlib import Path
@@ -90,7 +90,7 @@ def test_a_newer_preview_takes_the_place_of_the_one_that_waits() -> None:
 
 @pytest.fixture
 def preview(tmp_path: Path) -> Path:
-    """Tag 17 in a picture a third of the size of CAMERA's, 440 mm away."""
+    """An image of tag 17 at 440 mm, at one third of CAMERA's resolution."""
     side_px = 27.95 * CAMERA.focal_px / RANGE_MM / 3
     middle = np.array([CAMERA.cx_px / 3, CAMERA.cy_px / 3])
     corners = IMAGE_CORNERS * side_px / 2 + middle
@@ -119,7 +119,7 @@ def test_a_file_may_describe_the_camera(preview: Path, tmp_path: Path) -> None:
 
 
 def test_a_previews_own_calibration_goes_first(preview: Path, tmp_path: Path) -> None:
-    """The app's analysis may have been started before the camera was calibrated."""
+    """The worker may have been started before the camera was calibrated."""
     path = tmp_path / "calibration.yml"
     path.write_text(
         "image_width: 640\nimage_height: 480\n"

@@ -1,4 +1,4 @@
-"""What crosses the pipe arrives unchanged, in whatever pieces; anything else is refused."""
+"""Worker messages survive any fragmentation, and invalid messages are rejected."""
 
 import json
 import os
@@ -37,7 +37,7 @@ from fieldcam.worker.supervisor import RestartWindow
 
 lengths = st.floats(0.1, 1e5)
 counts = st.none() | st.integers(0, 10_000)
-# File names are bytes; what is no UTF-8 in them comes as lone surrogates.
+# File names are bytes; those that are not valid UTF-8 decode to lone surrogates.
 paths = st.text(
     st.characters(exclude_characters="\0", exclude_categories=[]), min_size=1, max_size=20
 ).map(Path)

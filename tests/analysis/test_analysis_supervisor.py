@@ -1,4 +1,4 @@
-"""The analysis may hang, crash or lie; it costs one pair, and never the app."""
+"""A worker that hangs, crashes or sends garbage loses one capture but never the app."""
 
 import os
 import select
@@ -42,7 +42,7 @@ from fieldcam.worker.supervisor import Supervisor
 
 
 def ends_within(pid: int, seconds: float) -> float | None:
-    """How long a process still lived; None when it outlived that."""
+    """Return how long a process took to exit, or None if it outlived the timeout."""
     try:
         process = os.pidfd_open(pid)
     except ProcessLookupError:
@@ -120,7 +120,7 @@ def test_a_pair_that_crashed_twice_is_only_tried_again_when_asked_for(watch: Wat
 def test_a_pair_that_takes_too_long_is_ended(watch: Watch) -> None:
     watched = watch(limits=HASTY)
     for key in ("hang", "hang_with_interpreter"):
-        assert watched.reads()  # the first one may take longer
+        assert watched.reads()  # The first analysis may take longer.
         started = perf_counter()
         assert type(watched.error(key)) is AnalysisTimeoutError
         assert perf_counter() - started >= HASTY.pair_s
@@ -185,7 +185,7 @@ def test_an_idle_process_that_dies_is_replaced_before_the_next_pair(
     pid = int(gate.read_text())
     future.result(LONG_S)
     watched.wait_for(AnalysisState.READY)
-    os.kill(pid, signal.SIGINT)  # control-C in the terminal goes to all of its programs
+    os.kill(pid, signal.SIGINT)  # Ctrl+C goes to every process in the terminal.
     assert watched.reads()
     os.kill(pid, signal.SIGKILL)
     watched.wait_for(AnalysisState.RESTARTING)
@@ -406,12 +406,13 @@ def test_no_process_outlives_an_app_that_is_killed_at_any_moment(
             children = _children(app.pid)
             app.kill()
         for pid in children | _children(app.pid):
-            # One that has only begun to start must first get as far as to look for its parent.
+            # A worker that is still starting up must first reach the point where it checks its
+            # parent.
             assert ends_within(pid, LONG_S) is not None
 
 
 def _children(parent_pid: int) -> set[int]:
-    """Analysis processes that were started by this one; its id is their last argument."""
+    """Return the workers started by this process, whose ID is their last argument."""
     found = set()
     for entry in Path("/proc").iterdir():
         with suppress(OSError, ValueError):

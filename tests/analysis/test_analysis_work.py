@@ -1,4 +1,4 @@
-"""The analysis process reads what was saved, as the calling process would."""
+"""The worker process analyzes saved captures exactly as the calling process would."""
 
 import json
 from dataclasses import replace

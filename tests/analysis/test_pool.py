@@ -1,4 +1,4 @@
-"""Many processes read pairs: a pair that ends one costs only itself, wherever they run."""
+"""Local and distributed worker pools: a capture that crashes a worker affects no others."""
 
 import subprocess
 import sys
@@ -58,7 +58,7 @@ EXPECTED = Expectation(17, 4)
 
 @contextmanager
 def loopback() -> Iterator[str]:
-    """The address of a scheduler with one worker, in threads of this process."""
+    """Yield the address of a scheduler with one worker, both running in this process."""
     with LocalCluster(
         n_workers=1,
         threads_per_worker=1,
@@ -75,7 +75,7 @@ def scripted(key: str) -> SavedCapture:
 
 
 def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCapture:
-    """A pair of a block whose cards have a size of their own."""
+    """Store a capture in a block that has a custom tag size."""
     taken_at = datetime(2026, 5, 21, tzinfo=UTC)
     raw = RawPair(pair.left, pair.right, PixelFormat.RGB8, taken_at, 0, 0, "L", "R", 1)
     with open_store(folder / "data", DataKind.FIELD) as store:
@@ -177,7 +177,7 @@ def test_a_pair_is_read_the_same_everywhere(tmp_path: Path) -> None:
 
 
 def test_a_pair_that_hangs_ends_its_worker_and_not_the_cluster() -> None:
-    """Who started the worker starts it anew, and the pair is tried elsewhere."""
+    """The worker's supervisor restarts it, and the capture is retried on another worker."""
     hang = (
         "from time import sleep; from fieldcam.worker import parcels;"
         "parcels.PAIR_S = 0.05; parcels._workplace = lambda kit: sleep(60);"

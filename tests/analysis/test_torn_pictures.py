@@ -1,4 +1,4 @@
-"""A picture of which a part is missing is to be taken again, whatever can be sized in it."""
+"""An incomplete image requires a retake, even if fruitlets can be sized in it."""
 
 from pathlib import Path
 
@@ -18,7 +18,7 @@ CAMERA = Calibration(WIDTH, HEIGHT, 858.0, 360.0, 270.0, 60.0)
 
 
 def night(channels: int = 3) -> ImageU8:
-    """A lit spot before a sky that is quite black, as by flash; (H, W, 3) or (H, W)."""
+    """Return an (H, W, 3) or (H, W) image of a flash-lit spot against a black sky."""
     rng = np.random.default_rng(3)
     y, x = np.mgrid[0:HEIGHT, 0:WIDTH]
     light = 200 * np.exp(-((x - 360) ** 2 + (y - 300) ** 2) / 180**2) - 8
@@ -28,7 +28,7 @@ def night(channels: int = 3) -> ImageU8:
 
 
 def dark(channels: int, by: int, read_as_colour: bool = False) -> ImageU8:
-    """A lit scene of which so many grey levels are cut off; with 40, 60 % of it is black."""
+    """Return a lit scene with `by` gray levels subtracted; at 40, it is 60% black."""
     rng = np.random.default_rng(5)
     y, x = np.mgrid[0:HEIGHT, 0:WIDTH]
     light = 60 * np.exp(-((x - 360) ** 2 + (y - 270) ** 2) / 200**2)
@@ -48,13 +48,13 @@ NIGHTS = {
 
 
 def stored(image: ImageU8) -> ImageU8:
-    """The values that lie in its file, to be damaged in place."""
+    """Return the pixel values as stored in the file, for corrupting in place."""
     is_grey = image.ndim == 3 and bool((image == image[..., :1]).all())
     return (image[..., 0] if is_grey else image).copy()
 
 
 def read_again(values: ImageU8, image: ImageU8) -> ImageU8:
-    """As the reader gives them that gave the image."""
+    """Convert stored values to the format in which `image` was loaded."""
     return values if values.ndim == image.ndim else np.repeat(values[..., None], 3, axis=2)
 
 
@@ -106,7 +106,7 @@ def test_a_fill_that_comes_again_is_a_hole(image: ImageU8, fill: bytes, kib: int
 
 
 def edged(rows: int, slope: float, value: int) -> ImageU8:
-    """Over the picture's lower end lies something black or saturated, with a straight edge."""
+    """Return an image whose bottom is covered by a black or saturated straight edge."""
     image = dark(3, 0)
     y, x = np.mgrid[0:HEIGHT, 0:WIDTH]
     image[y > HEIGHT - rows + slope * x] = value

@@ -1,4 +1,4 @@
-"""The demo walks every cluster on every day and puts sizes beside the truth."""
+"""The demo visits every cluster on every day and compares the sizes with ground truth."""
 
 import json
 from collections.abc import Callable
@@ -48,7 +48,7 @@ from fieldcam.worker.analyzer import CaptureAnalyzer
 def fake_capture(
     block: BlockPlan, cluster_index: int, day: int, view: int = 0, faults: Faults | None = None
 ) -> SimpleNamespace:
-    """A grey pair with two target fruitlets, which grow by 0.5 mm a day."""
+    """Return a gray pair with two target fruitlets that grow by 0.5 mm a day."""
     image = np.full((4, 6, 3), 10 * cluster_index + day, np.uint8)
     taken_at = datetime(2026, 5, 21 + day, tzinfo=UTC)
     raw = RawPair(image, image, PixelFormat.RGB8, taken_at, 0, 0, "L", "R", 1, simulated=True)
@@ -68,7 +68,7 @@ def fake_capture(
 
 
 def first_fruitlet(expectation: Expectation | None) -> AnalysisResult:
-    """Of the two, always at 9.1 mm."""
+    """Return a result with only the first of the two fruitlets, always 9.1 mm."""
     assert expectation is not None and expectation.tag_id is not None
     fruitlets = [made_fruitlet(0, (100.0, 100.0), 9.1)]
     return made_reading(fruitlets, tag=replace(TAG, id=expectation.tag_id), expectation=expectation)
@@ -76,10 +76,10 @@ def first_fruitlet(expectation: Expectation | None) -> AnalysisResult:
 
 @dataclass
 class Unsteady(FakePipeline):
-    """A pipeline that takes too long now and then, or is off."""
+    """A pipeline that sometimes times out, or is stopped."""
 
     too_slow: set[int] = field(default_factory=set)
-    """Which calls, counted from 0, end in no reading."""
+    """The zero-based indices of the calls that time out."""
     off: bool = False
 
     def analyse(
@@ -99,7 +99,7 @@ class Unsteady(FakePipeline):
 
 @dataclass(frozen=True)
 class AnalysisAtOnce(AtOnce):
-    """In the calling thread, by a made-up pipeline."""
+    """An analysis that runs a fake pipeline in the calling thread."""
 
     pipeline: Unsteady
 
@@ -115,10 +115,10 @@ class AnalysisAtOnce(AtOnce):
         raise AssertionError("nobody aims")
 
     def restart(self) -> None:
-        """It is never off for good."""
+        """Do nothing, because this analysis never stops permanently."""
 
     def close(self) -> None:
-        """It holds nothing."""
+        """Do nothing, because there is nothing to release."""
 
 
 @pytest.fixture
@@ -186,10 +186,10 @@ def test_without_a_terminal_the_demo_needs_no_screen(
 @pytest.mark.parametrize(
     ("too_slow", "read", "told"),
     [
-        ({1}, 4, 0),  # tried again at once, when nothing else waits
-        ({1, 2}, 4, 1),  # with the next day's pictures
+        ({1}, 4, 0),  # retried immediately, when the queue is empty
+        ({1, 2}, 4, 1),  # retried with the next day's captures
         ({0, 1, 2, 3}, 4, 2),
-        ({3, 4}, 4, 1),  # at the end
+        ({3, 4}, 4, 1),  # retried at the end
         ({3, 4, 5}, 3, 2),
     ],
 )
@@ -259,7 +259,7 @@ def test_a_full_disk_ends_the_walk_before_any_picture(
 def test_a_row_that_was_walked_is_walked_again(
     tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Whatever was cut off: the sizes of all pictures are printed each time."""
+    """Every run prints the sizes of all captures, even after an interruption."""
     for times in (1, 2):
         assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
         assert "captures: 4 stored, 4 analyzed, 4 to retake, 4 undecided" in capsys.readouterr().out

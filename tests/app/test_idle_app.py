@@ -1,4 +1,4 @@
-"""An app that nobody touches only looks at the clock: the battery must last a day."""
+"""An idle app runs only its clock timer, because the battery must last a day."""
 
 import asyncio
 from dataclasses import replace
@@ -10,7 +10,7 @@ from walks.live import read
 
 
 def timers() -> int:
-    """How many things the event loop is to do later of its own accord."""
+    """Count the callbacks scheduled on the event loop."""
     scheduled = getattr(asyncio.get_running_loop(), "_scheduled")  # noqa: B009 (untyped)
     return sum(not handle.cancelled() for handle in scheduled)
 

@@ -1,4 +1,4 @@
-"""The tutorial's season: it is whole, tells its story, and can be finished by hand."""
+"""The tutorial's demo season is intact, matches the tutorial, and can be finished by hand."""
 
 import json
 from contextlib import closing

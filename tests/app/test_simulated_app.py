@@ -1,4 +1,4 @@
-"""The app's simulated orchard: a row whose days are walked in turn."""
+"""The app's simulated orchard, in which one row is walked day after day."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -58,17 +58,17 @@ def test_a_day_with_an_undecided_picture_is_gone_on_with(store: Store) -> None:
 
 
 class NoRenderer:
-    """Knows the row, and renders nothing of it."""
+    """A renderer that knows the row but renders nothing."""
 
     def __init__(self, plan: object) -> None:
         self.row = ROW
 
     def close(self) -> None:
-        """It holds nothing."""
+        """Do nothing, because there is nothing to release."""
 
 
 class Unseeing:
-    """A camera that makes no picture."""
+    """A camera that never returns an image."""
 
     def make_first(self, tag_id: int, deadline_s: float) -> None:
         assert tag_id in ROW.tag_ids
@@ -78,7 +78,7 @@ class Unseeing:
 def test_the_demo_says_what_comes_after_the_day(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, walked: int
 ) -> None:
-    """With so many of two days walked before."""
+    """The test is parametrized by how many of the two days were already walked."""
     with open_store(tmp_path, DataKind.SIMULATED) as store:
         for _ in range(walked):
             _, visit = find_due_visit(

@@ -1,4 +1,4 @@
-"""A printed board is found in both eyes, its corners where they are."""
+"""Calibration boards are detected in both images with accurate corners."""
 
 import re
 
@@ -48,7 +48,7 @@ def head() -> Head:
 
 
 def held(range_mm: float = 420.0, x_mm: float = -50.0, turn_deg: float = 8.0) -> Pose:
-    """Upper left corner to the left of the left eye's axis, left edge nearer, a little rolled."""
+    """Return a slightly rolled pose left of the left camera's axis, with its left edge nearer."""
     cos, sin = np.cos(np.radians(turn_deg)), np.sin(np.radians(turn_deg))
     yaw = np.array([(0.9, 0, -0.436), (0, 1, 0), (0.436, 0, 0.9)])
     roll = np.array([(cos, -sin, 0), (sin, cos, 0), (0, 0, 1)])
@@ -57,7 +57,7 @@ def held(range_mm: float = 420.0, x_mm: float = -50.0, turn_deg: float = 8.0) ->
 
 @pytest.fixture(scope="module")
 def pictures(head: Head) -> Pictures:
-    """Both eyes' pictures of each board."""
+    """The left and right images of each board."""
     rng = np.random.default_rng(1)
     return {board: photograph(head, printed, held(), rng) for board, printed in PRINTED.items()}
 
@@ -67,7 +67,7 @@ def test_corners_lie_where_they_are(head: Head, pictures: Pictures, board: Board
     view = detect_board(board, BoardPair("1", *pictures[board]))
     assert not isinstance(view, FailedDetection) and len(view.board_mm) == 40
     pose, right = held(), head.right_pose(held())
-    # Nothing says from which side OpenCV counts the corners of a checkerboard.
+    # OpenCV may number the corners of a checkerboard from either end.
     counted = (view.board_mm, view.board_mm[::-1])
     true = [head.left.seen(at @ pose.rotation.T + pose.place_mm) for at in counted]
     board_mm = min(
@@ -168,7 +168,7 @@ def test_a_board_that_cannot_work_is_refused(
 
 
 def printed(board: Board, paper: Paper) -> ImageU8:
-    """What a printer of PX_PER_MM makes of the file."""
+    """Rasterize the board's file at PX_PER_MM."""
     document = encode_pdf([make_board_sheet(board, paper)], paper)
     width, height = (round(side * PX_PER_MM) for side in paper.value)
     image = np.full((height, width), 255, np.uint8)
@@ -187,7 +187,7 @@ def printed(board: Board, paper: Paper) -> ImageU8:
     [
         (CHECKERBOARD, Paper.A4),
         (CHARUCO, Paper.LETTER),
-        (Board(BoardKind.CHARUCO, 12, 8, 20.0), Paper.A4),  # fits only when turned
+        (Board(BoardKind.CHARUCO, 12, 8, 20.0), Paper.A4),  # Fits only when rotated.
         (Board(BoardKind.CHARUCO, 5, 8, 30.0), Paper.A4),
     ],
     ids=["checkerboard", "charuco", "turned", "upright"],

@@ -1,4 +1,4 @@
-"""Whoever holds the board is told what is still missing, until nothing is."""
+"""The calibration guide asks for missing board poses until coverage is complete."""
 
 import numpy as np
 import pytest
@@ -28,11 +28,11 @@ AXES = {
     Tilt.RIGHT: (0.0, 1.0),
     Tilt.FLAT: (0.0, 0.0),
 }
-"""About which axes (x, y) the board is turned for it, by the right hand."""
+"""The board's rotation about the (x, y) axes for each tilt, by the right-hand rule."""
 
 
 def held(tilt: Tilt, range_mm: float, left_x_px: float, y_px: float) -> BoardView:
-    """The board with its middle at this place of the left picture."""
+    """Return a view of the board centered at this position in the left image."""
     turn = np.radians(TILTED_DEG) * np.array([*AXES[tilt], 0.0])
     angle = float(np.linalg.norm(turn))
     x, y, z = turn / angle if angle else turn
@@ -92,7 +92,7 @@ def test_the_same_view_again_is_not_kept() -> None:
 
 
 def test_whoever_follows_the_guide_comes_to_an_end() -> None:
-    """A board held where and how each sentence says, and no cleverer."""
+    """The board is held exactly as each instruction says."""
     guide = Guide(SIZE, enough=16)
     rng = np.random.default_rng(5)
     tilts = {tilt.value: tilt for tilt in AXES}

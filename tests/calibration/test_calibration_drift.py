@@ -1,4 +1,4 @@
-"""A tag of known size shows when a calibration no longer fits its camera."""
+"""A tag of known size reveals calibration drift."""
 
 from dataclasses import replace
 
@@ -13,7 +13,7 @@ SQUARE_MM = np.array([(-1, 1, 0), (1, 1, 0), (1, -1, 0), (-1, -1, 0)]) * TAG_SIZ
 
 
 def seen(tag_id: int, x_mm: float, row_shift_px: float = 0.0, tilt_rad: float = 0.4) -> TagPose:
-    """A tilted tag 440 mm away, seen by an eye at -x_mm on the baseline."""
+    """Return a tilted tag 440 mm away, seen by a camera at -x_mm along the baseline."""
     turn = np.array(
         [
             (np.cos(tilt_rad), 0, np.sin(tilt_rad)),

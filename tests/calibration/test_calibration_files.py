@@ -1,4 +1,4 @@
-"""Every calibration format is read, and impossible cameras are refused."""
+"""Every calibration format is read, and impossible parameters are rejected."""
 
 from collections.abc import Mapping
 from dataclasses import astuple
@@ -18,7 +18,7 @@ from fieldcam.errors import CalibrationError, FieldcamError
 from fieldcam.types import Calibration
 
 Entry = npt.NDArray[Any] | str | int
-"""What a file of OpenCV's holds under one name."""
+"""One entry of an OpenCV file."""
 
 FOCAL, CX, CY, BASELINE_M = 1717.0, 705.5, 512.25, 0.0599
 PROJECTION = [FOCAL, 0.0, CX, -FOCAL * BASELINE_M, 0.0, FOCAL, CY, 0.0, 0.0, 0.0, 1.0, 0.0]
@@ -54,7 +54,7 @@ def changed(**entries: object) -> dict[str, object]:
 
 
 def with_projection(**numbers: float) -> dict[str, object]:
-    """Layout A with some numbers of P changed, as in p3=0.0."""
+    """Return layout A with some elements of P changed, for example p3=0.0."""
     projection = list(PROJECTION)
     for name, value in numbers.items():
         projection[int(name[1:])] = value
@@ -159,7 +159,7 @@ def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
 
 
 def opencv_parts() -> tuple[dict[str, Entry], dict[str, Entry]]:
-    """What OpenCV's stereo calibration sample writes: intrinsics, extrinsics."""
+    """Return the intrinsics and extrinsics as OpenCV's stereo sample writes them."""
     matrix = np.array([(1740.0, 0, 728.0), (0, 1741.0, 518.0), (0, 0, 1)])
     distortion = np.array([[-0.28, 0.18, 0.002, 0.0008, 0.0]])
     rotation = cv2.Rodrigues(np.array([0.001, -0.02, 0.003]))[0]

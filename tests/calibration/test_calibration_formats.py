@@ -1,4 +1,4 @@
-"""Calibrations of other programs are read, and what is no camera of this kind is named."""
+"""Calibrations from other programs are read, and unsupported cameras are reported."""
 
 import io
 import re
@@ -132,7 +132,7 @@ def test_ost_of_both_eyes_is_a_raw_pair(tmp_path: Path) -> None:
 
 
 def moved_left(before: str, after: str) -> str:
-    """Of both eyes in one file, the left one's projection changed."""
+    """Return a stereo file in which the left camera's projection is changed."""
     right = (CASES / "ost.txt").read_text()
     begin, projection = both_eyes_ost().removesuffix(right).split("projection")
     return f"{begin}projection{projection.replace(before, after)}{right}"
@@ -251,7 +251,7 @@ def test_a_picture_that_is_binned_already_names_the_binning(tmp_path: Path) -> N
 
 
 def opencv(names: str, more: str = "", shift: float = -0.06018) -> str:
-    """What a stereo program writes, its four lens entries under these names."""
+    """Return an OpenCV stereo file that uses these names for its four intrinsic entries."""
     matrix, lens = [1716.03, 0, 732.9, 0, 1716.03, 488.7, 0, 0, 1], [-0.1, 0.1, 0, 0, 0]
     entries = [
         f"{name}: !!opencv-matrix\n   rows: 1\n   cols: {len(data)}\n   dt: d\n   data: {data}\n"
@@ -425,7 +425,7 @@ def test_bombs_are_refused_at_once(tmp_path: Path, name: str) -> None:
 
 
 def test_a_part_that_is_named_twice_is_read(tmp_path: Path) -> None:
-    """As PyYAML writes it where both eyes share their numbers."""
+    """PyYAML writes an alias when both cameras use the same array."""
     text = (CASES / "ros2_echo.yml").read_text().replace("k:\n", "k: &id001\n")
     path = tmp_path / "right.yml"
     path.write_text(text.replace("---\n", "copy: *id001\n"))

@@ -1,4 +1,4 @@
-"""Raw pairs become rectified ones: same row, one principal point, true colours."""
+"""Rectification aligns rows, gives one principal point and preserves colors."""
 
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -37,7 +37,7 @@ POINTS_MM = np.array([(0, 0, 400), (60, 40, 450), (-70, 30, 520), (20, -60, 600)
 
 
 def spots(points_mm: Array, rotation: Array, translation_mm: Array) -> ImageU8:
-    """A raw picture with a soft spot at each point's distorted projection."""
+    """Draw a raw image with a soft spot at each point's distorted projection."""
     projected, _ = cv2.projectPoints(
         points_mm, cv2.Rodrigues(rotation)[0], translation_mm, MATRIX, DISTORTION
     )

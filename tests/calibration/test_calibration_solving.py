@@ -1,4 +1,4 @@
-"""The camera comes out as it is, spoiled views do not count, and nonsense is refused."""
+"""The solver recovers the camera, drops outlier views and rejects unusable input."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -27,7 +27,7 @@ STEP_MM = np.array([3.0, 0.0, 8.0])
 def view(
     rng: np.random.Generator, head: Head, pose: Pose, name: str, right: Pose | None = None
 ) -> BoardView:
-    """The board's corners as both eyes would find them."""
+    """Return the board's corners as both cameras would detect them."""
     other = head.right_pose(right or pose)
     return BoardView(
         name,
@@ -161,7 +161,7 @@ def test_views_that_only_contradict_each_other_are_refused() -> None:
 def fisheye_views(
     rng: np.random.Generator, focal_px: float, count: int = 14
 ) -> Iterator[BoardView]:
-    """The board close before two lenses that bend as fisheyes do, 60 mm apart."""
+    """Yield close views of the board from two fisheye lenses 60 mm apart."""
     camera = np.array([(focal_px, 0, 719.5), (0, focal_px, 539.5), (0, 0, 1.0)])
     still, bend = np.zeros(3), np.array([0.02, -0.01, 0.0, 0.0])
     board = BOARD.corners_mm.astype(np.float64)

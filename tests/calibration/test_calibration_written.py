@@ -1,4 +1,4 @@
-"""What a calibration is written as is read back the same, by this project and by OpenCV."""
+"""Written calibrations are read back unchanged by fieldcam and by OpenCV."""
 
 import os
 from dataclasses import astuple
@@ -26,7 +26,7 @@ from fieldcam.types import Calibration
 
 
 def camera_of(head: Head) -> RawStereo:
-    """As if it had been solved exactly."""
+    """Return the rig's parameters as an exact calibration."""
     lenses = [
         Lens(
             np.array([(lens.fx, 0, lens.cx), (0, lens.fy, lens.cy), (0, 0, 1)]),
@@ -86,7 +86,7 @@ def test_every_layout_is_read_back_the_same(
     assert_same_camera(load_rectified(folder / "right.yml"), written.rectified)
     rigs = [load_stereo_rig(folder), load_camera(folder / "calibration.yml")]
     (folder / "intrinsics.yml").unlink()
-    rigs.append(load_stereo_rig(folder))  # now left.yml and right.yml speak
+    rigs.append(load_stereo_rig(folder))  # Now left.yml and right.yml are used.
     for rig in rigs:
         assert isinstance(rig, StereoRig)
         assert_same_camera(rig.rectified, written.rectified)
@@ -120,7 +120,7 @@ def test_a_folder_is_whole_or_absent(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
     def fails_at_the_second(descriptor: int) -> None:
         synced.append(descriptor)
-        if len(synced) == 4:  # two folders are made and one file written before
+        if len(synced) == 4:  # Two folders are created and one file is written before this call.
             raise OSError(28, "No space left on device")
         real_fsync(descriptor)
 

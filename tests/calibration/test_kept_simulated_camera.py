@@ -1,4 +1,4 @@
-"""Pictures of a camera that is known beforehand keep its calibration, as those of a head do."""
+"""Captures from a simulated camera store its calibration, like those from a real rig."""
 
 from dataclasses import replace
 from pathlib import Path

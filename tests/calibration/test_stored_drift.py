@@ -1,4 +1,4 @@
-"""The printed tag's size, read off stored readings as the verdicts take it."""
+"""Calibration drift computed from the tag sizes in stored results."""
 
 from dataclasses import replace
 

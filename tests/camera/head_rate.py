@@ -1,6 +1,6 @@
-"""Takes pairs with the head that this process sees over libusb, and prints how it went.
+"""Capture pairs from the rig that libusb finds, and print timing statistics.
 
-python tests/camera/head_rate.py DATA SECONDS
+Usage: python tests/camera/head_rate.py DATA SECONDS
 """
 
 import json
@@ -17,7 +17,7 @@ DEADLINE_S = 2.0
 
 
 def main(data: Path, seconds: float) -> None:
-    """Pairs at RATE_HZ, each by a trigger of its own."""
+    """Capture individually triggered pairs at RATE_HZ."""
     took_ms = []
     with RigFinder(data).open() as head:
         exposure_ms = 0.3

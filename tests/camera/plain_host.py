@@ -1,6 +1,6 @@
-"""A small USB3 Vision host over pyusb, to try the emulated camera with.
+"""A minimal USB3 Vision host on pyusb, for testing the emulated camera.
 
-It takes everything for granted and recovers from nothing; errors go to the caller.
+It does no validation or recovery; errors propagate to the caller.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ _SPACE = "{http://www.genicam.org/GenApi/Version_1_1}"
 
 
 class NotDone(Exception):
-    """A command was answered with another status than success."""
+    """A command returned a status other than success."""
 
 
 @dataclass(frozen=True)
 class Block:
-    """One block, as it came."""
+    """One block as received."""
 
     block_id: int
     timestamp_ns: int
@@ -40,13 +40,13 @@ class Block:
 
 
 def cameras(backend: IBackend | None = None) -> list[PlainHost]:
-    """All that are plugged in, by serial number."""
+    """Return all attached cameras, ordered by serial number."""
     found = [PlainHost(device) for device in usb.core.find(find_all=True, backend=backend)]
     return sorted(found, key=lambda host: host.serial)
 
 
 class PlainHost:
-    """One camera, opened."""
+    """One open camera."""
 
     def __init__(self, device: usb.core.Device) -> None:
         self.device = device
@@ -61,7 +61,7 @@ class PlainHost:
         usb.util.dispose_resources(self.device)
 
     def command(self, code: int, payload: bytes) -> tuple[int, bytes]:
-        """The status and what came with it."""
+        """Send a command and return its status and payload."""
         self._request = self._request % 0xFFFF + 1
         header = struct.pack("<IHHHH", 0x43563355, 0x4000, code, len(payload), self._request)
         self.device.write(OUT, header + payload, PATIENCE_MS)
@@ -82,7 +82,7 @@ class PlainHost:
         self._done(0x0802, struct.pack("<Q", address) + value.to_bytes(count, "little"))
 
     def file(self) -> bytes:
-        """The first file of the manifest, as it lies in the camera."""
+        """Return the first file in the manifest, as stored in the camera."""
         manifest = self.number(0x1D0, 8)
         _, _, _, address, size = struct.unpack("<QIIQQ", self.read(manifest, 32))
         pieces = [
@@ -91,7 +91,7 @@ class PlainHost:
         return b"".join(pieces)
 
     def learn(self) -> None:
-        """Take the addresses of all registers from the XML."""
+        """Load the addresses of all registers from the XML."""
         file = self.file()
         if file.startswith(b"PK"):
             with zipfile.ZipFile(io.BytesIO(file)) as archive:
@@ -103,7 +103,7 @@ class PlainHost:
                 self.registers[node.attrib["Name"].removesuffix("Reg")] = place
 
     def put(self, name: str, value: float, index: int = 0) -> None:
-        """Write a feature: a float to a register of eight bytes, else a whole number."""
+        """Write a feature: a float to an eight-byte register, otherwise an integer."""
         address, length = self.registers[name]
         if isinstance(value, float):
             (value,) = struct.unpack("<Q", struct.pack("<d", value))
@@ -114,7 +114,7 @@ class PlainHost:
         return self.number(address + 8 * index, length)
 
     def stream(self) -> None:
-        """Set transfer sizes up as most hosts do, and switch the stream on."""
+        """Configure typical transfer sizes and enable the stream."""
         sirm = self.number(self.number(0x1D8, 8) + 0x20, 8)
         align = 1 << (self.number(sirm) >> 24)
         count, rest = divmod(self.number(sirm + 8, 8), PIECE)
@@ -127,12 +127,12 @@ class PlainHost:
         self.write(sirm + 4, 1)
 
     def transfer(self, count: int, endpoint: int = STREAM) -> bytes:
-        """One transfer of at most `count` bytes."""
+        """Read one transfer of at most `count` bytes."""
         into = array("B", bytes(count))
         return into[: self.device.read(endpoint, into, PATIENCE_MS)].tobytes()
 
     def block(self) -> Block:
-        """The next block, where nothing goes wrong."""
+        """Read the next block, assuming that there are no faults."""
         leader = self.transfer(1024)
         assert leader[:4] == b"U3VL", leader[:4]
         payload = b"".join(self.transfer(size) for size in self.sizes)

@@ -1,8 +1,7 @@
-"""A USB camera at the level of bulk transfers, which misbehaves on command.
+"""A scripted USB camera at the bulk transfer level, with fault injection.
 
-Only as much of a camera as the transport layers need: memory behind GenCP, and a
-stream endpoint that plays a list of transfers. Time does not pass: a read with nothing
-to give times out at once.
+It has only what the transport layers need: memory behind GenCP, and a stream endpoint that replays
+a list of transfers. A read with no data times out immediately.
 """
 
 import struct
@@ -28,11 +27,11 @@ U3VC = 0x43563355
 
 
 class Mishap(Enum):
-    """What becomes of one command."""
+    """A fault injected into one command."""
 
     LOST = auto()
     LATE = auto()
-    """Its answer comes only with that to the next command."""
+    """The reply arrives together with the reply to the next command."""
     PENDING = auto()
     GARBAGE = auto()
     CUT_OFF = auto()
@@ -51,13 +50,13 @@ FAULTS = {
 
 @dataclass
 class ScriptedControl:
-    """Both control endpoints, with the memory behind them."""
+    """Both control endpoints and the memory behind them."""
 
     memory: dict[int, int] = field(default_factory=dict)
-    """Byte by address; other addresses are refused."""
+    """Bytes by address; access to other addresses is refused."""
     mishaps: Iterable[Mishap | None] = ()
     refusal: Callable[[int, int], int] = lambda address, length: 0
-    """The status for a command at this address of this length."""
+    """A function that returns the status for a command's address and length."""
     gone: DeviceError | None = None
     halted: bool = False
     clears: int = 0
@@ -154,10 +153,10 @@ PACKET_BYTES = 1024
 
 
 class ScriptedStream:
-    """A stream endpoint at the level of packets, which play one after the other.
+    """A stream endpoint that replays packets in order.
 
-    As on the bus, a read ends when its window is full or with a packet shorter than
-    the rest; nothing else parts one transfer from the next.
+    As on a real bus, a read ends when its buffer is full or at a short packet. Nothing else
+    separates transfers.
     """
 
     def __init__(self, transfers: Iterable[bytes | TransferError] = ()) -> None:
@@ -210,16 +209,16 @@ def leader(
     padding_x: int = 0,
     payload_type: int = 1,
 ) -> bytes:
-    """An image's leader."""
+    """Build an image leader."""
     head = struct.pack("<IHHQHHQ", 0x4C563355, 0, 52, block_id, 0, payload_type, timestamp_ns)
     return head + struct.pack("<IIIIIHH", pixel_format, width, height, 0, 0, padding_x, 0)
 
 
 def trailer(block_id: int, valid_bytes: int, height: int, status: int = 0) -> bytes:
-    """An image's trailer."""
+    """Build an image trailer."""
     return struct.pack("<IHHQHHQI", 0x54563355, 0, 32, block_id, status, 0, valid_bytes, height)
 
 
 def cut(payload: bytes, transfer_bytes: int) -> list[bytes]:
-    """A block's data as transfers of at most this length."""
+    """Split a block's data into transfers of at most this length."""
     return [payload[at : at + transfer_bytes] for at in range(0, len(payload), transfer_bytes)]

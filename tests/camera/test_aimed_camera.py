@@ -1,4 +1,4 @@
-"""A camera without hardware: it follows the walker, and misbehaves on command."""
+"""The simulated camera follows the operator's position and supports fault injection."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -29,7 +29,7 @@ PATIENCE_S = 60.0
 
 @dataclass
 class ToldPictures:
-    """Makes pictures at once, or only when it may."""
+    """An image source that responds immediately or blocks until released."""
 
     may: Event = field(default_factory=Event)
     asked: list[CaptureRequest] = field(default_factory=list)
@@ -40,7 +40,7 @@ class ToldPictures:
 
     def make(self, wanted: CaptureRequest) -> RawPair:
         self.asked.append(wanted)
-        self.may.wait(2 * PATIENCE_S)  # Longer than any capture waits for it.
+        self.may.wait(2 * PATIENCE_S)  # Longer than any capture waits.
         if self.damaged:
             raise ImageReadError("left.png is damaged.", "Copy it again.")
         return raw_pair(len(self.asked), (12, 18), simulated=True)
@@ -154,7 +154,7 @@ def test_a_mishap_spoils_one_picture(
     spoiled = [wanted for wanted in pictures.asked if wanted.fault is not None]
     assert spoiled == [CaptureRequest(8, 1, mishap)]
     assert CaptureRequest(8, 2) in pictures.asked
-    FaultKind(mishap.value)  # the simulator knows it
+    FaultKind(mishap.value)  # The simulator accepts this value.
 
 
 def test_the_preview_is_the_picture_that_comes_next(

@@ -1,4 +1,4 @@
-"""Aravis, an independent host, judges the emulated camera."""
+"""Validation of the emulated camera against Aravis, an independent host."""
 
 import json
 import shutil
@@ -15,12 +15,12 @@ from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, stereo_head
 
 TOOL = "arv-tool-0.8"
 PYTHON = Path("/usr/bin/python3")
-"""The system's, for which the distribution packages PyGObject."""
+"""The system Python, for which the distribution packages PyGObject."""
 PATIENCE_S = 120
 
 
 def name(identity: Identity) -> str:
-    """As Aravis calls a device."""
+    """Return the name that Aravis gives a device."""
     return f"{identity.vendor}-{identity.guid}-{identity.serial}"
 
 

@@ -194,7 +194,7 @@ def test_the_user_set_brings_the_defaults_back(host: PlainHost) -> None:
 
 
 def acks(host: PlainHost, request: int) -> list[tuple[int, int, int]]:
-    """Status, id and request id of all acks to a read with this request id."""
+    """Return the status, ID and request ID of every ack to a read with this request ID."""
     host.device.write(OUT, command(0x0800, struct.pack("<QHH", 0x1CC, 0, 4), request))
     found: list[tuple[int, int, int]] = []
     while True:

@@ -1,4 +1,4 @@
-"""The emulated camera by hand: a command with a head plugged in, and orders while it runs."""
+"""The emulator's command line, and the commands that it accepts while running."""
 
 import signal
 import subprocess

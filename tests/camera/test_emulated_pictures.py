@@ -1,4 +1,4 @@
-"""What the emulated eyes see."""
+"""The image sources of the emulated cameras."""
 
 from contextlib import closing
 

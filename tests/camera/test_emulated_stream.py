@@ -1,4 +1,4 @@
-"""The emulated camera's pictures: three shapes of stereo, the flash, and what can go wrong."""
+"""The emulated camera's stream: three stereo layouts, the flash and injected faults."""
 
 import errno
 import struct
@@ -35,7 +35,7 @@ def opened(shape: Shape, eye: Sensor | None = None) -> tuple[StereoHead, list[Pl
 
 
 def triggered(host: PlainHost, source: int = 0) -> None:
-    """Wait for this trigger, with a fixed exposure that suits the flash."""
+    """Configure this trigger source, with a fixed exposure that suits the flash."""
     host.put("ExposureAuto", 0)
     host.put("ExposureTime", NOMINAL_US)
     host.put("TriggerSource", source)
@@ -48,7 +48,7 @@ def strobed(host: PlainHost) -> None:
 
 
 def shot(host: PlainHost) -> Block:
-    """What comes of one trigger."""
+    """Trigger once and return the block."""
     host.put("TriggerSoftware", 1)
     return host.block()
 
@@ -60,7 +60,7 @@ def started(host: PlainHost) -> None:
 
 
 def ready(shape: Shape, eye: Sensor | None = None) -> tuple[StereoHead, list[PlainHost]]:
-    """A head whose first camera waits for a software trigger and fires the flash."""
+    """Return a rig whose first camera waits for a software trigger and fires the flash."""
     head, hosts = opened(shape, eye)
     triggered(hosts[0])
     strobed(hosts[0])
@@ -78,9 +78,9 @@ def image(payload: bytes, width: int = WIDTH) -> Image:
 
 
 def assert_pair(left: Image, right: Image, ordinal: int = 0) -> None:
-    """The pictures of this exposure, with a positive disparity."""
+    """Assert that the images belong to this exposure and have a positive disparity."""
     expected = SOURCE(ordinal)
-    # The strobe's light and a little ambient light beside it.
+    # The strobe plus a little ambient light.
     assert np.abs(left.astype(int) - expected[0]).max() <= 6
     assert np.array_equal(left[:, DISPARITY:], right[:, :-DISPARITY])
 
@@ -121,7 +121,7 @@ def test_two_components_alternate_and_share_a_timestamp() -> None:
 
 
 def chunks(payload: bytes) -> dict[int, bytes]:
-    """All chunks, from the last to the first."""
+    """Return all chunks, from last to first."""
     found = {}
     while payload:
         number, length = struct.unpack_from("<II", payload, len(payload) - 8)
@@ -151,7 +151,7 @@ def test_chunks_tell_of_the_exposure() -> None:
 
 
 def brightness(change: Callable[[PlainHost], None]) -> float:
-    """Mean of a triggered picture after this change of settings."""
+    """Return the mean of a triggered image after this change of settings."""
     _, (host,) = opened(Shape.SIDE_BY_SIDE)
     triggered(host)
     strobed(host)
@@ -313,7 +313,7 @@ def test_transfer_sizes_that_do_not_fit_are_refused(offset: int, value: int, sta
 
 
 def transfers(host: PlainHost) -> list[int | bytes]:
-    """Of one frame until nothing more comes: lengths, the first bytes of short ones, errnos."""
+    """Read one frame's transfers as lengths, leading bytes (if short) or errnos."""
     found: list[int | bytes] = []
     while True:
         try:
@@ -372,7 +372,7 @@ def test_halting_the_stream_endpoint_drops_what_waits() -> None:
 
 
 def events(host: PlainHost) -> list[tuple[int, int]]:
-    """Number and value of each event that has come."""
+    """Return the number and value of each received event."""
     found: list[tuple[int, int]] = []
     while True:
         try:

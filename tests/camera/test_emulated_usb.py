@@ -1,4 +1,4 @@
-"""The emulated camera behind real libusb and real pyusb, in processes of their own."""
+"""The emulated camera behind real libusb and pyusb, in subprocesses."""
 
 import os
 import random
@@ -28,7 +28,7 @@ PATIENCE_S = 60
 
 
 class Client:
-    """A script in a process under the preload; it and the test take turns, line by line."""
+    """A script running under the preload, which exchanges lines with the test."""
 
     def __init__(self, served: PluggedBus, script: str) -> None:
         environment = {**served.environment, "PYTHONPATH": f"{HERE}{os.pathsep}{HERE.parent}"}
@@ -41,7 +41,7 @@ class Client:
         )
 
     def line(self) -> str:
-        """What it prints next."""
+        """Read the next line of output."""
         assert self._process.stdout
         return self._process.stdout.readline().strip()
 
@@ -88,7 +88,7 @@ def client(served: PluggedBus, script: str) -> Iterator[Client]:
 
 
 def answer(served: PluggedBus, script: str) -> str:
-    """All that a script prints."""
+    """Run a script and return its output."""
     with client(served, script) as running:
         lines = iter(running.line, "")
         return "\n".join(lines)
@@ -176,7 +176,7 @@ print("heard")
 """
     with client(served_bus, script) as first:
         assert first.line() == "listens"
-        # It has the same number for its socket, and takes the other's name.
+        # Its socket has the same descriptor number, so it takes over the first one's name.
         with client(served_bus, script) as second:
             assert second.line() == "listens"
             head.plug()
@@ -265,7 +265,7 @@ print(error_of(lambda: host.transfer(1 << 20)), host.number(0x1CC))
 """
     with PluggedBus(UsbBus(), limit_bytes=1 << 19) as served:
         stereo_head(served.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
-        # libusb 1.0.26 tells EIO for any error of submitting but a lost device.
+        # libusb 1.0.26 reports EIO for every submit error except a lost device.
         assert answer(served, script) in ("EIO 100", "ENOMEM 100")
 
 

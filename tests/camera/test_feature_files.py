@@ -1,4 +1,4 @@
-"""Feature files are read, plain or zipped, or refused in one sentence."""
+"""Plain and zipped GenICam feature files are read or rejected with a one-line error."""
 
 import io
 import json
@@ -54,7 +54,7 @@ def of_several(*files: tuple[str, bytes]) -> bytes:
 
 
 def streamed(method: int) -> bytes:
-    """As written to a pipe: lengths stand behind the data."""
+    """Build a zip as if written to a pipe, with the lengths after the data."""
 
     class Pipe(io.BytesIO):
         def seekable(self) -> bool:
@@ -67,7 +67,7 @@ def streamed(method: int) -> bytes:
 
 
 def with_extra(extra: bytes) -> bytes:
-    """In front of the data, of a length that its own header denies."""
+    """Build a zip with an extra field whose length contradicts its header."""
     plain = zipped()
     name = 30 + len("camera.xml")
     return plain[:28] + len(extra).to_bytes(2, "little") + plain[30:name] + extra + plain[name:]
@@ -80,7 +80,7 @@ def described_as(text: bytes) -> bytes:
 
 
 def width() -> bytes:
-    """A node that is declared again, as it was."""
+    """Return an identical redeclaration of a node."""
     return SMALL[SMALL.index(b'<Integer Name="Width">') : SMALL.index(b"</Group>")]
 
 
@@ -176,7 +176,7 @@ def test_what_is_no_feature_file_is_refused(data: bytes, words: str) -> None:
 
 
 def test_a_zip_that_lies_about_its_size_is_refused() -> None:
-    """The bomb's size is given as 1 byte in both of its headers."""
+    """Both headers of the zip bomb give its size as 1 byte."""
     bomb = zipped(SMALL + b" " * (64 * 2**20))
     size = (len(SMALL) + 64 * 2**20).to_bytes(4, "little")
     with pytest.raises(FeatureFileError):
@@ -192,7 +192,7 @@ def test_files_as_cameras_carry_them_are_listed(
 
 
 def ask_everything(data: bytes, registers: MemoryRegisters | NoCamera) -> None:
-    """Whatever the file, each question has an answer or one sentence."""
+    """Query every feature; each query must return a value or raise a one-line error."""
     try:
         features = NodeMap(load_feature_file(data), registers)
         nodes = [features[name] for name in features]
@@ -258,7 +258,7 @@ def test_fuzz_changed_files_are_answered_or_refused(data: st.DataObject) -> None
 
 @given(data=st.data())
 def test_fuzz_references_crossed_at_random_are_answered_or_refused(data: st.DataObject) -> None:
-    """Well-formed files whose references lead anywhere, in circles too."""
+    """The files are well-formed, but their references are arbitrary and may be cyclic."""
     names = [b"Sel", b"R", b"Bit", b"Text", b"Real", b"F", b"K", b"At", b"I", b"On", b"Go", b"S1"]
     content = RICH
     for name in names:
@@ -284,7 +284,7 @@ def test_three_thousand_nodes_load(note: Callable[[str], None]) -> None:
 
 
 def chained(*links: str) -> bytes:
-    """Sixty nodes, each made of the one before it by these elements, `{}` standing for it."""
+    """Build a chain of sixty nodes; `{}` in the elements stands for the previous node."""
     names = "".join(f"<pFeature>k{i}</pFeature>" for i in range(60))
     kind = "IntSwissKnife" if "<Formula>" in links[-1] else "Integer"
     return feature_file(
@@ -355,7 +355,7 @@ def test_a_list_that_takes_too_long_ends(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_what_one_feature_gets_wrong_does_not_hide_the_others() -> None:
-    """The choice's register holds no entry; the step's holds NaN."""
+    """The enumeration's register matches no entry, and the step's register holds NaN."""
     features = node_map(
         '<Category Name="Root"><pFeature>Hidden</pFeature><pFeature>Real</pFeature></Category>',
         '<Enumeration Name="Choice"><EnumEntry Name="A"><Value>0</Value></EnumEntry>',

@@ -1,4 +1,4 @@
-"""Formulas of feature files give what the camera's maker meant."""
+"""Evaluation of the formulas in GenICam feature files."""
 
 import math
 

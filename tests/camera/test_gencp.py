@@ -1,4 +1,4 @@
-"""The camera's memory over GenCP, whatever becomes of single packets."""
+"""Access to camera memory over GenCP, including lost and corrupted packets."""
 
 import struct
 from collections.abc import Callable

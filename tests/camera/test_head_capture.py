@@ -1,4 +1,4 @@
-"""The head over the emulated cameras: pairs, previews, and what each fault comes to."""
+"""The rig driver on emulated cameras: captures, previews and fault handling."""
 
 import threading
 import time
@@ -51,12 +51,12 @@ def own_cache(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monk
 
 @pytest.fixture
 def bench(tmp_path: Path) -> Bench:
-    """A head of two cameras."""
+    """A rig of two cameras."""
     return Bench(tmp_path)
 
 
 def assert_pair(pair: RawPair) -> None:
-    """Both eyes of one exposure, lit, left before right."""
+    """Assert that both images are lit, from one exposure, and in left-right order."""
     assert pair.left.shape == pair.right.shape == (HEIGHT, WIDTH)
     # A fault may write what looks like a leader into the first row.
     assert np.array_equal(pair.left[1:, DISPARITY:], pair.right[1:, :-DISPARITY])
@@ -203,7 +203,7 @@ def test_swapped_eyes_are_swapped_back_by_the_file(bench: Bench) -> None:
         pair = head.capture(DEADLINE_S)
         assert np.array_equal(pair.right[:, DISPARITY:], pair.left[:, :-DISPARITY])
     swapped = f'left = "{RIGHT_SERIAL}"\nright = "{LEFT_SERIAL}"\n'
-    # The flash stays with the camera that has it.
+    # The flash stays with the camera that it is wired to.
     with bench.opened(QUICK + swapped) as head:
         assert head.serials == (RIGHT_SERIAL, LEFT_SERIAL)
         assert_pair(head.capture(DEADLINE_S))
@@ -230,7 +230,7 @@ def test_a_head_that_goes_before_it_answers_its_trigger_is_starved(
             raise CameraUnpluggedError("The camera is gone.")
         return usual(features, name)
 
-    # The other eye is slow to give up.
+    # The other camera is slow to time out.
     monkeypatch.setattr(eyes, "SLICE_S", 0.1)
     with bench.opened() as head:
         monkeypatch.setattr(NodeMap, "command", command)
@@ -253,7 +253,7 @@ def test_an_unplugged_head_is_found_again_by_its_serials_and_set_up_as_before(be
             head.capture(DEADLINE_S)
     with pytest.raises(CameraUnpluggedError, match="No camera is plugged in"):
         bench.finder.open()
-    # In the other order, so that the sockets change.
+    # Use the reverse order, so that the ports change.
     for camera in reversed(bench.cameras):
         bench.bus.plug(camera)
     with bench.finder.open() as head:
@@ -284,7 +284,7 @@ def test_a_camera_that_fell_silent_is_soon_given_back_and_works_again(
             head.check_connected()
         for camera in bench.cameras:
             camera.commands = 0
-    # Each costs a second: those that find out, and one to stop it.
+    # Each command takes a second: the attempts that detect the fault, and one to stop the camera.
     assert 0 < max(each.commands for each in bench.cameras) <= ATTEMPTS + 1
     for camera in bench.cameras:
         camera.faults.disarm(Fault.NO_ACK)
@@ -295,7 +295,7 @@ def test_a_camera_that_fell_silent_is_soon_given_back_and_works_again(
 def test_what_a_crashed_program_left_running_is_stopped(bench: Bench) -> None:
     crashed = bench.finder.open()
     crashed.capture(DEADLINE_S)
-    # Its process ended: nothing was stopped, and its handles are gone.
+    # Simulate a process that exited and lost its handles without stopping anything.
     with bench.finder.open() as head:
         assert_pair(head.capture(DEADLINE_S))
     crashed.close()
@@ -401,7 +401,7 @@ def test_a_line_that_triggers_gives_the_picture_taken_before_it_was_asked_for(be
         assert head.preview(DEADLINE_S) is None
         for _ in range(2):
             pressed.clear()
-            time.sleep(0.35)  # a second press within this time would be the same one
+            time.sleep(0.35)  # A second press within this time would be debounced.
             bench.cameras[0].press_shutter()
             assert pressed.wait(DEADLINE_S)
             taken.append(head.capture(DEADLINE_S))
@@ -443,7 +443,7 @@ def test_a_camera_that_came_during_the_rest_is_not_taken_for_an_eye(bench: Bench
     with bench.opened(QUICK + "rest_after_s = 1\n") as head:
         head.capture(DEADLINE_S)
         wait_until(lambda: bench.backend.open_handles == 0)
-        # By its serial number it would be the left one.
+        # Its serial number would make it the left camera.
         other = Camera(Identity("AAA-00"), SMALL, bench.emulated.head)
         bench.bus.plug(other)
         assert_pair(head.capture(DEADLINE_S))

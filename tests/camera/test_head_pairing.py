@@ -1,4 +1,4 @@
-"""Left and right halves find each other, or nobody; and the clocks that tell."""
+"""Pairing of left and right frames, and the clock fit that it relies on."""
 
 import random
 from collections.abc import Sequence
@@ -31,7 +31,7 @@ def half(
 
 
 class Twin:
-    """A triggered camera with a clock of its own."""
+    """A triggered camera with its own clock."""
 
     def __init__(self, offset_ns: int, drift: float) -> None:
         self.offset_ns, self.drift = offset_ns, drift
@@ -41,7 +41,7 @@ class Twin:
         return self.offset_ns + elapsed_ns + round(elapsed_ns * self.drift)
 
     def sample(self, host_ns: int, chance: random.Random) -> ClockSample:
-        """Latched somewhere between asking and having asked."""
+        """Return a clock sample latched at a random moment during the request."""
         before, after = chance.randrange(1, 2_000_000), chance.randrange(1, 2_000_000)
         middle_ns, spread_ns = host_ns + (after - before) // 2, (after + before) // 2
         return ClockSample(self.time_ns(host_ns), middle_ns, spread_ns)

@@ -1,4 +1,4 @@
-"""The head's pure parts: brightness, previews, layouts, and features that a camera lacks."""
+"""Unit tests of the rig: brightness, previews, layouts and missing camera features."""
 
 import threading
 from types import SimpleNamespace
@@ -93,7 +93,7 @@ def test_what_a_camera_lacks_is_a_sentence_or_an_error(wanted: Adjustment, words
 
 
 class Rounding(MemoryRegisters):
-    """Keeps even numbers only."""
+    """Registers that store only even numbers."""
 
     def write(self, address: int, data: bytes) -> None:
         super().write(address, bytes((data[0] & 0xFE, *data[1:])))
@@ -140,7 +140,7 @@ def test_a_button_without_events_is_looked_at(monkeypatch: pytest.MonkeyPatch) -
         node_map(*nodes, registers=registers), "Line1", threading.RLock(), threading.Event()
     )
     told = []
-    # A button that is held while the camera is opened was not pressed.
+    # A button that is held down while the camera opens does not count as a press.
     for level in (1, 1, 0, 1, 1, 0, 0, 1):
         registers.memory[12] = level
         told.append(went_down())
@@ -153,7 +153,7 @@ EXPOSURE = "<Float Name='ExposureTime'><Value>300</Value></Float>"
 
 
 def line_features(*sources: str, extra: str = "") -> tuple[NodeMap, MemoryRegisters]:
-    """A line whose source can be one of these; its mode is Output, its user's output high."""
+    """Build an output line with these possible sources and its user output set high."""
     source = enumeration("LineSource", "SourceReg", *sources)
     registers = MemoryRegisters()
     registers.memory[8] = registers.memory[12] = 1

@@ -1,4 +1,4 @@
-"""camera.toml: what is read, where from, and the one sentence for each thing that is wrong."""
+"""Parsing, lookup and error messages of camera.toml."""
 
 import re
 from dataclasses import fields

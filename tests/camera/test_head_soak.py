@@ -1,4 +1,4 @@
-"""The head for long: plugs pulled at random moments, and pairs at full rate (`make soak`)."""
+"""Soak tests of the rig: random unplugging and full-rate capture (`make soak`)."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ LATENCY_MS = 60.0
 
 
 def pages() -> int:
-    """Bytes of memory that this process has now."""
+    """Return the current memory use of this process in bytes."""
     return int(Path("/proc/self/statm").read_text().split()[1]) * resource.getpagesize()
 
 
 def one_cycle(bench: Bench, rng: random.Random) -> int:
-    """Uses the head until the plug is pulled; gives how many pairs came before."""
+    """Capture until the rig is unplugged and return the number of pairs."""
     pairs = 0
     pulled = threading.Timer(rng.uniform(0, MAX_PULL_S), bench.emulated.unplug)
     pulled.start()

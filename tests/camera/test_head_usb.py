@@ -1,4 +1,4 @@
-"""The head over real libusb, in a process of its own: a pulled plug, a dark flash, both shapes."""
+"""The rig over real libusb in a subprocess: unplugging, flash failure and both layouts."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ head.close()
 
 @contextmanager
 def head_process(served: PluggedBus, data: Path) -> Iterator[Callable[[], str]]:
-    """Gives what takes a picture in a process that sees the bus, and says what came of it."""
+    """Yield a function that captures in a subprocess on the bus and returns the outcome."""
     (data / "camera.toml").write_text(QUICK)
     environment = {**served.environment, "PYTHONPATH": str(ROOT), "XDG_CACHE_HOME": str(data)}
     with subprocess.Popen(
@@ -126,5 +126,5 @@ def test_looking_at_the_bus_leaves_nothing_open(served_bus: PluggedBus) -> None:
     )
     first, *later = done.stdout.split()
     assert later == [first]
-    # libusb warns of devices that outlive it, which older versions crash on.
+    # libusb warns about devices that outlive it, and older versions crash on them.
     assert "still referenced" not in done.stderr

@@ -1,4 +1,4 @@
-"""Features of a bound feature file: values, limits, access, and what is remembered."""
+"""Features of a bound feature file: values, limits, access modes and caching."""
 
 import struct
 from pathlib import Path
@@ -22,7 +22,7 @@ def constant(name: str, value: int | float, *extra: str, tag: str = "Integer") -
 
 
 def counting() -> MemoryRegisters:
-    """Byte n holds n."""
+    """Return registers in which byte n holds n."""
     return MemoryRegisters(bytearray(range(256)))
 
 
@@ -264,7 +264,7 @@ def test_a_boolean_has_its_own_numbers() -> None:
 
 
 class Finishing(MemoryRegisters):
-    """A camera that clears a command's register after it was looked at twice."""
+    """A camera that clears a command's register after two reads."""
 
     def read(self, address: int, length: int) -> bytes:
         data = super().read(address, length)
@@ -560,7 +560,7 @@ def test_what_the_channel_raises_comes_through() -> None:
 
 
 def test_a_real_camera_is_set_up_by_its_file(real: Path) -> None:
-    """Registers with all bits set: everything is there, and nothing is in range."""
+    """With all register bits set, every feature is available and no value is in range."""
     data = (real / "genicam" / "PGR_BlackflyS_16S2M.xml").read_bytes()
     features = NodeMap(load_feature_file(data), MemoryRegisters(bytearray(b"\xff" * 2**20)))
     assert features.integer("SensorWidth").value == 1440

@@ -1,4 +1,4 @@
-"""A recorded folder is walked with an aimed camera, day by day."""
+"""Replaying a recorded folder as a camera, day by day."""
 
 from collections.abc import Iterator
 from contextlib import closing
@@ -43,7 +43,7 @@ def captures(recording: Path) -> tuple[CaptureFile, ...]:
 
 
 class Here:
-    """Decodes in this process."""
+    """An in-process decoder."""
 
     def picture(self, request: CaptureFile) -> RawPair:
         return read_recorded(request)
@@ -67,7 +67,8 @@ def test_a_tags_views_come_in_their_order_and_then_again(
     ]
     assert second.make(CaptureRequest(9, 0)).left[0, 0, 0] == 90
     assert not pairs[0].simulated
-    assert pairs[0].taken_at.date() == FIRST  # and not when somebody copied the files
+    # The recording date, not the date on which the files were copied.
+    assert pairs[0].taken_at.date() == FIRST
 
 
 def test_the_camera_takes_what_it_is_aimed_at(captures: tuple[CaptureFile, ...]) -> None:

@@ -1,4 +1,4 @@
-"""What a camera says about itself: registers, manifest, description file."""
+"""A camera's bootstrap registers, manifest and description file."""
 
 import hashlib
 import struct
@@ -34,7 +34,7 @@ def text(value: str) -> bytes:
 
 
 def camera() -> ScriptedControl:
-    """Registers as a maker might lay them out."""
+    """Return a camera with a plausible register layout."""
     scripted = ScriptedControl()
     scripted.put(0, struct.pack("<HH", 3, 1))
     names = ("Orchard Optics", "Twin", "Stereo", "1.2", "info", "A-17", "right")
@@ -155,7 +155,7 @@ def test_a_broken_newest_description_is_followed_by_the_older_good_one(tmp_path:
     described = load_description(
         opened(scripted), sort_newest_first(manifest(scripted, *entries)), tmp_path
     )
-    assert described.document.model == "Old"  # and called zipped, which it is not
+    assert described.document.model == "Old"  # It is also wrongly marked as zipped.
     assert described.note.startswith("Using an older description: The feature file is no proper")
 
 

@@ -1,4 +1,4 @@
-"""Frames out of transfers: whole ones only, and going on after anything."""
+"""Assembly of complete frames from transfers, and recovery after any fault."""
 
 import gc
 import struct
@@ -47,7 +47,7 @@ def block(block_id: int, payload: bytes = PAYLOAD) -> list[bytes]:
 def assembled(
     transfers: Sequence[bytes | TransferError], assembler: FrameAssembler | None = None
 ) -> list[UsbFrame | IncompleteFrame]:
-    """All that comes out of a stream of these transfers."""
+    """Return every outcome of assembling these transfers."""
     assembler = assembler or FrameAssembler(PLAN, FramePool(PLAN.capacity, 2))
     pipe = ScriptedStream(transfers)
     outcomes: list[UsbFrame | IncompleteFrame | None] = []
@@ -62,7 +62,7 @@ def assembled(
 
 
 def told(outcomes: list[UsbFrame | IncompleteFrame]) -> list[tuple[int, bool]]:
-    """Block id and whether it came whole, bytes compared."""
+    """Return each block's ID and whether it arrived with the correct bytes."""
     for outcome in outcomes:
         if isinstance(outcome, UsbFrame):
             assert outcome.payload.tobytes() == PAYLOAD
@@ -134,7 +134,7 @@ def test_an_impossible_stream_is_refused(sirm: Sirm) -> None:
 @pytest.mark.parametrize("length", [1, 1023, 1024, 4096, 4097, 5 * 1024, 13_000])
 @pytest.mark.parametrize("ending", ["short", "padded", "empty packet", "nothing"])
 def test_frames_of_any_length_come_whole(length: int, ending: str) -> None:
-    """However the camera ends data that fill their last packet."""
+    """This holds however the camera terminates data that fills its last packet."""
     payload = PAYLOAD[:length]
     plan = plan_transfers(Sirm(2048, length, 52, 32), TRANSFER)
     data = cut(payload, TRANSFER)

@@ -1,4 +1,4 @@
-"""Images out of frames, for each way to store a pixel."""
+"""Decoding of frames into images, for every pixel format."""
 
 import numpy as np
 import pytest
@@ -17,8 +17,7 @@ MOSAICS = (
     PixelFormat.BAYER_GB8,
     PixelFormat.BAYER_BG8,
 )
-# Written down a second time, from the public list of the naming convention,
-# in the order of MOSAICS.
+# Copied independently from the public Pixel Format Naming Convention, in the order of MOSAICS.
 FORMATS = {
     "8": (0x01080001, 0x01080008, 0x01080009, 0x0108000A, 0x0108000B),
     "10": (0x01100003, 0x0110000C, 0x0110000D, 0x0110000E, 0x0110000F),
@@ -37,7 +36,7 @@ ALL = [
 
 
 def stored(values: list[int], coding: str) -> bytes:
-    """One row of pixel values as the camera stores them."""
+    """Encode one row of pixel values as the camera does."""
     bits = int(coding.removesuffix("p").removesuffix("Packed"))
     if coding.endswith("p"):
         stream = sum(value << bits * place for place, value in enumerate(values))

@@ -1,4 +1,4 @@
-"""The armed stream: setting it up, reading frames, going on after faults, stopping."""
+"""The stream: setup, receiving frames, fault recovery and stopping."""
 
 import itertools
 import struct
@@ -34,7 +34,7 @@ SIRM_ADDRESS = 0x62000
 
 
 def whole(block_id: int) -> list[bytes]:
-    """A block as the plan of `Setup` cuts it."""
+    """Return a block split according to the transfer plan of `Setup`."""
     return [leader(block_id, WIDTH, HEIGHT), PAYLOAD, trailer(block_id, len(PAYLOAD), HEIGHT)]
 
 
@@ -51,7 +51,7 @@ class Setup:
         self.pipe.send(*transfers)
 
     def written(self) -> list[int]:
-        """Offsets of the registers written, in order."""
+        """Return the offsets of the written registers, in order."""
         return [
             address - SIRM_ADDRESS
             for command, _, address, _ in self.control.requests

@@ -1,4 +1,4 @@
-"""Cameras over pyusb: finding, claiming, reading in place, and what each error means."""
+"""Cameras over pyusb: discovery, claiming, zero-copy reads and error mapping."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ STRINGS = {1: "Orchard Optics", 2: "Twin", 3: "A-17", 4: "GUID-17", 5: "right", 
 
 @dataclass
 class Face:
-    """An interface."""
+    """A USB interface."""
 
     protocol: int
     endpoints: tuple[int, ...]
@@ -82,13 +82,13 @@ class FakeDevice:
     configuration: int = 1
     kernel_driver: bool = False
     failing: dict[str, int] = field(default_factory=dict)
-    """errno by the backend call that raises it."""
+    """The errno that each backend call raises."""
     calls: list[str] = field(default_factory=list)
     sent: bytes = b""
 
 
 class Described(SimpleNamespace):
-    """A descriptor as a backend gives it: 0 in all fields that are not said."""
+    """A backend descriptor whose unspecified fields are 0."""
 
     extra_descriptors: tuple[int, ...] | list[int] = ()
 
@@ -97,7 +97,7 @@ class Described(SimpleNamespace):
 
 
 class FakeBackend(usb.backend.IBackend):
-    """What pyusb asks of a USB library, answered without one."""
+    """A pyusb backend that needs no USB library."""
 
     def __init__(self, *devices: FakeDevice) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""A network that would stop sizing is refused before it takes the place of a good one."""
+"""A network that would break sizing is rejected before it replaces a working one."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Every bad input of a command ends in one sentence."""
+"""Every invalid command input produces a one-line error."""
 
 import json
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""Whatever is photographed or handed over, the shipped networks make up no sizes."""
+"""The bundled networks never invent sizes, whatever the input."""
 
 import json
 import shutil
@@ -33,7 +33,7 @@ P: [{c.focal_px}, 0.0, {c.cx_px}, {shift}, 0.0, {c.focal_px}, {c.cy_px}, 0.0, 0.
 """
 GREY = 110
 CARD_MM = 38.0
-"""Side of what is left of the tag's card, white border included."""
+"""The side length of the part of the tag card that is kept, including its white border."""
 MIN_OF_60 = 30
 Reading = dict[str, Any]
 Size = Callable[..., Reading]
@@ -41,21 +41,21 @@ Size = Callable[..., Reading]
 
 @pytest.fixture(autouse=True)
 def folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing is read from or written to the user's own folders."""
+    """Isolate the test from the user's own folders."""
     monkeypatch.setenv("FIELDCAM_DATA", str(tmp_path / "data"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
 @pytest.fixture(scope="module")
 def shipped() -> Pipeline:
-    """The shipped networks, opened once."""
+    """The bundled networks, loaded once."""
     cv2.setNumThreads(1)
     return Pipeline.from_models(find_models())
 
 
 @pytest.fixture(scope="module")
 def scene() -> SimulatedCapture:
-    """A good pair; tests change copies of it."""
+    """A good pair. Tests modify copies of it."""
     return render_capture(BlockPlan.plan(6_000_105, 1), 0, 0.0)
 
 
@@ -66,7 +66,7 @@ def size(
     shipped: Pipeline,
     monkeypatch: pytest.MonkeyPatch,
 ) -> Size:
-    """Writes a pair and runs `fieldcam size --json` on it."""
+    """A function that writes a pair and runs `fieldcam size --json` on it."""
 
     def opened(_: Models) -> Pipeline:
         return shipped
@@ -107,7 +107,7 @@ def noise() -> ImageU8:
 
 
 def leaves() -> ImageU8:
-    """Soft green blots, without a fruitlet."""
+    """Return an image of soft green blobs with no fruitlets."""
     rng = np.random.default_rng(2)
     blots = cv2.GaussianBlur(rng.normal(size=(SMALL.height_px, SMALL.width_px)), (0, 0), 12)
     light = np.clip(90 + 60 * blots / blots.std(), 0, 255)
@@ -144,7 +144,7 @@ def test_the_good_pair_has_sizes(size: Size, scene: SimulatedCapture) -> None:
 
 
 def tag_box(scene: SimulatedCapture, shift_px: float = 0.0) -> Region:
-    """The tag's card in the left image, or `shift_px` further left."""
+    """Return the tag card's region in the left image, shifted left by `shift_px`."""
     x, y, z = scene.truth.tag_center_mm
     camera = scene.calibration
     u = camera.focal_px * x / z + camera.cx_px - shift_px
@@ -179,7 +179,7 @@ def only_tag(scene: SimulatedCapture) -> StereoPair:
 
 
 def crowded(scene: SimulatedCapture, count: int = 60) -> StereoPair:
-    """The best visible fruitlet many times over, around the tag and at one depth."""
+    """Paste many copies of the most visible fruitlet around the tag, at one depth."""
     model = max(scene.truth.target, key=lambda f: f.visible_fraction)
     x0, y0, x1, y1 = (round(v) for v in model.box_px)
     patch = scene.pair.left[y0 - 4 : y1 + 4, x0 - 4 : x1 + 4]

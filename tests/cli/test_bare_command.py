@@ -1,4 +1,4 @@
-"""`fieldcam` alone, and the planned route: what they do before there is a screen."""
+"""What bare `fieldcam` and `fieldcam route` do before any screen opens."""
 
 import asyncio
 import os
@@ -28,7 +28,7 @@ Capture = pytest.CaptureFixture[str]
 
 @pytest.fixture(autouse=True)
 def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """There is one, and no networks have to be hashed."""
+    """Pretend that there is a terminal, and skip hashing the networks."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "home"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
     monkeypatch.setattr(launcher, "is_terminal", lambda: True)
@@ -38,7 +38,7 @@ def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def opened(monkeypatch: pytest.MonkeyPatch) -> list[Sequence[str]]:
-    """What each app began with; it ended at once."""
+    """The startup messages of each app that was opened. Each app exits immediately."""
     found: list[Sequence[str]] = []
 
     def run(start: object, lines: Sequence[str], **_: object) -> None:
@@ -50,7 +50,7 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[Sequence[str]]:
 
 @pytest.fixture
 def data(tmp_path: Path) -> Path:
-    """A data folder with one picture."""
+    """A data folder with one capture."""
     path = tmp_path / "data"
     with open_store(path, DataKind.FIELD) as store:
         store.save(raw_pair())
@@ -58,7 +58,7 @@ def data(tmp_path: Path) -> Path:
 
 
 def choose(monkeypatch: pytest.MonkeyPatch, choice: StartChoice | None) -> list[str]:
-    """What is chosen where the demo is offered; gives the sentences that were shown."""
+    """Answer the demo offer with `choice` and return the messages that it showed."""
     shown: list[str] = []
 
     def offered(no_camera: str) -> StartChoice | None:

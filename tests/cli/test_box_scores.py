@@ -1,4 +1,4 @@
-"""The yardstick of the segmentation on photographs measures what it says."""
+"""The box metrics used to evaluate segmentation on photos are correct."""
 
 import pytest
 from box_scores import Box, BoxScore, box_iou, score_boxes, total, yolo_boxes
@@ -29,9 +29,9 @@ def test_iou_is_shared_over_joined_area(other: Box, expected: float) -> None:
         ([SQUARE], [], BoxScore(1, 0, 0)),
         ([], [SQUARE], BoxScore(0, 1, 0)),
         ([SQUARE], [SQUARE], BoxScore(1, 1, 1)),
-        # A second box on the same fruit is wrong.
+        # A second box on the same fruit is a false positive.
         ([SQUARE, (0, 0, 10, 9)], [SQUARE], BoxScore(2, 1, 1)),
-        # The first takes its best match and leaves the other to the second.
+        # The first box takes its best match and leaves the other to the second.
         ([(0, 0, 10, 9), (0, 0, 10, 6)], [(0, 0, 10, 6), SQUARE], BoxScore(2, 2, 2)),
         ([(0, 0, 10, 4.9)], [SQUARE], BoxScore(1, 1, 0)),
         ([(0, 0, 10, 5)], [SQUARE], BoxScore(1, 1, 1)),

@@ -1,4 +1,4 @@
-"""`fieldcam calibrate`: from pictures, or the camera itself, to files that are read back."""
+"""`fieldcam calibrate` turns image files or live captures into readable calibrations."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ VIEWS = 10
 
 @pytest.fixture(autouse=True)
 def folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing is read from or written to the user's own folders."""
+    """Isolate the test from the user's own folders."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "xdg-data"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "xdg-state"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
@@ -45,7 +45,7 @@ def head() -> Head:
 
 @pytest.fixture(scope="module")
 def pairs(head: Head) -> list[Pair]:
-    """Rendered pictures, small so that they are made fast."""
+    """Rendered pairs, kept small for speed."""
     rng = np.random.default_rng(7)
     board = printed_charuco(6, 4, 30.0)
     poses = random_poses(rng, head, board, VIEWS)
@@ -59,7 +59,7 @@ def save(path: Path, image: ImageU8) -> None:
 
 @pytest.fixture
 def folder(tmp_path: Path, pairs: list[Pair]) -> Path:
-    """All pairs, and one that shows nothing."""
+    """A folder with all pairs, plus one that shows no board."""
     place = tmp_path / "pairs"
     for i, (left, right) in enumerate([*pairs, (np.full_like(pairs[0][0], 90),) * 2], 1):
         save(place / f"{i}_left.png", left)
@@ -81,7 +81,7 @@ def test_a_folder_becomes_the_calibration_in_use(
         and "The app will use this calibration from now on." in said.err
     )
     rig = load_stereo_rig(in_use)
-    # These pictures have a ninth of the real ones' pixels.
+    # These images have one ninth as many pixels as real ones.
     assert rig.rectified.baseline_mm == pytest.approx(head.baseline_mm, abs=0.3)
     assert rig.left.camera_matrix[0, 0] == pytest.approx(head.left.fx, rel=5e-3)
     assert f"Baseline {rig.rectified.baseline_mm:.2f} mm" in said.out
@@ -274,7 +274,7 @@ def test_a_board_is_printed(tmp_path: Path, capsys: Capture) -> None:
 
 
 class BoardCamera:
-    """A camera before which somebody holds a board; gone after the last picture."""
+    """A camera that shows a calibration board and disconnects after its last image."""
 
     def __init__(self, pairs: list[Pair], mosaic: bool = False) -> None:
         self._pairs: Iterator[Pair] = iter(pairs)
@@ -304,7 +304,7 @@ class BoardCamera:
         return None
 
     def attend(self) -> None:
-        """It is always there."""
+        """Do nothing, because the camera is always connected."""
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
         pass
@@ -322,7 +322,7 @@ class BoardCamera:
 def test_the_camera_takes_pictures_until_it_is_lost(
     tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
-    """The guide asks for more than these; what was taken is kept and can be used."""
+    """The guide asks for more views, but the ones already taken are kept and usable."""
     grey = np.full_like(pairs[0][0], 90)
     shown = [pairs[0], pairs[0], (grey, grey), (pairs[1][0], grey), *pairs[1:]]
     camera = BoardCamera(shown)

@@ -1,4 +1,4 @@
-"""`fieldcam camera list` and `camera features`, with emulated cameras plugged in."""
+"""`fieldcam camera list` and `camera features` with emulated cameras."""
 
 import json
 import os
@@ -195,7 +195,7 @@ def test_a_camera_pulled_while_it_is_read_is_gone(
 
 
 def checked() -> list[tuple[str, str]]:
-    """Health and text of what the doctor says of cameras."""
+    """Return the health and text of the doctor's camera checks."""
     return [(check.health, check.text) for check in doctor.check_cameras()]
 
 

@@ -1,4 +1,4 @@
-"""`fieldcam camera grab`: pairs from any stereo head into a folder that `import` reads."""
+"""`fieldcam camera grab` saves pairs from any stereo rig in a layout that `import` reads."""
 
 import json
 import subprocess
@@ -38,7 +38,7 @@ NOON = datetime(2026, 5, 3, 12, tzinfo=UTC)
 
 
 def taken(ordinal: int, left: int = 60, right: int = 50) -> RawPair:
-    """A pair in which green is brighter than red and blue."""
+    """Return a pair in which green is brighter than red and blue."""
     mosaic = np.tile(np.array([[0, 1], [1, 0]], np.uint8) * 40, (8, 12))
     return RawPair(
         left=mosaic + np.uint8(left),
@@ -54,7 +54,7 @@ def taken(ordinal: int, left: int = 60, right: int = 50) -> RawPair:
 
 
 class ScriptedHead:
-    """A stereo head that gives these pairs, or fails as told."""
+    """A stereo rig that returns the given pairs or raises the given errors."""
 
     serials = ("L-1", "R-2")
     calibration: Calibration | None = None
@@ -177,7 +177,7 @@ def test_a_camera_that_gives_nothing_leaves_nothing(
 
 SCENE = np.random.default_rng(3).integers(0, 255, (60, 100), np.uint8)
 WIDE = np.asarray(cv2.resize(SCENE, (640, 384), interpolation=cv2.INTER_CUBIC), np.uint8)
-"""Blobs of any grey, some pixels wide."""
+"""Random gray blobs, a few pixels wide."""
 NEAR, FAR = WIDE[:, 80:560], WIDE[:, 160:]
 
 

@@ -1,4 +1,4 @@
-"""`fieldcam camera probe`: whatever a camera tells, and whatever it refuses."""
+"""`fieldcam camera probe` reports everything that a camera returns or refuses."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""The commands print what the contract says."""
+"""The commands' output follows the command-line contract."""
 
 import json
 import subprocess
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.usefixtures("own_folders")
 
 @pytest.fixture
 def pipeline(pipeline: FakePipeline) -> FakePipeline:
-    """Asks about one of two fruitlets, and sees another cluster."""
+    """A pipeline that flags one of two fruitlets and also detects another cluster."""
     reasons = (Reason(ReasonCode.FEWER_THAN_BEFORE, "2 fruitlets where 3 were counted."),)
     reading = made_reading(
         [
@@ -121,7 +121,7 @@ def test_tags_gives_corners_and_range(capsys: Capture, pair: tuple[Path, Path, P
     assert tag["id"] == 17 and tag["range_mm"] is None
     assert np.array(tag["corners_px"]).shape == (4, 2)
     _, out, _ = run(capsys, "tags", left, "--json", "--calibration", calibration)
-    # The tag's side is 64 px, so 27.95 mm lie 27.95 * 760 / 64 mm away.
+    # The tag's side is 64 px, so a 27.95 mm tag is 27.95 * 760 / 64 mm away.
     assert json.loads(out)["tags"][0]["range_mm"] == pytest.approx(332, abs=4)
     code, out, _ = run(capsys, "tags", left)
     assert code == ExitCode.OK and "17" in out

@@ -1,4 +1,4 @@
-"""Where the command's output goes, and what it leaves behind."""
+"""Where commands write their output, and which files they leave behind."""
 
 import os
 import shlex

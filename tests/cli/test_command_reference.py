@@ -1,4 +1,4 @@
-"""docs/commands.md says what the parsers say."""
+"""docs/commands.md matches the argument parsers."""
 
 from pathlib import Path
 

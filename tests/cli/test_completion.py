@@ -1,4 +1,4 @@
-"""The script of `fieldcam completion`, used by a shell as at a terminal."""
+"""The script from `fieldcam completion`, run in a real shell."""
 
 import subprocess
 from pathlib import Path
@@ -18,7 +18,7 @@ COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
 _shtab_fieldcam fieldcam "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}" 2>/dev/null
 printf '%s\\n' "${COMPREPLY[@]}"
 """
-"""What bash does when Tab is pressed behind its first argument."""
+"""A script that imitates pressing Tab in bash after the text in its first argument."""
 
 
 @pytest.mark.parametrize(

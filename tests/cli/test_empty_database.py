@@ -1,4 +1,4 @@
-"""A database of no bytes, as a card that was pulled leaves: every command says the same of it."""
+"""Every command gives the same error for a zero-byte database, as a pulled card leaves."""
 
 from pathlib import Path
 
@@ -29,7 +29,7 @@ tags-print {other}/tags.pdf --block Hollow
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """With pictures."""
+    """A data folder with captures."""
     laptop = Laptop(tmp_path_factory.mktemp("empty") / "one")
     laptop.walk(11, 12)
     (laptop.path / DATABASE_NAME).write_bytes(b"")

@@ -1,4 +1,4 @@
-"""`fieldcam evaluate`: a stored block against a caliper table."""
+"""`fieldcam evaluate` compares a stored block with a caliper table."""
 
 import csv
 import json

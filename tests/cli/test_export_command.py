@@ -1,4 +1,4 @@
-"""`fieldcam export wide`: a stored block as a spreadsheet, which `growth` reads back."""
+"""`fieldcam export wide` writes a block as a spreadsheet that `growth` can read."""
 
 import csv
 import json
@@ -69,7 +69,7 @@ def test_without_a_name_it_is_the_block_that_growth_takes(
 
 
 def test_it_takes_no_other_files_place(capsys: Capture, field: Path, tmp_path: Path) -> None:
-    """A table of calipers may have the same name, and there is only one of it."""
+    """The existing file may be the only copy of a caliper table."""
     out = tmp_path / "north.csv"
     out.write_text("precious")
     done = run(capsys, "export", "wide", out, "--data", field)

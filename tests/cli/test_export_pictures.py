@@ -1,4 +1,4 @@
-"""`fieldcam export csv`, `coco` and `ply`: what was said of a picture is in what leaves."""
+"""`fieldcam export csv`, `coco` and `ply` include each capture's annotations."""
 
 import csv
 import errno
@@ -63,7 +63,7 @@ def test_pycocotools_reads_the_pictures(capsys: Capture, field: Path, tmp_path: 
     assert image.shape[:2] == (WINDOW.height, WINDOW.width)
     assert image[7, 40, ::-1].tolist()[:2] == [WINDOW.x0 + 40, WINDOW.y0 + 7]
     kept = data.loadAnns(data.getAnnIds(first["id"]))
-    # Fruitlet 1 was struck out.
+    # Fruitlet 1 was marked as a false positive.
     assert [each["attributes"]["fruitlet"] for each in kept] == ["A", "C", "D"]
     assert kept[0]["attributes"]["fruit"] == "fl3" and first["attributes"]["without_mask"] == 1
     disc = disc_mask(TARGET[0][0] - WINDOW.x0, TARGET[0][1] - WINDOW.y0, 18)

@@ -1,4 +1,4 @@
-"""`fieldcam export csv` with what was said, the pictures, and their colours."""
+"""`fieldcam export csv` with its tables of annotations, captures and colors."""
 
 import csv
 from pathlib import Path

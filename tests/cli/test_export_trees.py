@@ -1,4 +1,4 @@
-"""`fieldcam export geojson`: trees where they stand, with what is to be done there."""
+"""`fieldcam export geojson` writes each tree's location and recommendation."""
 
 import json
 from pathlib import Path
@@ -21,7 +21,7 @@ APART_M = 20.0
 
 @pytest.fixture(scope="module")
 def field(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Two clusters of tree 1, whose pictures say that they hang in two trees."""
+    """Two clusters of tree 1, whose GPS positions put them in two different trees."""
     folder = grown_field(tmp_path_factory.mktemp("field"))
     with small_store(folder) as store:
         (block,) = fetch_rows(store.database, "SELECT id FROM block")
@@ -60,7 +60,7 @@ def test_trees_stand_in_their_places(field: Path, tmp_path: Path, capsys: Captur
 
 
 def test_what_the_screens_corrected_holds(field: Path, tmp_path: Path, capsys: Capture) -> None:
-    """Here that a tag hangs in another tree; a tree without a position is told."""
+    """A tag is reassigned to another tree, and a tree without a position is reported."""
     with small_store(field) as store:
         (block,) = fetch_rows(store.database, "SELECT id FROM block")
         tree = store.ensure_tree(block["id"], "tree 2")

@@ -1,4 +1,4 @@
-"""Modules that lie in the folder where a command is started never run."""
+"""Python modules in the working directory are never imported."""
 
 import os
 import subprocess

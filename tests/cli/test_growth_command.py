@@ -1,4 +1,4 @@
-"""`fieldcam growth` from a caliper table: the document, the text, and what is refused."""
+"""`fieldcam growth` on a caliper table: JSON output, text output and errors."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""`fieldcam import` counts what it did, lists what it could not do, and can be run again."""
+"""`fieldcam import` reports counts, lists what it skipped, and can be run again."""
 
 import json
 import os
@@ -28,7 +28,7 @@ PUT_IT = ". Put calibration.yml in the folder being imported."
 
 @pytest.fixture(autouse=True)
 def folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing is read from or written to the user's own folders."""
+    """Isolate the test from the user's own folders."""
     monkeypatch.setenv("FIELDCAM_DATA", str(tmp_path / "data"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
@@ -139,7 +139,7 @@ def test_bad_pairs_are_listed_at_the_end_with_one_sentence_each(
 
 
 def listed(output: str, heading: str) -> list[str]:
-    """The lines under a heading."""
+    """Return the lines under a heading."""
     return [
         line.strip() for line in output.partition(f"{heading}:\n")[2].split("\n\n")[0].split("\n")
     ]
@@ -328,7 +328,7 @@ def test_ctrl_c_leaves_what_was_imported(
 
 @pytest.mark.slow
 def test_the_real_analysis_reads_a_png(capsys: Capture, tmp_path: Path) -> None:
-    """With the shipped networks in a process of its own."""
+    """This test runs the bundled networks in a real worker process."""
     os.environ.pop("FIELDCAM_DATA")
     drawn, camera = self_test.make_synthetic_pair(), self_test.CAMERA
     day = tmp_path / "season" / "2026-05-21"
@@ -353,7 +353,7 @@ def test_the_real_analysis_reads_a_png(capsys: Capture, tmp_path: Path) -> None:
 
 
 NOT_UTF_8 = os.fsdecode(b"caf\xe9 \x1b]0;owned\x07")
-"""As an old card names it; with what would retitle a terminal."""
+"""A Latin-1 name, as on an old card, with an escape code that would retitle a terminal."""
 
 
 @pytest.mark.parametrize("where", ["the folder", "a stray", "a pair", "the data"])

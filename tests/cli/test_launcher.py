@@ -1,4 +1,4 @@
-"""The terminal is given back clean, whatever ends the screens."""
+"""The launcher restores the terminal, however the UI process ends."""
 
 import faulthandler
 import os
@@ -48,7 +48,7 @@ def wait() -> None:
 
 
 def started(deed: Callable[[], object]) -> Terminal:
-    """A launcher whose screens take the terminal, do this and give nothing back."""
+    """Start a launcher whose UI takes over the terminal, runs `deed` and restores nothing."""
 
     def screens() -> None:
         tty.setraw(0)
@@ -87,7 +87,7 @@ def test_what_is_sent_to_the_launcher_is_meant_for_the_screens(number: int) -> N
 
 
 def test_ctrl_c_reaches_the_screens_once() -> None:
-    """As long as they have not made a key of it, the terminal sends it to both processes."""
+    """Until the UI enters raw mode, the terminal sends SIGINT to both processes."""
 
     def count() -> None:
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
@@ -114,7 +114,7 @@ def test_the_screens_are_asked_to_end_when_the_launcher_is_killed(tmp_path: Path
     asked = tmp_path / "asked"
 
     def wait_to_be_asked() -> None:
-        # A shell stands between the launcher and the session, so the kernel would not hang up.
+        # With a shell between the launcher and the session, the kernel would not send SIGHUP.
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         signal.signal(signal.SIGTERM, lambda number, frame: asked.touch())
         wait()

@@ -1,4 +1,4 @@
-"""The commands on photographs and pairs that nobody here made."""
+"""The commands on third-party photos and stereo pairs."""
 
 import json
 from pathlib import Path
@@ -61,7 +61,7 @@ def test_apples_of_a_photograph(capsys: pytest.CaptureFixture[str], real: Path) 
         assert 0 <= x0 < x1 <= 640 and 0 <= y0 < y1 <= 640
         assert outline.ndim == 2 and outline.shape[1] == 2
         assert 0 < instance["area_px"] <= 640 * 640
-        # The outline belongs to the box, give or take what the network disagrees with itself.
+        # The outline matches the box, within the usual disagreement between mask and box heads.
         middle = outline.mean(axis=0)
         assert x0 - 5 < middle[0] < x1 + 5 and y0 - 5 < middle[1] < y1 + 5
 

@@ -1,4 +1,4 @@
-"""`fieldcam reprocess` says which readings count, and can be gone back on."""
+"""`fieldcam reprocess` reports which results are active, and can be reverted."""
 
 import json
 from collections.abc import Iterator
@@ -27,7 +27,7 @@ def field(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def smallest_mm(capsys: Capture, field: Path) -> float:
-    """On the first day, as the forecast has it."""
+    """Return the smallest first-day diameter in the forecast."""
     code, out, _ = run(capsys, "growth", "--data", field, "--json")
     assert code == ExitCode.OK
     sizes: list[float] = [f["sizes_mm"]["2026-05-21"] for f in json.loads(out)["fruitlets"]]

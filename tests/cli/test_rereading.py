@@ -1,4 +1,4 @@
-"""Pictures read in another way are compared under the names of the first reading."""
+"""Captures analyzed with other settings keep the fruitlet names of the first result."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -30,7 +30,7 @@ def store(tmp_path: Path) -> Iterator[ReadOnlyStore]:
 
 
 def another_reading(before: AnalysisResult) -> AnalysisResult:
-    """The same fruitlets in another order, each a little smaller, and one that is new."""
+    """Return the same fruitlets, reordered and slightly smaller, plus a new one."""
     found = [
         replace(f, id=len(before.fruitlets) - 1 - f.id, diameter_mm=f.diameter_mm - SMALLER_MM)
         for f in before.fruitlets
@@ -42,7 +42,7 @@ def another_reading(before: AnalysisResult) -> AnalysisResult:
 
 @pytest.fixture(autouse=True)
 def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Answers with what the store holds of the picture, changed."""
+    """Replace the analysis with one that returns a modified copy of the stored result."""
 
     class Reader:
         def __init__(self, *_: object) -> None:

@@ -1,4 +1,4 @@
-"""Printed tags are read as what they are, upright and of the size that was asked for."""
+"""Printed tags decode correctly, are upright and have the requested size."""
 
 import json
 import re
@@ -28,7 +28,7 @@ RECTANGLE = re.compile(rb"([\d.]+) ([\d.]+) ([\d.]+) ([\d.]+) re\n")
 
 
 def drawn(rectangles: list[Rectangle], paper: Paper) -> ImageU8:
-    """What a printer of PX_PER_MM makes of it."""
+    """Rasterize the rectangles as a printer with PX_PER_MM would."""
     width, height = (round(side * PX_PER_MM) for side in paper.value)
     image = np.full((height, width), 255, np.uint8)
     for box in rectangles:
@@ -39,7 +39,7 @@ def drawn(rectangles: list[Rectangle], paper: Paper) -> ImageU8:
 
 
 def pages(document: bytes) -> list[list[Rectangle]]:
-    """The rectangles of each page of a PDF."""
+    """Return the rectangles on each page of a PDF."""
     streams = re.findall(rb"stream\n(.*?)\nendstream", document, re.DOTALL)
     return [[Rectangle(*map(float, found)) for found in RECTANGLE.findall(s)] for s in streams]
 

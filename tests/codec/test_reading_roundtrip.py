@@ -1,4 +1,4 @@
-"""A stored reading comes back as it was, or is refused in one sentence."""
+"""A stored result round-trips or is rejected with a one-line error."""
 
 import json
 from dataclasses import fields, replace
@@ -119,7 +119,7 @@ READINGS = st.builds(
 
 
 def assert_same(found: object, expected: object) -> None:
-    """Equal, but for the steps in which arrays are stored."""
+    """Assert equality up to the quantization of stored arrays."""
     if isinstance(expected, np.ndarray):
         assert isinstance(found, np.ndarray)
         assert (found.dtype, found.shape) == (expected.dtype, expected.shape)
@@ -240,7 +240,7 @@ def test_what_is_no_json_is_refused(text: str) -> None:
 
 
 def paths(value: object, path: tuple[str | int, ...] = ()) -> list[tuple[str | int, ...]]:
-    """Places of all values in a document."""
+    """Return the paths of all values in a document."""
     if isinstance(value, dict):
         items: list[tuple[str | int, object]] = list(value.items())
     elif isinstance(value, list):

@@ -1,4 +1,4 @@
-"""Files that a command was told to write: whole, or as they were before."""
+"""Output files are written completely or left unchanged."""
 
 import errno
 import os
@@ -13,7 +13,7 @@ from fieldcam.io.atomic import write_target
 
 
 def fail_with(monkeypatch: pytest.MonkeyPatch, number: int) -> None:
-    """Let every file turn out to be unwritable once all of it should be on the disk."""
+    """Make every file write fail at the point where it is flushed to disk."""
 
     def fail(descriptor: int) -> None:
         raise OSError(number, os.strerror(number))

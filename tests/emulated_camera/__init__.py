@@ -1,6 +1,6 @@
-"""A USB3 Vision stereo head made of software, register by register.
+"""A register-level emulation of a USB3 Vision stereo camera.
 
-It is the other side of fieldcam's driver and shares no code with it. Two front ends
-put it before a host: `EmulatedBackend` under pyusb in the same process, and
-`PluggedBus` (a usbfs server for umockdev's preload) under real libusb in another.
+It is the counterpart of fieldcam's driver and shares no code with it. There are two front ends:
+`EmulatedBackend` for pyusb in the same process, and `PluggedBus` (a usbfs server for umockdev's
+preload) for real libusb in another process.
 """

@@ -52,8 +52,8 @@ def main() -> int:
 
 
 def _run(command: list[str], environment: dict[str, str]) -> int:
-    """Its exit code."""
-    # Ctrl+C is for the command; this process has to outlive it.
+    """Run the command and return its exit code."""
+    # Ctrl+C is meant for the command; this process must outlive it.
     signal.signal(signal.SIGINT, lambda *_: None)
     try:
         return subprocess.run(command, env=environment).returncode
@@ -63,7 +63,7 @@ def _run(command: list[str], environment: dict[str, str]) -> int:
 
 
 def _end(number: int, frame: FrameType | None) -> None:
-    """A closed terminal ends the command too, and leaves no folder behind."""
+    """Stop the command and clean up when the terminal closes."""
     sys.exit(SIGNAL_EXIT_BASE + number)
 
 

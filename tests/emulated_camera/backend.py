@@ -1,7 +1,7 @@
-"""Emulated cameras under pyusb, in the same process: `usb.core.find(backend=EmulatedBackend(bus))`.
+"""An in-process pyusb backend: `usb.core.find(backend=EmulatedBackend(bus))`.
 
-The errors are those that pyusb gives over libusb: an errno each, and USBTimeoutError
-where nothing came.
+It raises the same errors as pyusb over libusb: each has an errno, and a read without data raises
+USBTimeoutError.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from .faults import Fault
 from .usb_device import Setup, Stalled, clear_halt, control
 
 _WAIT_NS = 500_000
-"""Free-running cameras expose when they are asked, so a waiting host asks this often."""
+"""The polling interval of a waiting host; free-running cameras expose only when polled."""
 _SPEEDS = {Speed.HIGH: 3, Speed.SUPER: 4}
 _DEVICE = (
     "bLength bDescriptorType bcdUSB bDeviceClass bDeviceSubClass bDeviceProtocol "
@@ -44,7 +44,7 @@ _ENDPOINT = "bLength bDescriptorType bEndpointAddress bmAttributes wMaxPacketSiz
 
 
 class Handle:
-    """An opened device."""
+    """An open device."""
 
     def __init__(self, plugged: Plugged) -> None:
         self.plugged = plugged
@@ -52,7 +52,7 @@ class Handle:
 
 
 class EmulatedBackend(usb.backend.IBackend):
-    """What pyusb asks of libusb, answered by the devices on a bus."""
+    """A pyusb backend served by the devices on an emulated bus."""
 
     def __init__(self, bus: UsbBus) -> None:
         super().__init__()
@@ -223,7 +223,7 @@ def _named(names: str, values: tuple[int, ...]) -> SimpleNamespace:
 
 
 def _configuration(plugged: Plugged) -> SimpleNamespace:
-    """The configuration parsed from its bytes, with `interfaces` and their `endpoints`."""
+    """Parse the configuration descriptor, with `interfaces` and their `endpoints`."""
     raw = descriptors.configuration(plugged.function.identity, plugged.speed)
     found = _named(_CONFIGURATION, struct.unpack_from("<BBHBBBBB", raw))
     found.interfaces = []

@@ -1,4 +1,4 @@
-"""The bootstrap registers and the manifest, at addresses that only pointers lead to."""
+"""The bootstrap registers and the manifest, at addresses reachable only through pointers."""
 
 import hashlib
 import io
@@ -24,14 +24,14 @@ _STREAM_AND_EVENTS = 0b11
 
 
 class FileKind(Enum):
-    """How the XML lies in the camera, by the number in the manifest."""
+    """The storage format of the XML, as numbered in the manifest."""
 
     PLAIN = 0
     ZIPPED = 1
 
 
 class Bootstrap:
-    """Makes the registers, and reads and writes those that the camera works with."""
+    """The bootstrap registers, with accessors for those that the camera uses."""
 
     def __init__(self, identity: Identity, xml: bytes, kind: FileKind, space: AddressSpace) -> None:
         self._abrm = _abrm(identity, space)
@@ -64,7 +64,7 @@ class Bootstrap:
         return TransferSizes(*(self._sirm[name].integer for name in names))
 
     def powered(self, speed: Speed) -> None:
-        """Forget what a host has set."""
+        """Reset everything that a host has set."""
         self._sbrm[Sbrm.SPEED].integer = speed.code
         for register in (*self._sirm.values(), *self._eirm.values()):
             if register.access is Access.RW:
@@ -72,7 +72,7 @@ class Bootstrap:
 
 
 def _checked_sizes(sirm: dict[int, Register], data: bytes) -> None:
-    """Refuse to stream with sizes that do not fit together."""
+    """Refuse to stream with inconsistent transfer sizes."""
     if not data[0] & 1:
         return
     names = (Sirm.PAYLOAD_SIZE, Sirm.PAYLOAD_COUNT, Sirm.FINAL_1, Sirm.FINAL_2)
@@ -178,13 +178,13 @@ def _eirm(space: AddressSpace) -> dict[int, Register]:
 
 
 def _manifest(xml: bytes, kind: FileKind, space: AddressSpace) -> None:
-    """One entry, and the file that it points to."""
+    """Add a manifest with one entry, and the file that it points to."""
     content = _zipped(xml) if kind is FileKind.ZIPPED else xml
     version, schema = 1 << 24, 1 << 24 | 1 << 16 | kind.value << 10
     entry = struct.pack("<QIIQQ", 1, version, schema, FILE, len(content))
     table = (entry + hashlib.sha1(content).digest()).ljust(8 + 64, b"\0")
     _fixed(space.add(MANIFEST, len(table)), MANIFEST, table)
-    # Hosts read the last few bytes with their odd count or rounded up.
+    # Hosts read the last few bytes with either an exact or a rounded-up count.
     padded = content.ljust(len(content) + -len(content) % 4, b"\0")
     _fixed(space.add(FILE, len(padded), alignment=1), FILE, padded)
 

@@ -1,4 +1,4 @@
-"""The bus: which devices are plugged in where, and the lock under which they act."""
+"""The emulated USB bus: attached devices and the lock that guards them."""
 
 import errno
 from collections.abc import Callable
@@ -12,7 +12,7 @@ from .pipes import Taken
 from .usb_device import UsbFunction
 
 FIRST_ADDRESS, HIGHEST_ADDRESS = 2, 127
-"""The root hub has the one before."""
+"""The root hub has address 1."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -24,25 +24,25 @@ class Plugged:
     port: int
     address: int
     permitted: bool
-    """Whether this user may open it."""
+    """Whether this user may open the device."""
 
     @property
     def bus_number(self) -> int:
-        """The two speeds of a port are two buses, as of a real controller."""
+        """The bus number; as on a real controller, each speed of a port is a separate bus."""
         return 2 if self.speed is Speed.SUPER else 1
 
 
 Listener = Callable[[Plugged, bool], None]
-"""Called after a device came (True) or went (False)."""
+"""Called after a device is plugged in (True) or unplugged (False)."""
 
 
 class UsbBus:
-    """A host controller with free ports; any thread may use it."""
+    """A thread-safe host controller."""
 
     def __init__(self, clock: Clock | None = None) -> None:
         self.clock = clock or MachineClock()
         self.changed = Condition()
-        """Its lock guards everything on the bus; notified when something happens to it."""
+        """Guards everything on the bus, and is notified on every change."""
         self._plugged: list[Plugged] = []
         self._last_address = FIRST_ADDRESS - 1
         self._listeners: list[Listener] = []
@@ -54,13 +54,13 @@ class UsbBus:
             return tuple(self._plugged)
 
     def tell(self, listener: Listener) -> None:
-        """Call this, under the lock, whenever a device comes or goes."""
+        """Register a listener that is called under the lock on each plug and unplug."""
         self._listeners.append(listener)
 
     def plug(
         self, function: UsbFunction, speed: Speed = Speed.SUPER, permitted: bool = True
     ) -> Plugged:
-        """Plug a device in; it gets a new address each time."""
+        """Plug in a device, which gets a new address each time."""
         with self.changed:
             taken = {plugged.port for plugged in self._plugged}
             port = next(n for n in range(1, 16) if n not in taken)
@@ -71,7 +71,7 @@ class UsbBus:
             return plugged
 
     def unplug(self, function: UsbFunction) -> None:
-        """Pull the plug; does nothing where it is not plugged in."""
+        """Unplug a device if it is plugged in."""
         with self.changed:
             for plugged in [p for p in self._plugged if p.function is function]:
                 self._plugged.remove(plugged)
@@ -82,12 +82,12 @@ class UsbBus:
             return plugged in self._plugged
 
     def at(self, when_ns: int, act: Callable[[], None]) -> None:
-        """Do something at this time, or at the first chance afterwards."""
+        """Schedule an action for this time, or as soon as possible afterward."""
         with self.changed:
             self._appointments.append((when_ns, act))
 
     def send(self, plugged: Plugged, endpoint: int, data: bytes) -> int:
-        """A bulk OUT transfer; gives an errno, 0 where it went well."""
+        """Perform a bulk OUT transfer and return an errno, or 0 on success."""
         with self.changed:
             now_ns = self.poll()
             if not self.is_plugged(plugged):
@@ -99,7 +99,7 @@ class UsbBus:
             return 0
 
     def take(self, plugged: Plugged, endpoint: int, length: int) -> Taken | None:
-        """The answer to a bulk IN request; None where it has to wait."""
+        """Return the response to a bulk IN request, or None if it must wait."""
         with self.changed:
             now_ns = self.poll()
             pipe = plugged.function.pipes.get(endpoint)
@@ -111,7 +111,7 @@ class UsbBus:
             return taken
 
     def poll(self) -> int:
-        """Let everything happen that is due, and give the time."""
+        """Run everything that is due and return the current time."""
         with self.changed:
             now_ns = self.clock.now_ns()
             due = [one for one in self._appointments if one[0] <= now_ns]
@@ -123,7 +123,7 @@ class UsbBus:
             return now_ns
 
     def _free_address(self) -> int:
-        """The one after the last, as the kernel does; it has seven bits and begins anew."""
+        """Return the next free seven-bit address, wrapping around as the kernel does."""
         taken = {plugged.address for plugged in self._plugged}
         behind = (
             *range(self._last_address + 1, HIGHEST_ADDRESS + 1),

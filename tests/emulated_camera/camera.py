@@ -1,4 +1,4 @@
-"""The emulated camera: registers that act, exposures, blocks and events."""
+"""The emulated camera: register side effects, exposures, blocks and events."""
 
 import errno
 import struct
@@ -27,7 +27,7 @@ from .shutter import READOUT_NS, Exposure, Shutter
 
 BROWN_OUT_NS = 3_000_000
 RESET_NS = 300_000_000
-"""How long a camera is away when it is told to reset."""
+"""How long a camera stays off the bus after a reset command."""
 
 
 NO_PIXELS = np.zeros((0, 0), np.uint8)
@@ -42,7 +42,7 @@ class Camera:
         self.sensor = sensor
         self.faults = Faults()
         self.commands = 0
-        """How many came on the control channel."""
+        """The number of commands received on the control channel."""
         self.pipes = {endpoint: InPipe(1024) for endpoint in (CONTROL_IN, EVENT_IN, STREAM_IN)}
         self._head = head
         head.wire(self)
@@ -88,7 +88,7 @@ class Camera:
             self._read_out(*self._exposing.popleft())
 
     def press_shutter(self) -> None:
-        """The head's own button, from any thread."""
+        """Press the rig's shutter button; safe to call from any thread."""
         with self._head.bus.changed:
             now_ns = self._head.now_ns()
             self._pressed += 1
@@ -147,7 +147,7 @@ class Camera:
             self._head.later(BROWN_OUT_NS, lambda: self._head.bus.unplug(self))
 
     def _expose(self, exposure: Exposure) -> None:
-        """The flash and the wire first: the other eye's exposure begins with this one."""
+        """Expose, driving the flash and sync wire first so both cameras start together."""
         strobe = self._output(STROBE_LINE, exposure)
         if strobe and not self.faults.strikes(Fault.DARK):
             self._head.flash(*strobe)
@@ -157,7 +157,7 @@ class Camera:
         self._exposing.append((exposure, self._head.lit_us(exposure), self._head.look(exposure)))
 
     def _output(self, line: str, exposure: Exposure) -> tuple[int, int] | None:
-        """From when to when this exposure raises a line; None where it does not."""
+        """Return the interval in which this exposure raises a line, or None."""
         index = LINES[line]
         if self.settings.chosen("LineMode", index) != "Output":
             return None
@@ -192,7 +192,7 @@ class Camera:
             self._send_block(image, facts, exposure.end_ns)
 
     def _has_room(self) -> bool:
-        """Whether anybody wants blocks, and fetches them."""
+        """Return whether the host has enabled the stream and is fetching blocks."""
         pipe = self.pipes[STREAM_IN]
         most = self.sensor.blocks_kept * self.settings.integer("PayloadSize")
         return self.bootstrap.streaming and not pipe.halted and pipe.waiting_bytes() < most

@@ -1,4 +1,4 @@
-"""Which opened file holds which interface of a device, by the kernel's rules."""
+"""Interface claims by open device files, following the kernel's rules."""
 
 import threading
 
@@ -19,23 +19,23 @@ INTERFACES = {
     EVENT_IN: EVENT_INTERFACE,
     STREAM_IN: STREAM_INTERFACE,
 }
-"""By endpoint."""
+"""The interface of each endpoint."""
 
 
 class Claims:
-    """Those of all files on a bus; any thread may ask."""
+    """The claims of all files on a bus; thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._holders: dict[tuple[Plugged, int], object] = {}
 
     def take(self, plugged: Plugged, interface: int, file: object) -> bool:
-        """Whether this file holds the interface now; it may have held it before."""
+        """Claim an interface and return whether this file now holds it."""
         with self._lock:
             return self._holders.setdefault((plugged, interface), file) is file
 
     def give_back(self, plugged: Plugged, interface: int, file: object) -> bool:
-        """Whether it was this file's."""
+        """Release an interface and return whether this file held it."""
         with self._lock:
             if self._holders.get((plugged, interface)) is not file:
                 return False
@@ -47,7 +47,7 @@ class Claims:
             return (plugged, interface) in self._holders
 
     def others_hold(self, plugged: Plugged, file: object) -> bool:
-        """Any interface of the device."""
+        """Return whether another file holds any interface of the device."""
         with self._lock:
             return any(
                 each is plugged and holder is not file
@@ -55,6 +55,6 @@ class Claims:
             )
 
     def drop(self, file: object) -> None:
-        """The file was closed, by its owner or by the kernel after it."""
+        """Release all claims of a closed file."""
         with self._lock:
             self._holders = {key: one for key, one in self._holders.items() if one is not file}

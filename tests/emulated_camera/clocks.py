@@ -1,4 +1,4 @@
-"""The time by which cameras act: the machine's, or one that a test moves on."""
+"""Real and simulated clocks for the emulated cameras."""
 
 from threading import Condition
 from time import monotonic_ns
@@ -6,17 +6,17 @@ from typing import Protocol
 
 
 class Clock(Protocol):
-    """Nanoseconds since some moment."""
+    """A nanosecond clock with an arbitrary epoch."""
 
     def now_ns(self) -> int: ...
 
     def wait(self, changed: Condition, longest_ns: int) -> None:
-        """Let up to this time pass, less when `changed`, which the caller holds, is notified."""
+        """Wait up to this long, or until `changed` (held by the caller) is notified."""
         ...
 
 
 class MachineClock:
-    """Real time."""
+    """A real-time clock."""
 
     def now_ns(self) -> int:
         return monotonic_ns()
@@ -26,10 +26,7 @@ class MachineClock:
 
 
 class SteppedClock:
-    """Moves on only when somebody waits, and then at once: timeouts take no time.
-
-    For one thread.
-    """
+    """A single-threaded clock that jumps ahead on each wait, so timeouts are instant."""
 
     def __init__(self) -> None:
         self._now_ns = 1_000_000_000
@@ -42,12 +39,12 @@ class SteppedClock:
 
 
 class DeviceClock:
-    """The counter in a camera: starts at 0 when it is plugged in, and runs a little wrong."""
+    """A camera's counter, which starts at 0 on power-up and drifts slightly."""
 
     def __init__(self, started_ns: int, drift_ppm: float = 0.0) -> None:
         self._started_ns = started_ns
         self._rate = 1.0 + drift_ppm * 1e-6
 
     def at(self, now_ns: int) -> int:
-        """What it shows at this moment of the machine's."""
+        """Return the counter's value at this host time."""
         return round((now_ns - self._started_ns) * self._rate)

@@ -1,4 +1,4 @@
-"""The control channel: one GenCP command in, its acks out."""
+"""The control channel, which answers GenCP commands with acks."""
 
 import struct
 from collections.abc import Iterator
@@ -20,28 +20,28 @@ from .registers import AddressSpace, Refused
 MAX_COMMAND_BYTES = 1024
 MAX_ACK_BYTES = 1024
 PENDING_MS = 200
-"""The time that a pending ack asks for."""
+"""The time that a pending ack requests."""
 PENDING_TAKES_MS = 60
-"""The time that the device then takes."""
+"""The time that the device actually takes after a pending ack."""
 
 
 @dataclass(frozen=True, slots=True)
 class Reply:
-    """An ack, and how long after the command it comes."""
+    """An ack and its delay after the command."""
 
     data: bytes
     after_ms: float = 0.0
 
 
 class ControlChannel:
-    """Carries commands out on the registers."""
+    """An executor of commands on the registers."""
 
     def __init__(self, space: AddressSpace, faults: Faults) -> None:
         self._space = space
         self._faults = faults
 
     def answer(self, command: bytes) -> list[Reply]:
-        """What the device sends after one OUT transfer; nothing where it was not a command."""
+        """Return the replies to one OUT transfer, or none if it is not a command."""
         if len(command) < HEADER.size:
             return []
         prefix, flags, code, length, request = HEADER.unpack_from(command)

@@ -1,7 +1,7 @@
-"""The USB descriptors of the emulated camera, as the bytes that a device sends.
+"""The raw USB descriptors of the emulated camera.
 
-Layout by the USB 2.0 and 3.2 specifications, chapter 9; the class-specific
-descriptor by what public hosts read.
+The layout follows chapter 9 of the USB 2.0 and 3.2 specifications. The class-specific descriptor
+follows what open-source hosts read.
 """
 
 import struct
@@ -18,30 +18,30 @@ _MISCELLANEOUS, _VISION_SUBCLASS = 0xEF, 0x05
 
 
 class Speed(Enum):
-    """Of the link, in Mbit/s as the kernel gives it."""
+    """The link speed in Mbit/s, as the kernel reports it."""
 
     HIGH = 480
     SUPER = 5000
 
     @property
     def packet_bytes(self) -> int:
-        """Of a bulk endpoint."""
+        """The packet size of a bulk endpoint."""
         return 512 if self is Speed.HIGH else 1024
 
     @property
     def code(self) -> int:
-        """Its bit in the register of the current speed."""
+        """This speed's bit in the current-speed register."""
         return 4 if self is Speed.HIGH else 8
 
     @property
     def bytes_per_s(self) -> float:
-        """What a bulk endpoint gets over such a link in practice."""
+        """The practical throughput of a bulk endpoint at this speed."""
         return 42e6 if self is Speed.HIGH else 450e6
 
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Who a camera says that it is."""
+    """The names and IDs that a camera reports."""
 
     serial: str
     vendor: str = "Emulated Optics"
@@ -53,7 +53,7 @@ class Identity:
     vendor_id: int = 0x1209
     product_id: int = 0x5533
     power_ma: int = 896
-    """What it asks for on a SuperSpeed port."""
+    """The current requested on a SuperSpeed port."""
 
     @property
     def guid(self) -> str:
@@ -61,7 +61,7 @@ class Identity:
 
     @property
     def strings(self) -> tuple[str, ...]:
-        """By their index less one."""
+        """The descriptor strings; string index n is at position n - 1."""
         return (
             self.vendor,
             self.model,
@@ -75,7 +75,7 @@ class Identity:
 
 
 def device(identity: Identity, speed: Speed) -> bytes:
-    """The device descriptor."""
+    """Build the device descriptor."""
     super_speed = speed is Speed.SUPER
     return struct.pack(
         "<BBHBBBBHHHBBBB",
@@ -97,7 +97,7 @@ def device(identity: Identity, speed: Speed) -> bytes:
 
 
 def configuration(identity: Identity, speed: Speed) -> bytes:
-    """The configuration with its three interfaces."""
+    """Build the configuration descriptor with its three interfaces."""
     unit_ma = 8 if speed is Speed.SUPER else 2
     power = min(identity.power_ma, 500 if speed is Speed.HIGH else 900) // unit_ma
     body = (
@@ -115,7 +115,7 @@ def configuration(identity: Identity, speed: Speed) -> bytes:
 
 
 def _interface(number: int, endpoints: int) -> bytes:
-    """The protocol of an interface (control, event, stream) is its number here."""
+    """Build an interface descriptor whose protocol (control, event, stream) is its number."""
     kind = (_MISCELLANEOUS, _VISION_SUBCLASS, number)
     return struct.pack("<9B", 9, INTERFACE, number, 0, endpoints, *kind, 0)
 
@@ -128,12 +128,16 @@ def _endpoint(address: int, speed: Speed) -> bytes:
 
 
 def _vision() -> bytes:
-    """Versions, then the string indices of GUID, vendor, model, family, version, info, serial."""
+    """Build the class-specific descriptor.
+
+    It holds the versions, then the string indices of GUID, vendor, model, family, version, info and
+    serial.
+    """
     return struct.pack("<BBBHHHH9B", 20, _VISION, 0x01, 0, 1, 0, 1, 4, 1, 2, 5, 6, 7, 3, 8, 0x0C)
 
 
 def string(identity: Identity, index: int) -> bytes | None:
-    """A string descriptor; None where there is none of this index."""
+    """Build a string descriptor, or return None for an unknown index."""
     if index == 0:
         return struct.pack("<BBH", 4, STRING, _LANGUAGE_US_ENGLISH)
     if index > len(identity.strings):
@@ -143,7 +147,7 @@ def string(identity: Identity, index: int) -> bytes | None:
 
 
 def binary_object_store() -> bytes:
-    """What every device of USB 2.1 or later has: link power management and speeds."""
+    """Build the BOS descriptor (link power management and speeds) required since USB 2.1."""
     power = struct.pack("<BBBI", 7, 16, 2, 2)
     speeds = struct.pack("<BBBBHBBH", 10, 16, 3, 0, 0x000C, 2, 10, 100)
     return struct.pack("<BBHB", 5, BOS, 5 + len(power) + len(speeds), 2) + power + speeds

@@ -1,4 +1,4 @@
-"""What can be made to go wrong, on command."""
+"""Fault injection for the emulated camera."""
 
 import math
 from enum import StrEnum
@@ -7,12 +7,12 @@ ALWAYS = math.inf
 
 
 class Fault(StrEnum):
-    """Each strikes at the next occasion of its kind, as often as it is armed."""
+    """A fault that fires at its next opportunity, as many times as it is armed."""
 
     NO_ACK = "no-ack"
-    """A command is done, but nothing is answered."""
+    """A command is executed but not acknowledged."""
     STALE_ACK = "stale-ack"
-    """An ack of an older request comes first."""
+    """An ack for an older request arrives first."""
     PENDING_ACK = "pending-ack"
     """The device asks for more time before it answers."""
     BUSY = "busy"
@@ -21,7 +21,7 @@ class Fault(StrEnum):
     STALL = "stall"
     """The stream endpoint halts in the middle of a frame."""
     BABBLE = "babble"
-    """More comes than the host asked for."""
+    """The device sends more data than the host requested."""
     LINK_ERROR = "link-error"
     """A transfer of a frame fails with a protocol error."""
     SHORT_FRAME = "short-frame"
@@ -29,7 +29,7 @@ class Fault(StrEnum):
     NO_LEADER = "no-leader"
     NO_TRAILER = "no-trailer"
     MAGIC_IN_PAYLOAD = "magic-in-payload"
-    """A payload transfer begins with what looks like a leader; nothing is wrong with it."""
+    """A valid payload transfer begins with bytes that look like a leader."""
     DISCARDED = "discarded"
     """The trailer says A100: data was discarded."""
     OVERRUN = "overrun"
@@ -41,9 +41,9 @@ class Fault(StrEnum):
     DARK = "dark"
     """The flash does not fire."""
     SILENT = "silent"
-    """A trigger is not seen."""
+    """A trigger is missed."""
     SWAPPED_EYES = "swapped-eyes"
-    """The left eye gives the right picture."""
+    """The left camera delivers the right image."""
     BROWN_OUT = "brown-out"
     """The device drops off the bus within milliseconds of a trigger."""
 
@@ -63,7 +63,7 @@ class Faults:
         self._skipped: dict[Fault, int] = {}
 
     def arm(self, fault: Fault, times: float = 1, skip: int = 0) -> None:
-        """Let it strike at the next `times` occasions, after letting `skip` pass."""
+        """Make a fault fire at the next `times` opportunities, after skipping `skip`."""
         self._left[fault] = times
         self._skipped[fault] = skip
 
@@ -74,7 +74,7 @@ class Faults:
         return self._left.get(fault, 0) > 0
 
     def strikes(self, fault: Fault) -> bool:
-        """Whether it strikes now; each question is an occasion."""
+        """Return whether the fault fires now; each call counts as an opportunity."""
         if not self.armed(fault):
             return False
         if self._skipped[fault] > 0:

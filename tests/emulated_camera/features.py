@@ -1,7 +1,7 @@
-"""The emulated camera's features by their SFNC names, each with the register behind it.
+"""The emulated camera's features by SFNC name, each with its register.
 
-One table makes both the registers and the XML file that describes them
-(`genapi_xml`), so that the two cannot differ.
+One table generates both the registers and the XML that describes them (`genapi_xml`), so the two
+cannot disagree.
 """
 
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ from .protocol import EXPOSURE_END_EVENT, SHUTTER_EVENT, Format
 from .registers import Access
 
 LINES = {"Line0": 0, "Line1": 1, "Line2": 2}
-"""Shutter button; strobe output; the wire between two heads."""
+"""The shutter button, the strobe output and the sync wire between two cameras."""
 SHUTTER_LINE, STROBE_LINE, SYNC_LINE = "Line0", "Line1", "Line2"
 OFF_ON = {"Off": 0, "On": 1}
 CHUNKS = {"FrameID": 0, "Timestamp": 1, "ExposureTime": 2, "Gain": 3, "LineStatusAll": 4}
@@ -43,12 +43,12 @@ class Feature:
     selector: str | None = None
     lock: Lock = Lock.NEVER
     volatile: bool = False
-    """Changes by itself, so that a host may not keep it."""
+    """Whether the camera changes the value, so that a host must not cache it."""
     shown: str = "Beginner"
     available_by: str | None = None
-    """The switch without which it is not there."""
+    """The Boolean feature that makes this one available."""
     changed_by: tuple[str, ...] = ()
-    """Features that a host writes and that change this one."""
+    """Host-writable features that change this one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +62,7 @@ class Integer(Feature):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Real(Feature):
-    """A double in a register of its own."""
+    """A double in its own register."""
 
     length: int = 8
     unit: str = ""
@@ -73,7 +73,7 @@ class Real(Feature):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scaled(Feature):
-    """A real number kept as a whole one, `per_unit` times as large."""
+    """A real number stored as an integer, multiplied by `per_unit`."""
 
     unit: str = ""
     per_unit: int
@@ -96,12 +96,12 @@ class Switch(Feature):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Button(Feature):
-    """A command: writing 1 does it, and it reads 0 once it is done."""
+    """A command that runs when 1 is written and reads 0 when it is done."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bits(Feature):
-    """One bit of a register of another feature for each entry of the selector."""
+    """One bit of another feature's register for each selector entry."""
 
     of: str
     access: Access = Access.RO
@@ -109,7 +109,7 @@ class Bits(Feature):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Text(Feature):
-    """A text in a bootstrap register."""
+    """A string in a bootstrap register."""
 
     address: int
     length: int = 64
@@ -118,7 +118,7 @@ class Text(Feature):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Derived(Feature):
-    """A whole number that the host works out itself."""
+    """An integer that the host computes."""
 
     formula: str
     variables: dict[str, str]
@@ -127,7 +127,7 @@ class Derived(Feature):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delivered(Feature):
-    """A number that comes with a picture (chunk) or an event, not from a register."""
+    """A number delivered in an image chunk or an event instead of a register."""
 
     port_id: int
     kind: str
@@ -138,7 +138,7 @@ class Delivered(Feature):
 
 
 def table(sensor_px: tuple[int, int], sources: tuple[str, ...]) -> tuple[Feature, ...]:
-    """All features of a camera whose images are at most (width, height) pixels."""
+    """Return all features of a camera with this maximum (width, height) in pixels."""
     width, height = sensor_px
     return (
         *_device(),

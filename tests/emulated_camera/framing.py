@@ -17,14 +17,14 @@ from .protocol import (
 )
 
 OVERSHOOT = 1024
-"""Bytes that a babbling device sends too much; a packet of a SuperSpeed endpoint."""
+"""Excess bytes that a babbling device sends: one SuperSpeed packet."""
 _MISSING = 4096
-"""Bytes that a short frame lacks."""
+"""Bytes missing from a short frame."""
 
 
 @dataclass(frozen=True, slots=True)
 class TransferSizes:
-    """What the host wrote to the stream interface's registers, in bytes."""
+    """The transfer sizes in bytes that the host wrote to the stream registers."""
 
     payload: int
     count: int
@@ -36,7 +36,7 @@ class TransferSizes:
         return self.payload * self.count + self.final_1 + self.final_2
 
     def cut(self, data: memoryview) -> Iterator[memoryview]:
-        """The payload transfers of a block; the last one may be short."""
+        """Split a block into payload transfers, of which the last may be short."""
         for size in (*[self.payload] * self.count, self.final_1, self.final_2):
             if not data:
                 return
@@ -47,7 +47,7 @@ class TransferSizes:
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """One image on its way out."""
+    """One outgoing image."""
 
     block_id: int
     timestamp_ns: int
@@ -89,7 +89,7 @@ class Frame:
 
 
 def transfers(frame: Frame, sizes: TransferSizes, faults: Faults) -> list[Outgoing]:
-    """All transfers of a block, spoiled as the faults want; none of them has its time yet."""
+    """Return all transfers of a block, with faults applied and no send times yet."""
     pieces = [Outgoing(piece, 0) for piece in sizes.cut(frame.data)]
     _spoil_payload(pieces, frame, faults)
     leader = [] if faults.strikes(Fault.NO_LEADER) else [Outgoing(memoryview(frame.leader), 0)]

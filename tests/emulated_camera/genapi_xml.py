@@ -24,7 +24,7 @@ NAMESPACE = "http://www.genicam.org/GenApi/Version_1_1"
 
 
 def description(model: str, features: Iterable[Feature], slots: Mapping[str, Slot]) -> bytes:
-    """The XML file."""
+    """Generate the XML file."""
     features = tuple(features)
     root = _root(model)
     _categories(root, features)
@@ -70,7 +70,7 @@ def _categories(root: Element, features: tuple[Feature, ...]) -> None:
 
 
 class _Place:
-    """Where nodes are added, and what they refer to."""
+    """The parent element for new nodes, and the registers that they refer to."""
 
     def __init__(
         self, root: Element, features: tuple[Feature, ...], slots: Mapping[str, Slot]
@@ -83,7 +83,7 @@ class _Place:
                 self.selected.setdefault(feature.selector, []).append(feature.name)
 
     def node(self, kind: str, feature: Feature) -> Element:
-        """What a user sees of a feature, as far as all kinds have it in common."""
+        """Add a feature's user-facing node with the elements common to all types."""
         node = SubElement(self.root, kind, Name=feature.name, NameSpace="Standard")
         _text(node, "DisplayName", feature.name)
         _text(node, "Visibility", feature.shown)
@@ -98,7 +98,7 @@ class _Place:
             _text(node, "pSelected", name)
 
     def register(self, kind: str, feature: Feature) -> Element:
-        """The register node of a feature, in the order of elements that the schema wants."""
+        """Add a feature's register node, with elements in schema order."""
         slot = self.slots[feature.name]
         node = SubElement(self.root, kind, Name=f"{feature.name}Reg", NameSpace="Custom")
         _text(node, "Address", f"0x{slot.address:X}")
@@ -213,7 +213,7 @@ def _button(place: _Place, feature: Button) -> None:
 
 
 def _bits(place: _Place, feature: Bits) -> None:
-    """A bit that moves with the selector: out of the register by a SwissKnife."""
+    """Add a SwissKnife that extracts the selected bit from the register."""
     node = place.node("Boolean", feature)
     _text(node, "pValue", f"{feature.name}Bit")
     _text(node, "OnValue", "1")

@@ -1,4 +1,4 @@
-"""What a camera may send with an image: facts about the exposure, each behind the pixels."""
+"""Chunk data: exposure metadata that a camera appends to an image."""
 
 import struct
 from dataclasses import dataclass
@@ -13,20 +13,20 @@ IMAGE_CHUNK_ID = 0x0001
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Facts:
-    """About one exposure."""
+    """The metadata of one exposure."""
 
     block_id: int = 0
     timestamp_ns: int = 0
     exposure_us: float = 0.0
     gain_db: float = 0.0
     lines: int = 0
-    """A bit for each line that was up."""
+    """One bit for each line that was high."""
     source: int | None = None
-    """Which component of the head the image is of."""
+    """The source component of the image."""
 
 
 def with_chunks(image: Image, facts: Facts, settings: Settings) -> memoryview:
-    """The payload of a block: the pixels, and the chunks where they are switched on."""
+    """Return a block's payload: the pixels followed by any enabled chunks."""
     pixels = image.reshape(-1).data
     if not settings.integer("ChunkModeActive"):
         return pixels

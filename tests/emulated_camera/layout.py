@@ -1,4 +1,4 @@
-"""Where the registers of the features lie."""
+"""The address layout of the feature registers."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -7,7 +7,7 @@ from .features import Bits, Choice, Delivered, Derived, Feature, Text
 
 BASE = 0x0200_0000
 STRIDE = 8
-"""Between the registers of one feature, one for each entry of its selector."""
+"""The distance between a feature's registers, of which each selector entry has one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +20,7 @@ class Slot:
 
 
 def laid_out(features: Iterable[Feature]) -> Mapping[str, Slot]:
-    """A slot for each feature that has registers of its own, from BASE on."""
+    """Assign a slot, starting at BASE, to each feature that has its own registers."""
     features = tuple(features)
     entries = {f.name: len(f.entries) for f in features if isinstance(f, Choice)}
     slots: dict[str, Slot] = {}
@@ -35,5 +35,5 @@ def laid_out(features: Iterable[Feature]) -> Mapping[str, Slot]:
 
 
 def end_of(slots: Mapping[str, Slot]) -> int:
-    """The first address behind all of them."""
+    """Return the first address after all slots."""
     return max(slot.address + STRIDE * slot.count for slot in slots.values())

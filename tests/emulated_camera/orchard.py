@@ -1,4 +1,4 @@
-"""The simulated orchard as what the emulated head looks at."""
+"""The simulated orchard as an image source for the emulated rig."""
 
 from functools import partial
 
@@ -8,7 +8,7 @@ from .pictures import Image, mosaic
 
 
 class Orchard:
-    """A block on one day; a `PictureSource` that shows the cluster that it is aimed at."""
+    """An image source that shows the current cluster of a block on one day."""
 
     def __init__(self, seed: int, clusters: int, day: int) -> None:
         self._process = OrchardProcess(partial(plan_block, seed, clusters))
@@ -21,9 +21,9 @@ class Orchard:
         return self._seen
 
     def go_on(self) -> int:
-        """Aim at the next cluster, after the last at the first; gives its tag.
+        """Advance to the next cluster, wrapping around, and return its tag.
 
-        Takes some seconds to render; until then the old one is seen.
+        Rendering takes a few seconds, during which the previous cluster is shown.
         """
         self._index = (self._index + 1) % len(self.tag_ids)
         pair = self._process.request_capture(SimulatedVisit(self._index, self._day))

@@ -1,7 +1,7 @@
-"""Orders for a running emulated head, one a line, through a named pipe.
+"""Commands for a running emulator, sent one per line through a named pipe.
 
-`unplug`, `plug`, `plug usb2`, `press` (the head's own shutter), `next` (the next
-cluster), and every fault by its name, with how often it shall strike: `dark 2`.
+The commands are `unplug`, `plug`, `plug usb2`, `press` (the shutter button), `next` (the next
+cluster), and the name of any fault with a repeat count, such as `dark 2`.
 """
 
 import os
@@ -19,7 +19,7 @@ _LOOK_S = 0.1
 
 
 class Orders:
-    """Carries out what is written to a pipe, in a thread of its own."""
+    """A background thread that executes the commands written to a pipe."""
 
     def __init__(self, path: Path, head: StereoHead, go_on: Callable[[], object]) -> None:
         self.path = path
@@ -27,7 +27,8 @@ class Orders:
         self._go_on = go_on
         self._closing = threading.Event()
         os.mkfifo(path)
-        # Opened for both, so that it does not end with the first writer.
+        # Open for reading and writing, so that the pipe stays open after the first writer closes
+        # it.
         self._pipe = os.open(path, os.O_RDWR)
         self._thread = threading.Thread(target=self._read, name="orders", daemon=True)
         self._thread.start()
@@ -38,7 +39,7 @@ class Orders:
         os.close(self._pipe)
 
     def carry_out(self, line: str) -> None:
-        """One order; raises ValueError where it is none."""
+        """Execute one command, raising ValueError if it is invalid."""
         match line.split():
             case ["unplug"]:
                 self._head.unplug()

@@ -1,4 +1,4 @@
-"""What the eyes see, and how exposure, gain and light make an image of it."""
+"""Image sources, and the effects of exposure, gain and light on them."""
 
 from collections import OrderedDict
 from collections.abc import Callable
@@ -9,26 +9,26 @@ import numpy as np
 import numpy.typing as npt
 
 Image = npt.NDArray[np.uint8]
-"""(H, W) uint8, one colour a pixel in the pattern RG over GB."""
+"""An (H, W) uint8 Bayer image in the RGGB pattern."""
 PictureSource = Callable[[int], tuple[Image, Image]]
-"""What the left and the right eye see at the n-th exposure, under the flash at NOMINAL_US.
+"""The left and right scenes at the nth exposure, lit by the flash for NOMINAL_US.
 
-Giving the same arrays again saves developing them again; nobody may write to them.
+Returning the same arrays again avoids reprocessing them. They must not be modified.
 """
 
 NOMINAL_US = 300.0
-"""So much light of the flash, at no gain, gives the picture as the source has it."""
+"""The flash duration that reproduces the source image at zero gain."""
 AMBIENT = 0.02
-"""Of the light of the flash there is without it."""
+"""Ambient light as a fraction of the flash."""
 _KEPT = 16
 
 
 @dataclass(frozen=True, slots=True)
 class Development:
-    """What turns light into numbers."""
+    """The parameters that convert light to pixel values."""
 
     brightness: float
-    """1 leaves the picture as it is."""
+    """A brightness factor; 1 leaves the image unchanged."""
     black_level: float = 0.0
     red: float = 1.0
     blue: float = 1.0
@@ -36,7 +36,7 @@ class Development:
 
 
 class Darkroom:
-    """Develops pictures, and keeps the last ones, since many exposures are alike."""
+    """An exposure model that caches recent images, since many exposures are identical."""
 
     def __init__(self) -> None:
         self._kept: OrderedDict[tuple[int, Development], tuple[Image, Image]] = OrderedDict()
@@ -44,7 +44,7 @@ class Darkroom:
     def develop(self, picture: Image, development: Development) -> Image:
         key = (id(picture), development)
         if key not in self._kept:
-            # The picture is kept too, so that its identity stays taken.
+            # Keep a reference to the source too, so that its id is not reused.
             self._kept[key] = (picture, _developed(picture, development))
             if len(self._kept) > _KEPT:
                 self._kept.popitem(last=False)
@@ -72,10 +72,10 @@ def _curve(gain: float, black_level: float) -> Image:
 
 
 def gradients(width_px: int, height_px: int, disparity_px: int = 96) -> PictureSource:
-    """Smooth colours with fine texture, the right eye's shifted left by the disparity.
+    """Return a source of smooth, finely textured images with a constant disparity.
 
-    Each exposure is brighter by one grey value than the one before, modulo 8, so
-    that pictures of two exposures differ.
+    Each exposure is one gray level brighter than the previous one, modulo 8, so that exposures can
+    be distinguished.
     """
     wide = _scene(width_px + disparity_px, height_px)
     kept: dict[int, tuple[Image, Image]] = {}
@@ -102,7 +102,7 @@ def _scene(width_px: int, height_px: int) -> Image:
 
 
 def mosaic(image: npt.NDArray[np.uint8]) -> Image:
-    """(H, W) uint8: what a sensor with the pattern RG over GB sees of (H, W, 3) RGB."""
+    """Convert (H, W, 3) RGB to an (H, W) uint8 RGGB Bayer image."""
     found = image[..., 1].copy()
     found[0::2, 0::2] = image[0::2, 0::2, 0]
     found[1::2, 1::2] = image[1::2, 1::2, 2]

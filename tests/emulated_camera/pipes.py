@@ -1,4 +1,4 @@
-"""One IN endpoint: what the device has to send, and how it fits what the host asks for."""
+"""An IN endpoint that fits the device's queued transfers to the host's requests."""
 
 import errno
 from collections import deque
@@ -7,17 +7,17 @@ from dataclasses import dataclass
 
 @dataclass(slots=True)
 class Outgoing:
-    """One transfer of the device's."""
+    """One transfer from the device."""
 
     data: memoryview
     ready_ns: int
     error: int = 0
-    """An errno with which it ends; 0 where it ends well."""
+    """The errno that ends the transfer, or 0 on success."""
 
 
 @dataclass(frozen=True, slots=True)
 class Taken:
-    """What one request of the host's got."""
+    """The result of one host request."""
 
     data: memoryview
     error: int = 0
@@ -47,18 +47,18 @@ class InPipe:
         self._queue.clear()
 
     def last_ready_ns(self) -> int:
-        """When all that waits will have been sent; 0 where nothing does."""
+        """The time when all queued transfers will have been sent, or 0 if there are none."""
         return self._queue[-1].ready_ns if self._queue else 0
 
     def waiting_bytes(self) -> int:
         return sum(len(outgoing.data) for outgoing in self._queue)
 
     def take(self, length: int, now_ns: int) -> Taken | None:
-        """The answer to a request for `length` bytes; None where it has to wait.
+        """Return the response to a request for `length` bytes, or None if it must wait.
 
-        A transfer that is longer than asked for goes on in the next request, unless
-        one packet of it would not fit: then the rest is lost and the host is told
-        EOVERFLOW (babble), as by a real controller.
+        A transfer longer than the request continues in the next request, unless a packet would not
+        fit. In that case the rest is lost and the host gets EOVERFLOW (babble), as with a real
+        controller.
         """
         if self.halted:
             return Taken(_NOTHING, errno.EPIPE)

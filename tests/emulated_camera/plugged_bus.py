@@ -1,7 +1,7 @@
-"""A bus that other processes see through real libusb: umockdev's preload before them.
+"""A bus that other processes see through real libusb and umockdev's preload.
 
-Linux and x86-64 only, as the preload and the layout of URBs are. The process that
-serves must outlive its clients, which the preload ends when it goes.
+The preload and the URB layout limit this to Linux on x86-64. The server must outlive its clients,
+because the preload terminates them when the server exits.
 """
 
 import os
@@ -21,19 +21,19 @@ from .usbfs import WHOLE, UsbfsFile
 
 PRELOAD = Path("/usr/lib/x86_64-linux-gnu/libumockdev-preload.so.0")
 USBFS_BYTES = 16 << 20
-"""What Linux grants all transfers in flight by default."""
+"""Linux's default memory limit for all transfers in flight."""
 _POLL_S = 0.005
 
 
 def why_not() -> str | None:
-    """Why it cannot work on this machine; None where it can."""
+    """Return the reason why this machine cannot run the bus, or None if it can."""
     if PRELOAD.is_file():
         return None
     return "umockdev's preload is not installed (apt install umockdev libumockdev0)"
 
 
 class PluggedBus:
-    """Serves what is on a bus to processes that run in `environment`."""
+    """A server that exposes a bus to processes started with `environment`."""
 
     def __init__(
         self, bus: UsbBus, capabilities: int = WHOLE, limit_bytes: int = USBFS_BYTES
@@ -41,7 +41,7 @@ class PluggedBus:
         self.bus = bus
         self._capabilities = capabilities
         self._limit_bytes = limit_bytes
-        # A socket's path may have 107 bytes.
+        # A socket path is limited to 107 bytes.
         self.root = Path(tempfile.mkdtemp(prefix="usb-", dir="/tmp"))
         self._tree = Tree(self.root)
         self._doors: dict[Plugged, socket.socket] = {}
@@ -60,16 +60,16 @@ class PluggedBus:
 
     @property
     def environment(self) -> dict[str, str]:
-        """For the processes that shall see the bus."""
+        """The environment variables for processes that should see the bus."""
         return {**os.environ, "LD_PRELOAD": str(PRELOAD), "UMOCKDEV_DIR": str(self.root)}
 
     def wait_for_clients(self) -> None:
-        """Until all files that clients opened are closed."""
+        """Wait until all files that clients opened are closed."""
         for file in self._files:
             file.join()
 
     def close(self) -> None:
-        """After all clients have ended."""
+        """Stop the server; call this after all clients have exited."""
         self._closing.set()
         self._thread.join()
         for file in self._files:
@@ -87,7 +87,7 @@ class PluggedBus:
         self.close()
 
     def _changed(self, plugged: Plugged, came: bool) -> None:
-        """Under the bus's lock."""
+        """Handle a plug or unplug; called under the bus's lock."""
         if self._closing.is_set():
             return
         if came:
@@ -110,7 +110,7 @@ class PluggedBus:
         self._selector.register(door, selectors.EVENT_READ, plugged)
 
     def _serve(self) -> None:
-        """Let clients in, and time pass for devices that nobody asks anything."""
+        """Accept clients, and advance time for idle devices."""
         while not self._closing.wait(0):
             ready = self._selector.select(_POLL_S)
             with self.bus.changed:

@@ -1,4 +1,4 @@
-"""Numbers of the USB3 Vision protocol, as a camera needs them; all fields little-endian.
+"""Device-side constants of the USB3 Vision protocol; all fields are little-endian.
 
 Sources: the public hosts and devices listed in `docs/emulated-head.md`.
 """
@@ -12,7 +12,7 @@ LEADER_PREFIX = 0x4C563355
 TRAILER_PREFIX = 0x54563355
 
 HEADER = struct.Struct("<IHHHH")
-"""Of a command, an ack or an event: prefix, flags or status, id, payload length, request id."""
+"""The header of a command, ack or event: prefix, flags or status, ID, length, request ID."""
 READ_REQUEST = struct.Struct("<QHH")
 WRITE_ADDRESS = struct.Struct("<Q")
 PENDING = struct.Struct("<HH")
@@ -21,13 +21,13 @@ LEADER = struct.Struct("<IHHQHHQIIIIIHH")
 TRAILER = struct.Struct("<IHHQHHQI")
 CHUNK_LAYOUT = struct.Struct("<I")
 CHUNK_TAIL = struct.Struct("<II")
-"""Behind the data of a chunk: its id and length."""
+"""The ID and length that follow a chunk's data."""
 
 ACK_WANTED = 0x4000
 
 
 class Command(IntEnum):
-    """What a host may send on the control channel, and the acks to it."""
+    """Control channel commands and their acks."""
 
     READ = 0x0800
     READ_ACK = 0x0801
@@ -38,7 +38,7 @@ class Command(IntEnum):
 
 
 class Status(IntEnum):
-    """Of an ack, or in a trailer."""
+    """The status code in an ack or a trailer."""
 
     SUCCESS = 0x0000
     NOT_IMPLEMENTED = 0x8001
@@ -56,7 +56,7 @@ class Status(IntEnum):
 
 
 class Payload(IntEnum):
-    """What a leader announces."""
+    """The payload type in a leader."""
 
     IMAGE = 0x0001
     IMAGE_WITH_CHUNKS = 0x4001
@@ -96,7 +96,7 @@ class Abrm(IntEnum):
 
 
 class Sbrm(IntEnum):
-    """Offsets of the registers of the technology."""
+    """Offsets of the technology-specific bootstrap registers."""
 
     VERSION = 0x00
     CAPABILITY = 0x04

@@ -1,4 +1,4 @@
-"""A camera's registers, and by which rules a host may read and write them."""
+"""A camera's registers and their access rules."""
 
 import struct
 from bisect import bisect_right, insort
@@ -9,11 +9,11 @@ from enum import Enum
 from .protocol import Status
 
 TEXT_LENGTH = 64
-"""Of every string register, in bytes."""
+"""The length of every string register, in bytes."""
 
 
 class Refused(Exception):
-    """A register says no; carries the status of the ack."""
+    """A register access was refused, with the status for the ack."""
 
     def __init__(self, status: Status) -> None:
         super().__init__(status.name)
@@ -21,7 +21,7 @@ class Refused(Exception):
 
 
 class Access(Enum):
-    """What a host may do with a register."""
+    """The access mode of a register."""
 
     RO = "RO"
     RW = "RW"
@@ -30,7 +30,7 @@ class Access(Enum):
 
 @dataclass(slots=True, eq=False)
 class Register:
-    """One register; what it holds is kept as the bytes on the wire."""
+    """One register, with its value stored in wire format."""
 
     address: int
     data: bytearray
@@ -38,7 +38,7 @@ class Register:
     refresh: Callable[[], None] | None = None
     """Called before the host reads."""
     check: Callable[[bytes], None] | None = None
-    """Called before what a host writes is taken over; raises Refused."""
+    """Called to validate a write before it is applied; may refuse it by raising."""
     written: Callable[[], None] | None = None
     """Called after the host has written."""
 
@@ -52,7 +52,7 @@ class Register:
 
     @property
     def real(self) -> float:
-        """Of an eight-byte register."""
+        """The value of an eight-byte register as a float."""
         value: float = struct.unpack("<d", self.data)[0]
         return value
 
@@ -71,12 +71,12 @@ class Register:
 
 @dataclass(slots=True, eq=False)
 class Block:
-    """A stretch of addresses; what no register covers reads as zero."""
+    """An address range in which gaps between registers read as zero."""
 
     base: int
     length: int
     alignment: int
-    """Of addresses and counts, in bytes."""
+    """The required alignment of addresses and counts, in bytes."""
     registers: list[Register] = field(default_factory=list)
 
     def add(self, register: Register) -> Register:
@@ -97,7 +97,7 @@ class Block:
         return bytes(found)
 
     def write(self, address: int, data: bytes) -> None:
-        """Whole registers, one after the other; a text may be cut short."""
+        """Write consecutive whole registers; only a string may be written partially."""
         self._check_alignment(address, len(data))
         while data:
             register = self._at(address)
@@ -128,11 +128,11 @@ class AddressSpace:
         return block
 
     def read(self, address: int, count: int) -> bytes:
-        """Raises Refused."""
+        """Read bytes, raising RegisterAccessError if access is refused."""
         return self._block(address, count).read(address, count)
 
     def write(self, address: int, data: bytes) -> None:
-        """Raises Refused."""
+        """Write bytes, raising RegisterAccessError if access is refused."""
         self._block(address, len(data)).write(address, data)
 
     def _block(self, address: int, count: int) -> Block:
@@ -143,7 +143,7 @@ class AddressSpace:
 
 
 def _copy(register: Register, address: int, into: bytearray) -> None:
-    """The part of a register that lies in `into`, which begins at `address`."""
+    """Copy the part of a register that overlaps `into`, which starts at `address`."""
     start, end = register.address, register.address + len(register.data)
     low, high = max(start, address), min(end, address + len(into))
     if low >= high:

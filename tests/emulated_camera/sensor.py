@@ -1,4 +1,4 @@
-"""How one camera turns what its eyes see into images."""
+"""The sensor model that turns scenes into a camera's images."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -12,32 +12,32 @@ from .shutter import Exposure
 
 
 class Eyes(Enum):
-    """Which pictures a camera sends as blocks."""
+    """The views that a camera sends as blocks."""
 
     LEFT = "left"
     RIGHT = "right"
     BESIDE = "side by side"
-    """Both in one block, the left one in the left half."""
+    """Both views in one block, with the left view in the left half."""
     ALTERNATING = "alternating"
-    """Two blocks after each other with equal timestamps: the left, then the right one."""
+    """Two consecutive blocks with equal timestamps: left, then right."""
 
 
 @dataclass(frozen=True, slots=True)
 class Sensor:
-    """What differs between cameras."""
+    """The properties that differ between cameras."""
 
     eyes: Eyes = Eyes.LEFT
     width_px: int = 1440
-    """Of one eye."""
+    """The width of one view."""
     height_px: int = 1080
     drift_ppm: float = 0.0
     file_kind: FileKind = FileKind.ZIPPED
     bytes_per_s: float | None = None
-    """Of the link; None as fast as its speed allows."""
+    """The link throughput, or None for the maximum at its speed."""
     ack_ms: float = 0.0
     """How long each ack takes."""
     blocks_kept: int = 32
-    """So many blocks wait for a slow host; later ones are lost, and their ids with them."""
+    """The number of blocks buffered for a slow host; later blocks and their IDs are lost."""
 
     @property
     def size_px(self) -> tuple[int, int]:
@@ -45,7 +45,7 @@ class Sensor:
 
 
 class Imager:
-    """Applies the camera's settings to pictures."""
+    """The stage that applies the camera's settings to scenes."""
 
     def __init__(self, sensor: Sensor, settings: Settings) -> None:
         self._sensor = sensor
@@ -53,7 +53,7 @@ class Imager:
         self._darkroom = Darkroom()
 
     def images(self, left: Image, right: Image, exposure: Exposure, lit_us: float) -> list[Image]:
-        """What goes out as blocks, one after the other."""
+        """Return the images to send as blocks, in order."""
         wanted = {
             Eyes.LEFT: [left],
             Eyes.RIGHT: [right],
@@ -67,7 +67,7 @@ class Imager:
         return [self._cropped(image) for image in found]
 
     def region(self) -> tuple[int, int, int, int]:
-        """x, y, width and height of what is read out, as far as it lies on the sensor."""
+        """Return x, y, width and height of the readout region, clipped to the sensor."""
         x, y, width, height = (
             self._settings.integer(name) for name in ("OffsetX", "OffsetY", "Width", "Height")
         )

@@ -1,4 +1,4 @@
-"""The features' registers, filled with their defaults and guarded as the XML says."""
+"""The feature registers, with the defaults and constraints that the XML declares."""
 
 import struct
 from collections.abc import Callable, Mapping
@@ -12,7 +12,7 @@ Snapshot = Mapping[str, tuple[bytes, ...]]
 
 
 class Settings:
-    """Reads and writes features by name, as the camera's own firmware does."""
+    """Access to features by name, as the camera's firmware has it."""
 
     def __init__(self, features: tuple[Feature, ...], space: AddressSpace) -> None:
         self.features = features
@@ -34,7 +34,7 @@ class Settings:
         return self.register(name, index).integer
 
     def real(self, name: str, index: int = 0) -> float:
-        """Of a float feature, in its unit."""
+        """Return the value of a float feature, in its unit."""
         feature, register = self._by_name[name], self.register(name, index)
         if not isinstance(feature, Scaled):
             return register.real
@@ -42,19 +42,19 @@ class Settings:
         return raw / feature.per_unit
 
     def chosen(self, name: str, index: int = 0) -> str:
-        """The entry of an enumeration."""
+        """Return the current entry of an enumeration."""
         feature = self._by_name[name]
         assert isinstance(feature, Choice)
         value = self.integer(name, index)
         return next(entry for entry, number in feature.entries.items() if number == value)
 
     def on_write(self, name: str, act: Callable[[], None]) -> None:
-        """Do this whenever a host has written any of the feature's registers."""
+        """Register a callback for host writes to any of the feature's registers."""
         for register in self._registers[name]:
             register.written = act
 
     def snapshot(self) -> Snapshot:
-        """All that a host may set."""
+        """Return the values of all host-writable features."""
         return {
             name: tuple(bytes(r.data) for r in registers)
             for name, registers in self._registers.items()

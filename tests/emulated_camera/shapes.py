@@ -1,4 +1,4 @@
-"""Stereo heads of every shape, plugged in."""
+"""Emulated stereo rigs in every supported layout."""
 
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -14,23 +14,23 @@ LEFT_SERIAL, RIGHT_SERIAL, HEAD_SERIAL = "EMU-LEFT-01", "EMU-RIGHT-02", "EMU-HEA
 
 
 class Shape(StrEnum):
-    """How the two eyes reach the host."""
+    """How the left and right images reach the host."""
 
     TWO_DEVICES = "two-devices"
-    """The left one has the flash and, over the wire, triggers the right one."""
+    """The left camera drives the flash and triggers the right camera over the sync wire."""
     SIDE_BY_SIDE = "side-by-side"
     ALTERNATING = "alternating"
 
 
 @dataclass(frozen=True, slots=True)
 class StereoHead:
-    """A head and its cameras, left before right."""
+    """A rig and its cameras, left first."""
 
     head: Head
     cameras: tuple[Camera, ...]
 
     def plug(self, speed: Speed = Speed.SUPER) -> None:
-        """Plug all in, those that are plugged in already after pulling them."""
+        """Plug in all cameras, first unplugging any that are attached."""
         self.unplug()
         for camera in self.cameras:
             self.head.bus.plug(camera, speed)
@@ -41,7 +41,7 @@ class StereoHead:
 
 
 def stereo_head(bus: UsbBus, shape: Shape, source: PictureSource, eye: Sensor) -> StereoHead:
-    """A head of this shape, not plugged in yet; `eye` says what one eye is like."""
+    """Create an unplugged rig with this layout and the given sensor for each view."""
     head = Head(bus, source)
     parts = {
         Shape.TWO_DEVICES: ((Eyes.LEFT, LEFT_SERIAL), (Eyes.RIGHT, RIGHT_SERIAL)),

@@ -1,4 +1,4 @@
-"""When a camera exposes: by itself at its frame rate, or when it is triggered."""
+"""Exposure timing, either free-running or triggered."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,7 +12,7 @@ READOUT_NS = 6_000_000
 
 @dataclass(frozen=True, slots=True)
 class Exposure:
-    """One opening of the shutter, in the machine's time."""
+    """One exposure, in host time."""
 
     start_ns: int
     end_ns: int
@@ -23,13 +23,13 @@ class Exposure:
 
 
 class Shutter:
-    """Says when exposures begin; what becomes of them is the camera's."""
+    """The scheduler of exposure start times; the camera processes the exposures."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self.running = False
         self.missed = 0
-        """Triggers that came while the camera could not take them."""
+        """The number of triggers that arrived while the camera could not accept them."""
         self._free_ns = 0
         self._next_ns = 0
         self._left = 0.0
@@ -49,7 +49,7 @@ class Shutter:
         return self._settings.chosen("TriggerMode") == "On"
 
     def triggers(self, source: str, rising: bool = True) -> bool:
-        """Whether this edge or command is what the camera waits for."""
+        """Return whether the camera is waiting for this edge or command."""
         edge = "RisingEdge" if rising else "FallingEdge"
         wanted = source not in LINES or self._settings.chosen("TriggerActivation") == edge
         return self.triggered and wanted and self._settings.chosen("TriggerSource") == source
@@ -65,7 +65,7 @@ class Shutter:
         return self._exposure(start_ns)
 
     def free_running(self, now_ns: int) -> Iterator[Exposure]:
-        """Those exposures that have begun since the last time, unless triggers are waited for."""
+        """Yield the free-running exposures that have begun since the last call."""
         while self.running and not self.triggered and self._next_ns <= now_ns:
             start_ns = max(self._next_ns, self._free_ns)
             if start_ns > now_ns:
@@ -84,7 +84,7 @@ class Shutter:
         return Exposure(start_ns, end_ns)
 
     def _exposure_us(self) -> float:
-        """What was set; with the automatic on it wanders, as in a changing light."""
+        """Return the set exposure time, which varies when auto exposure is on."""
         wander = (1.0, 1.4, 0.7)[self._count % 3]
         automatic = self._settings.chosen("ExposureAuto") != "Off"
         return self._settings.real("ExposureTime") * (wander if automatic else 1.0)

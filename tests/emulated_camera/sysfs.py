@@ -1,6 +1,6 @@
-"""The files by which Linux shows a USB device, below a folder that umockdev's preload shows.
+"""The sysfs and /dev files of a USB device, under a root exposed by umockdev's preload.
 
-Each attribute is one that libusb 1.0 reads, with or without udev.
+It has only the attributes that libusb 1.0 reads, with or without udev.
 """
 
 import shutil
@@ -10,7 +10,7 @@ from . import descriptors
 from .bus import Plugged
 
 UNREADABLE = Path("/proc/sys/kernel/version")
-"""A file that not even root may open for writing: it stands for one that lacks a udev rule."""
+"""A file that even root cannot open for writing, to simulate a missing udev rule."""
 _CONTROLLER = "devices/pci0000:00/0000:00:14.0"
 _MAJOR = 189
 
@@ -24,7 +24,7 @@ class Tree:
             (root / folder).mkdir(parents=True)
 
     def socket(self, plugged: Plugged) -> Path:
-        """Where the preload connects for the ioctls of an opened device."""
+        """Return the socket to which the preload sends an open device's ioctls."""
         path = self._root / "ioctl" / node(plugged).lstrip("/")
         path.parent.mkdir(exist_ok=True)
         return path
@@ -34,7 +34,7 @@ class Tree:
         folder.mkdir(parents=True)
         for name, content in _attributes(plugged).items():
             (folder / name).write_bytes(content)
-        # Relative links, since a process that sees them does not see the root.
+        # Use relative links, since client processes do not see the root.
         (folder / "subsystem").symlink_to("../../../../../bus/usb")
         self._node(plugged)
         self._link(plugged).symlink_to(f"../../..{device_path(plugged)}")
@@ -58,17 +58,17 @@ class Tree:
 
 
 def node(plugged: Plugged) -> str:
-    """The device's file in /dev."""
+    """Return the device's path in /dev."""
     return f"/dev/bus/usb/{plugged.bus_number:03}/{plugged.address:03}"
 
 
 def device_path(plugged: Plugged) -> str:
-    """Below /sys."""
+    """Return the device's path under /sys."""
     return f"/{_CONTROLLER}/usb{plugged.bus_number}/{_name(plugged)}"
 
 
 def properties(plugged: Plugged) -> dict[str, str]:
-    """What the kernel says of it in each event."""
+    """Return the properties that the kernel includes in each uevent."""
     return {
         "MAJOR": str(_MAJOR),
         "MINOR": str((plugged.bus_number - 1) * 128 + plugged.address - 1),

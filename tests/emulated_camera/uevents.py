@@ -1,7 +1,7 @@
-"""Hotplug messages to the processes under umockdev's preload, in the form that udevd sends.
+"""Hotplug messages in udevd's format, for processes under umockdev's preload.
 
-The header is that of libudev's monitor, which looks at the hashes of subsystem and
-device type before anything else.
+The header is that of libudev's monitor, which first filters on the hashes of the subsystem and
+device type.
 """
 
 import os
@@ -18,10 +18,10 @@ _HEADER = struct.Struct("=8s4sIII4s4s8x")
 
 
 class Listeners:
-    """The sockets at which processes wait for messages; used by one thread at a time.
+    """The sockets on which processes wait for messages; not thread-safe.
 
-    The preload names a socket by its number in its process, so that one process takes
-    the name from another that has the same number. A second name keeps it reachable.
+    The preload names a socket after its descriptor number, so a process can take over the name from
+    another with the same number. A second name keeps each socket reachable.
     """
 
     def __init__(self, root: Path) -> None:
@@ -30,14 +30,14 @@ class Listeners:
         self._kept.mkdir()
 
     def look(self) -> None:
-        """Remember who has begun to listen; to be called again and again."""
+        """Register new listeners; call this periodically."""
         for path in self._root.glob("event[0-9]*"):
-            # A name that another process takes just now is there again in a moment.
+            # A name that another process is taking over will reappear shortly.
             with suppress(FileExistsError, FileNotFoundError):
                 os.link(path, self._kept / str(path.stat().st_ino))
 
     def announce(self, plugged: Plugged, came: bool, number: int) -> None:
-        """Tell every listener; `number` counts the messages."""
+        """Notify every listener; `number` is the message's sequence number."""
         self.look()
         message = _message(plugged, "add" if came else "remove", number)
         with socket.socket(socket.AF_UNIX, socket.SOCK_RAW) as sender:
@@ -46,9 +46,9 @@ class Listeners:
                 try:
                     sender.sendto(message, str(path))
                 except ConnectionRefusedError:
-                    path.unlink()  # its process has ended
+                    path.unlink()  # Its process has exited.
                 except BlockingIOError:
-                    """It was stopped, and a real kernel would drop the message too."""
+                    """The process is stopped, and a real kernel would drop the message too."""
 
 
 def _message(plugged: Plugged, action: str, number: int) -> bytes:
@@ -68,7 +68,7 @@ def _message(plugged: Plugged, action: str, number: int) -> bytes:
 
 
 def murmur_hash(text: bytes) -> int:
-    """MurmurHash2 by Austin Appleby (public domain), 32 bit, seed 0."""
+    """Compute the 32-bit MurmurHash2 (Austin Appleby, public domain) with seed 0."""
     factor, mask = 0x5BD1E995, 0xFFFFFFFF
     found = len(text)
     whole = len(text) - len(text) % 4

@@ -1,4 +1,4 @@
-"""What one opened device file has asked for: URBs that wait, and URBs that are done."""
+"""The pending and completed URBs of one open device file."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .faults import Fault
 from .usb_device import Setup, Stalled, control
 
 URB = struct.Struct("<BBxxiIxxxxQii4iQ")
-"""`struct usbdevfs_urb` of 64-bit Linux; of it type, endpoint, status, flags, buffer, lengths."""
+"""`struct usbdevfs_urb` on 64-bit Linux: type, endpoint, status, flags, buffer, lengths."""
 _CONTROL, _BULK = 2, 3
 _SHORT_NOT_OK, _CONTINUES = 0x01, 0x04
 _SETUP_BYTES = 8
@@ -22,7 +22,7 @@ _IN = 0x80
 
 @dataclass(slots=True)
 class Urb:
-    """One request of libusb's; addresses are those of the client's memory."""
+    """One libusb request, with addresses in the client's memory."""
 
     address: int
     raw: bytes
@@ -32,7 +32,7 @@ class Urb:
     buffer: int
     length: int
     data: memoryview = _NOTHING
-    """What the client gets."""
+    """The data returned to the client."""
     status: int = 0
     actual: int = 0
 
@@ -43,27 +43,27 @@ class Urb:
 
     @property
     def wants_data(self) -> bool:
-        """Whether the client's buffer has to be read before anything is done."""
+        """Whether the client's buffer must be read before the request can be processed."""
         return self.type == _CONTROL or not self.endpoint & _IN
 
     @property
     def data_at(self) -> int:
-        """Where in the client's memory the answer goes."""
+        """The address in the client's memory that receives the response."""
         return self.buffer + (_SETUP_BYTES if self.type == _CONTROL else 0)
 
     def finished(self) -> bytes:
-        """The structure with its status and length."""
+        """Return the packed structure with its final status and length."""
         fields = list(URB.unpack(self.raw))
         fields[2], fields[6] = self.status, self.actual
         return URB.pack(*fields)
 
 
 class UrbQueue:
-    """Carries URBs out in order, by the kernel's rules for transfers cut into several.
+    """A queue that runs URBs in order, following the kernel's rules for split transfers.
 
-    A URB flagged as a continuation belongs to the transfer of the one before. When one
-    of a transfer comes back short though it must not, the rest of the transfer is
-    cancelled, and submitting more of it is refused until a new one begins.
+    A URB flagged as a continuation belongs to the same transfer as the previous one. If a URB
+    completes short when that is not allowed, the rest of the transfer is canceled, and further
+    continuations are refused until a new transfer begins.
     """
 
     def __init__(self, bus: UsbBus, plugged: Plugged, limit_bytes: int) -> None:
@@ -76,7 +76,7 @@ class UrbQueue:
         self._cut_short: set[int] = set()
 
     def submit(self, urb: Urb, data: bytes) -> int:
-        """Take a URB, with the client's data where it wants that; gives an errno or 0."""
+        """Accept a URB, with the client's data if needed, and return an errno or 0."""
         with self._bus.changed:
             self._bus.poll()
             if not self._bus.is_plugged(self._plugged):
@@ -91,7 +91,7 @@ class UrbQueue:
             return self._wait(urb)
 
     def discard(self, address: int) -> int:
-        """Cancel a URB that waits; gives an errno or 0."""
+        """Cancel a pending URB and return an errno or 0."""
         with self._bus.changed:
             for waiting in self._waiting.values():
                 for urb in waiting:
@@ -102,7 +102,7 @@ class UrbQueue:
             return errno.EINVAL
 
     def reap(self) -> Urb | None:
-        """One that is done, if any."""
+        """Return a completed URB, if there is one."""
         with self._bus.changed:
             if not self._done:
                 self._advance()
@@ -142,7 +142,7 @@ class UrbQueue:
         self._finish(urb, 0)
 
     def _advance(self) -> None:
-        """Let waiting URBs have what the device has for them."""
+        """Fill pending URBs with the data that the device has ready."""
         self._bus.poll()
         for endpoint, waiting in self._waiting.items():
             while waiting:
@@ -156,7 +156,7 @@ class UrbQueue:
                     break
 
     def _settle(self, urb: Urb, error: int) -> None:
-        """Finish a bulk IN URB, and with it the rest of its transfer where it fell short."""
+        """Complete a bulk IN URB, canceling the rest of its transfer if it was short."""
         short = urb.actual < urb.length and urb.flags & _SHORT_NOT_OK
         if error == errno.ENODEV:
             error = errno.ESHUTDOWN

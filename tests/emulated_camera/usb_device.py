@@ -28,7 +28,7 @@ class Request(IntEnum):
 
 
 class Stalled(Exception):
-    """The device does not know this request."""
+    """The device does not support this request."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,22 +47,22 @@ class Setup:
 
 
 class UsbFunction(Protocol):
-    """What a device does beside being one; every call is made under the bus's lock."""
+    """The device-specific behavior; every call is made under the bus's lock."""
 
     identity: Identity
     faults: Faults
     pipes: dict[int, InPipe]
 
     def powered(self, speed: Speed, now_ns: int) -> None:
-        """It was plugged in and starts from nothing."""
+        """Reset the device after it is plugged in."""
         ...
 
     def received(self, endpoint: int, data: bytes, now_ns: int) -> None:
-        """A bulk OUT transfer came."""
+        """Handle a bulk OUT transfer."""
         ...
 
     def poll(self, now_ns: int) -> None:
-        """Do all that is due by now."""
+        """Run everything that is due."""
         ...
 
 
@@ -84,7 +84,7 @@ def control(function: UsbFunction, speed: Speed, setup: Setup) -> bytes:
 
 
 def clear_halt(function: UsbFunction, endpoint: int) -> None:
-    """End a stall; what the host had not taken of a stream is gone."""
+    """Clear a stall, discarding stream data that the host has not read."""
     _set_halt(function, endpoint, False)
 
 

@@ -23,7 +23,7 @@ _NOT_HANDLED = -100 & 0xFFFF_FFFF_FFFF_FFFF
 _FAILED = 0xFFFF_FFFF_FFFF_FFFF
 _USB = ord("U")
 _SPEEDS = {Speed.HIGH: 3, Speed.SUPER: 5}
-"""As of `enum usb_device_speed`."""
+"""Values of `enum usb_device_speed`."""
 _PAUSE_S = 0.0005
 """The preload's device files are always ready to poll; without this libusb would spin."""
 _LONG_PAUSE_S = 0.002
@@ -37,7 +37,7 @@ class _Hangup(Exception):
 
 
 class UsbfsFile(threading.Thread):
-    """Serves one opened file until it is closed."""
+    """A server for one open file, which runs until the file is closed."""
 
     def __init__(
         self,
@@ -100,13 +100,13 @@ class UsbfsFile(threading.Thread):
         else:
             self._send(_WORDS.pack(_DONE, result, 0))
 
-    # Each call takes the ioctl's argument and gives its result, or minus an errno.
+    # Each handler takes the ioctl's argument and returns its result or a negated errno.
 
     def _nothing(self, argument: int) -> int:
         return 0 if self._bus.is_plugged(self._plugged) else -errno.ENODEV
 
     def _driver(self, argument: int) -> int:
-        """(interface, name)"""
+        """Handle the driver query, whose argument is (interface, name)."""
         if self._faults.armed(Fault.KERNEL_DRIVER):
             self._write(argument + 4, b"u3v\0")
             return 0
@@ -139,9 +139,9 @@ class UsbfsFile(threading.Thread):
         return 0
 
     def _later(self) -> int:
-        """Nothing is done yet: say so, when asked again and again after a little while.
+        """Report that no URB is complete, pausing briefly if polled repeatedly.
 
-        libusb asks twice more after each URB that it got, and only then goes on.
+        libusb polls twice more after each URB that it reaps before it continues.
         """
         if not self._bus.is_plugged(self._plugged):
             return -errno.ENODEV
@@ -165,7 +165,7 @@ class UsbfsFile(threading.Thread):
         return 0 if released else -errno.EINVAL
 
     def _may_use(self, endpoint: int) -> bool:
-        """The kernel claims the interface of an endpoint that is used without that."""
+        """Claim an endpoint's interface implicitly, as the kernel does, and return success."""
         interface = INTERFACES.get(endpoint)
         return interface is None or self._claims.take(self._plugged, interface, self)
 
@@ -174,7 +174,7 @@ class UsbfsFile(threading.Thread):
         return self._claim(argument)
 
     def _driver_ioctl(self, argument: int) -> int:
-        """(interface, code, data): the codes are those of detaching and attaching a driver."""
+        """Handle a driver detach or attach, whose argument is (interface, code, data)."""
         _, code = struct.unpack("<II", self._read(argument, 8))
         call = {22: self._detach, 23: self._nothing}.get(code & 0xFF)
         return call(argument) if call else -errno.ENOTTY
@@ -216,7 +216,7 @@ class UsbfsFile(threading.Thread):
         return int(number)
 
     def _read(self, address: int, count: int) -> bytes:
-        """The client's memory."""
+        """Read the client's memory."""
         self._send(_WORDS.pack(_READ_MEMORY, address, count))
         return self._received(count)
 

@@ -1,4 +1,4 @@
-"""Pairs of a board are found by the names that other programs give them."""
+"""Calibration image pairs are found under the names that other programs use."""
 
 from pathlib import Path
 

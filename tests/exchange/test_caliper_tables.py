@@ -1,4 +1,4 @@
-"""Caliper tables: every shape in use is read, and what is wrong is named with its place."""
+"""Every caliper table layout is read, and errors are reported with their location."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -24,7 +24,7 @@ from fieldcam.types import BlankMeaning, BlockRecord, Presence, Sighting, SizeSo
 
 FIRST, SECOND = date(2026, 5, 10), date(2026, 5, 14)
 EXPECTED = {(17, "1"): (8.5, 11.0), (17, "2"): (7.0, None), (18, "1"): (9.1, 12.0)}
-"""Sizes on the two days; the one without has fallen."""
+"""Sizes on the two days; the fruitlet without a second size has dropped."""
 ROWS = "1,17,1,8.5,11.0\n1,17,2,7.0,\n2,18,1,9.1,12.0\n"
 WIDE = "tree,cluster,fruit,diam.2026-05-10,diam.2026-05-14\n" + ROWS
 LONG = (
@@ -538,7 +538,7 @@ def test_sheet_names_are_dates_together(tmp_path: Path) -> None:
 
 
 def test_days_and_months_that_a_program_swapped_are_refused(tmp_path: Path) -> None:
-    """A program of the other order takes 01/08/2022 for 8 January, and leaves 17/06/2022."""
+    """A month-first program reads 01/08/2022 as January 8 but leaves 17/06/2022 as text."""
     rows: list[tuple[object, ...]] = [
         ("date", "cluster", "fruit", "diameter"),
         ("17/06/2022", 17, 1, 8.5),
@@ -549,7 +549,7 @@ def test_days_and_months_that_a_program_swapped_are_refused(tmp_path: Path) -> N
 
 
 def unfinished(lost: int, later: str = "") -> str:
-    """Ten clusters, of which the first `lost` have no size on the second visit."""
+    """Return ten clusters, of which the first `lost` have no size on the second visit."""
     heading = "tree,cluster,fruit,diam.2026-05-10,diam.2026-05-14,diam.2026-05-18\n"
     rows = (
         f"1,{tag},1,8.0,{'' if tag <= lost else 9.0},{later if tag <= lost else 10.0}"
@@ -567,7 +567,7 @@ def unfinished(lost: int, later: str = "") -> str:
     ],
 )
 def test_a_cluster_without_sizes(tmp_path: Path, text: str, presence: Presence | None) -> None:
-    """All fallen; not measured when most have none, or when it has some later."""
+    """Its fruit has dropped, unless most clusters lack sizes or it has sizes later."""
     found = read(tmp_path, text)
     first = next(each for each in found.record.fruitlets if each.tag_id == 1)
     seen = first.sightings.get(SECOND)
@@ -661,7 +661,7 @@ def test_fuzz_any_table_is_read_or_refused(
 
 @pytest.fixture(scope="module")
 def good_workbook(tmp_path_factory: pytest.TempPathFactory) -> bytes:
-    """Made once: a workbook holds the time at which it was written."""
+    """A workbook that is built only once, because it contains its creation time."""
     return workbook(tmp_path_factory.mktemp("good") / "gala.xlsx", SHEETS).read_bytes()
 
 
@@ -677,7 +677,7 @@ def test_a_workbook_that_lists_no_workbook_is_refused(good_workbook: bytes, tmp_
 def test_fuzz_a_damaged_workbook_is_read_or_refused(
     data: st.DataObject, good_workbook: bytes, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """Letters of one of its parts are changed; or bytes of the file itself, where none is."""
+    """Bytes are changed in one of its parts, or in the file itself if no part is chosen."""
     path = tmp_path_factory.getbasetemp() / "damaged.xlsx"
     with ZipFile(BytesIO(good_workbook)) as whole:
         parts = {name: bytearray(whole.read(name)) for name in whole.namelist()}

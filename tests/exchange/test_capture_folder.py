@@ -1,4 +1,4 @@
-"""Folders of captures are read in both layouts, and odd files are listed."""
+"""Capture folders are read in both layouts, and unexpected files are listed."""
 
 from datetime import date, datetime
 from pathlib import Path
@@ -18,7 +18,7 @@ def fill(folder: Path, *names: str) -> Path:
 
 
 def listed(folder: Path) -> list[tuple[str, int, int, str, str | None]]:
-    """Day, tag, view, left file and calibration of every capture."""
+    """Return the day, tag, view, left file and calibration of every capture."""
     return [
         (
             capture.day.isoformat(),

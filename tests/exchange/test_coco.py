@@ -1,4 +1,4 @@
-"""Masks as polygons: COCO's own tools draw them as they were."""
+"""Masks exported as polygons are reproduced by pycocotools."""
 
 import numpy as np
 from hypothesis import given
@@ -14,7 +14,7 @@ WIDTH, HEIGHT = 60, 50
 
 
 def drawn(outlines: list[list[float]]) -> BoolMask:
-    """(HEIGHT, WIDTH) as pycocotools draws them."""
+    """Rasterize outlines to a (HEIGHT, WIDTH) mask with pycocotools."""
     rle = coco_mask.merge(coco_mask.frPyObjects(outlines, HEIGHT, WIDTH))
     return np.asarray(coco_mask.decode(rle), np.bool_)
 
@@ -23,7 +23,7 @@ def drawn(outlines: list[list[float]]) -> BoolMask:
 def test_pycocotools_draws_the_mask_as_it_was(
     noise: np.ndarray, zoom: int, x0: int, y0: int
 ) -> None:
-    """Blobs of several pieces, to the pixel; only their holes and cracks are filled."""
+    """Multi-part blobs match to the pixel, except that holes and cracks are filled."""
     window = np.asarray(ndimage.zoom(noise.astype(np.float32), zoom, order=1) > 127)
     outlines = trace_polygons(Mask(x0, y0, window))
     assert bool(outlines) == window.any()

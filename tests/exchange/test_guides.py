@@ -1,4 +1,4 @@
-"""The tables that the guide shows are read as it says."""
+"""The example tables in the guide are read as documented."""
 
 import re
 from pathlib import Path
@@ -14,7 +14,7 @@ GUIDE = Path(__file__).resolve().parents[2] / "docs/tables.md"
 
 
 def shown(heading: str) -> str:
-    """The block of the guide that begins with this line."""
+    """Return the guide's code block that begins with this line."""
     block = re.search(rf"^    {re.escape(heading)}\n(?:    .*\n)*", GUIDE.read_text(), re.MULTILINE)
     assert block is not None
     return dedent(block[0])

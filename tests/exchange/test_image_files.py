@@ -1,4 +1,4 @@
-"""Images are read whole or refused in one sentence."""
+"""Images are read completely or rejected with a one-line error."""
 
 import struct
 import time

@@ -1,4 +1,4 @@
-"""The planned route as a table: what spreadsheets write is read, what is wrong is named."""
+"""Route tables from spreadsheets are read, and errors are reported with their line."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Tables of spreadsheets: dates are read together, sheets of any program within bounds."""
+"""Spreadsheet tables: dates are parsed together, and reading has bounded cost."""
 
 import time
 from datetime import date
@@ -194,7 +194,7 @@ ODF = "urn:oasis:names:tc:opendocument:xmlns"
 
 
 def opendocument(rows: str, dtd: str = "") -> bytes:
-    """A spreadsheet as LibreOffice saves it, with these rows in one sheet."""
+    """Build a LibreOffice spreadsheet with these rows in one sheet."""
     content = (
         f'<?xml version="1.0" encoding="UTF-8"?>{dtd}'
         f'<o:document-content xmlns:o="{ODF}:office:1.0" xmlns:t="{ODF}:table:1.0"'
@@ -260,7 +260,7 @@ def archive(**parts: bytes) -> bytes:
 
 
 def workbook_of(rows: str) -> bytes:
-    """A workbook whose sheet has these rows, as XML."""
+    """Build a workbook whose sheet has these XML rows."""
     book, out = BytesIO(far_cell(1, 2)), BytesIO()
     sheet = f'<worksheet xmlns="{MAIN}"><sheetData>{rows}</sheetData></worksheet>'
     with ZipFile(book) as given, ZipFile(out, "w", ZIP_DEFLATED) as written:

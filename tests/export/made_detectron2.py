@@ -1,4 +1,4 @@
-"""A narrow Mask R-CNN as Detectron2 saves it, without anything learnt."""
+"""A narrow, untrained Mask R-CNN in Detectron2's checkpoint format."""
 
 import numpy as np
 import numpy.typing as npt
@@ -14,7 +14,7 @@ LOUDNESS = {
     "anchor_deltas.weight": 0.03,
     "bbox_pred.weight": 0.2,
 }
-"""Makes some boxes certain, and none absurd."""
+"""These factors give some boxes high scores and keep all of them plausible."""
 
 CONFIG = f"""
 INPUT: {{MIN_SIZE_TEST: 1080, MAX_SIZE_TEST: 1440}}
@@ -47,11 +47,11 @@ MODEL:
     BBOX_REG_WEIGHTS: "(8.0, 8.0, 4.0, 4.0)"
   ROI_MASK_HEAD: {{NUM_CONV: 4, CONV_DIM: {PYRAMID}}}
 """
-"""As the paper's authors have it: all anchor sizes on every level, pictures at full size."""
+"""The paper's configuration: all anchor sizes on every level, and full-size images."""
 
 
 def detectron2_weights() -> dict[str, npt.NDArray[np.float32]]:
-    """Arrays by Detectron2's names."""
+    """Return the weight arrays under Detectron2's names."""
     return made_weights(_shapes(), LOUDNESS)
 
 

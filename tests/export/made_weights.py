@@ -1,4 +1,4 @@
-"""Weights of networks that learnt nothing, the same everywhere, and a picture for them."""
+"""Deterministic weights for untrained networks, and a test image."""
 
 from collections.abc import Mapping
 
@@ -11,7 +11,7 @@ Shape = tuple[int, ...]
 def made_weights(
     shapes: Mapping[str, Shape], loudness: Mapping[str, float] | None = None
 ) -> dict[str, npt.NDArray[np.float32]]:
-    """Arrays by name; `loudness` multiplies those whose names end as it says."""
+    """Return arrays by name; `loudness` maps name suffixes to scale factors."""
     random = np.random.RandomState(5)
     made = {name: _values(random, name, shape) for name, shape in sorted(shapes.items())}
     for ending, factor in (loudness or {}).items():
@@ -29,6 +29,6 @@ def _values(random: np.random.RandomState, name: str, shape: Shape) -> npt.NDArr
 
 
 def made_picture(height: int, width: int) -> npt.NDArray[np.float32]:
-    """(3, height, width) RGB 0 to 255: squares of 8 px in random colours."""
+    """Return a (3, height, width) RGB image, 0 to 255, of 8 px squares in random colors."""
     coarse = np.random.RandomState(6).randint(0, 256, (3, height // 8, width // 8))
     return np.kron(coarse, np.ones((1, 8, 8))).astype(np.float32)

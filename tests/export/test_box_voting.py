@@ -1,4 +1,4 @@
-"""A box is the mean of its like."""
+"""Box voting averages overlapping boxes."""
 
 import pytest
 import torch

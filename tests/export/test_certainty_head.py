@@ -1,4 +1,4 @@
-"""What the certainty head is told, and that it learns it without moving the masks."""
+"""The certainty head learns its targets without changing the masks."""
 
 import pytest
 import torch
@@ -26,7 +26,7 @@ def test_short_axis_of_an_ellipse(axes: tuple[float, float], angle: float) -> No
 
 
 def _case(width: float, hidden: float) -> tuple[torch.Tensor, torch.Tensor]:
-    """Logits of a mask `width` cells wide, and the truth: a disc of 20 cells, some of it hidden."""
+    """Return logits of a mask `width` cells wide, and a partly occluded 20-cell true disc."""
     whole = _disc((20.0, 20.0))
     visible = whole.clone()
     visible[:, : int(CELLS * hidden)] = 0

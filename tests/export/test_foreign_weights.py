@@ -1,4 +1,4 @@
-"""Checkpoints as other people's training programs leave them."""
+"""Checkpoints written by third-party training programs."""
 
 from argparse import Namespace
 from pathlib import Path

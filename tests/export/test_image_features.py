@@ -1,4 +1,4 @@
-"""Features of photographs as a network's first weights."""
+"""Initializing a network from pretrained image features."""
 
 import pytest
 import torch
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.export
 
 @pytest.fixture(scope="module")
 def learnt() -> dict[str, torch.Tensor]:
-    """Names and shapes of a ResNet-18, random values."""
+    """Random values with the names and shapes of a ResNet-18."""
     torch.manual_seed(4)
     model = FruitletMaskRCNN()
     names = {k: v.clone() for k, v in model.backbone.state_dict().items() if "pyramid" not in k}

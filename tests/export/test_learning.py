@@ -1,4 +1,4 @@
-"""The optimiser of both networks."""
+"""The optimizer used for both networks."""
 
 import copy
 

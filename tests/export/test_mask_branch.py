@@ -1,4 +1,4 @@
-"""What a cell of a mask sees, and what its width is taught."""
+"""The mask branch's receptive field and width loss."""
 
 import pytest
 import torch
@@ -17,7 +17,7 @@ def _disc_logits(radius: torch.Tensor) -> torch.Tensor:
 
 
 def _pull(radius_cells: float, inside: float = 1.0) -> float:
-    """How the loss changes with the radius of a disc that should have 20 cells."""
+    """Return the loss gradient for the radius of a disc whose true radius is 20 cells."""
     radius = torch.tensor(radius_cells, requires_grad=True)
     true = _disc_logits(torch.tensor(20.0)).sigmoid()
     loss = width_loss(_disc_logits(radius), true, torch.full_like(true, inside))

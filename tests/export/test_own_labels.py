@@ -1,4 +1,4 @@
-"""A lab's labelled pictures: what is read, what is left out, and a first model of them."""
+"""Loading custom labeled images, and training a first model on them."""
 
 import json
 from pathlib import Path
@@ -51,7 +51,7 @@ def label(**changed: object) -> dict[str, Any]:
 
 
 def coco(folder: Path, *labels: dict[str, Any], names: tuple[str, ...] = ("apple",)) -> Path:
-    """Two pictures, and a third that is missing."""
+    """Write a COCO dataset with two images and a third that is missing."""
     files = ["a.png", "b.png", "gone.png"]
     for name in files[:2]:
         picture(folder / "images" / name)
@@ -167,7 +167,7 @@ def yolo(folder: Path, count: int = 4) -> Path:
 
 def test_boxes_of_yolo_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     yolo(tmp_path)
-    (tmp_path / "notes.json").write_text('{"categories": []}')  # as Label Studio adds it
+    (tmp_path / "notes.json").write_text('{"categories": []}')  # Label Studio adds this file.
     (tmp_path / "labels" / "train" / "IMG_1.txt").write_text("0 1.5 0.5 0.25 0.25\n")
     (tmp_path / "labels" / "train" / "IMG_2.txt").unlink()
     assert len(own_pictures(tmp_path)) == 2
@@ -197,7 +197,7 @@ def test_a_round_part_is_the_whole_fruitlet(cut: float, whole: bool) -> None:
 
 
 class Finds:
-    """Sees one square, right where it is."""
+    """A detector that finds one square at its exact position."""
 
     def detect(self, _image: torch.Tensor) -> Detections:
         box = torch.tensor([[10.0, 20.0, 40.0, 50.0]])
@@ -316,7 +316,7 @@ def test_labels_beside_their_correction_are_refused(tmp_path: Path) -> None:
 def test_a_run_goes_on_with_its_own_fold_alone(tmp_path: Path) -> None:
     checkpoint = tmp_path / "last.pt"
     keep_to_fold(checkpoint, ["b"], ["a"])
-    keep_to_fold(checkpoint, ["a"], ["b"])  # nothing was learnt yet
+    keep_to_fold(checkpoint, ["a"], ["b"])  # Nothing has been trained yet.
     checkpoint.touch()
     keep_to_fold(checkpoint, ["moved/a"], ["moved/b"])
     with pytest.raises(InputError, match="other pictures"):

@@ -1,4 +1,4 @@
-"""A lab's own pairs: how they may lie, their truth, what they teach, and a first network."""
+"""Loading custom stereo pairs and their ground truth, and training a first network."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def png16(disparity: np.ndarray) -> bytes:
 
 
 def write_pair(folder: Path, left: str, right: str, seed: int = 1) -> None:
-    """Noise that lies `DISPARITY_PX` further left in the right picture."""
+    """Write a noise pair with a disparity of `DISPARITY_PX`."""
     noise = np.random.default_rng(seed).integers(0, 255, (HEIGHT, WIDTH + DISPARITY_PX, 3))
     smooth = cv2.GaussianBlur(noise.astype(np.uint8), (0, 0), 1.2)
     for name, first in ((left, 0), (right, DISPARITY_PX)):
@@ -146,7 +146,7 @@ def test_real_pairs_are_cut_around_what_is_there(real: Path, tmp_path: Path) -> 
     scene = tmp_path / "Teddy"
     shutil.copytree(real / "stereo" / "middlebury2003_Teddy", scene)
     quarter = cv2.imread(str(scene / "disp2.png"), cv2.IMREAD_UNCHANGED)
-    assert quarter is not None  # four steps to a pixel, which nothing in the file says
+    assert quarter is not None  # The file uses four steps per pixel without declaring it.
     (scene / "disp2.png").write_bytes(png16(quarter / 4))
     (known,) = map(whole, own_pairs(tmp_path))
     (scene / "disp2.png").unlink()
@@ -174,7 +174,7 @@ def test_pictures_differ_least_at_the_right_disparity(tmp_path: Path) -> None:
 
 
 def judged_as(monkeypatch: pytest.MonkeyPatch, before: float, after: float) -> None:
-    """Whatever a network is worth, it counts as `before` at first, and as `after` from then on."""
+    """Patch evaluation to return `before` the first time and `after` from then on."""
     told = iter([before])
 
     def judged(*arguments: object) -> PairScores:

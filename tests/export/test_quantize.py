@@ -1,4 +1,4 @@
-"""Networks of 8 bits find what those of 32 bits find."""
+"""INT8 networks give the same detections as FP32 networks."""
 
 from pathlib import Path
 

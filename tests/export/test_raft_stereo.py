@@ -1,4 +1,4 @@
-"""Checkpoints of RAFT-Stereo's authors become files that the app sizes with."""
+"""Conversion of official RAFT-Stereo checkpoints for use in the app."""
 
 import json
 from dataclasses import replace
@@ -25,7 +25,7 @@ OFFICIAL = {
     "instance": replace(raft.OFFICIAL, context_norm=raft.Norm.INSTANCE),
 }
 GOLDEN = json.loads((Path(__file__).parents[1] / "golden" / "raft_stereo.json").read_text())
-"""Each eighth pixel of what the authors' own code gives after three iterations."""
+"""Every eighth pixel of the official code's output after three iterations."""
 NARROW = {
     "hidden_dims": (8, 8, 8),
     "encoder_widths": (8, 8, 8),
@@ -89,7 +89,7 @@ def test_a_graph_that_differs_is_not_written(
 
 
 class Code:
-    """Would make a file if a checkpoint that holds it were trusted."""
+    """A payload that creates a file if its checkpoint is unpickled unsafely."""
 
     def __init__(self, made: Path) -> None:
         self.made = made

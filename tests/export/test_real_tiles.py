@@ -1,4 +1,4 @@
-"""Photographs with boxes: what is read, what is named and left out, what is pasted on them."""
+"""Photographs with box labels: loading, skipping bad tiles and copy-paste augmentation."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Training crops: masks, boxes and pixels stay together; drawn truth is exact."""
+"""Training crops keep masks, boxes and pixels aligned, and synthetic truth is exact."""
 
 from pathlib import Path
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.export
 
 
 def _window(side: int = 200) -> windows.Window:
-    """Two fruitlets whose brightness tells them from the ground; one partly hidden."""
+    """Return a window with two bright fruitlets, one of them partly occluded."""
     y, x = np.mgrid[0:side, 0:side]
     near = np.hypot(x - 70, y - 80) < 30
     far = np.hypot(x - 120, y - 80) < 28

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.export
 
 
 def _disc(radius: float, centre: tuple[float, float], side: int) -> torch.Tensor:
-    """(1, 1, side, side) exact-looking coverage; pixel edge coordinates."""
+    """Return a disc's (1, 1, side, side) antialiased coverage, in pixel edge coordinates."""
     zoom = 8
     axis = (np.arange(side * zoom) + 0.5) / zoom
     inside = np.hypot(axis[None] - centre[0], axis[:, None] - centre[1]) < radius
@@ -24,7 +24,7 @@ def _disc(radius: float, centre: tuple[float, float], side: int) -> torch.Tensor
 @pytest.mark.parametrize("radius", [8.0, 17.3, 35.0, 60.0])
 @pytest.mark.parametrize("shift", [(0.0, 0.0), (0.37, -0.21)])
 def test_half_line_of_a_discs_target_is_the_disc(radius: float, shift: tuple[float, float]) -> None:
-    """As the app draws it."""
+    """The contour is extracted as in the app."""
     x, y = 100.0 + shift[0], 100.0 + shift[1]
     box = torch.tensor([[x - radius, y - radius, x + radius, y + radius]])
     window = mask_branch.grow_boxes(box, 1.4)

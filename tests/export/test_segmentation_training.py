@@ -160,7 +160,7 @@ def test_masks_alone_leave_all_else_as_it_is(shards: Path, tmp_path: Path) -> No
 
 
 def _trained(run: train.Run, steps: int) -> None:
-    """Up to this step, on pictures of its own."""
+    """Train up to this step on separate images."""
     stream = run.stream()
     while run.progress.step < steps:
         run.step(next(stream))
@@ -313,7 +313,7 @@ def test_onnx_without_detections(tmp_path: Path) -> None:
 def test_manifest_keeps_the_other_role(
     graph: conversion.FruitletGraph, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # Drawn fruit gives an untrained network scores that tie within rounding.
+    # On synthetic fruit, an untrained network's scores tie within rounding error.
     monkeypatch.setattr(conversion, "parity_images", lambda: _images((128, 128)))
     (tmp_path / "manifest.json").write_text('{"schema": 1, "stereo": {"file": "x.onnx"}}')
     weights = tmp_path / "model.safetensors"

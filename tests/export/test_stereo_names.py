@@ -48,7 +48,7 @@ def test_published_parameter_is_there(
 
 def test_default_has_as_many_entries_as_published(default: dict[str, tuple[int, ...]]) -> None:
     assert len(default) == 337
-    # Instance normalisation has no parameters, and no confidence head is published.
+    # Instance normalization has no parameters, and no confidence head is published.
     assert not [name for name in default if name.startswith("fnet") and "norm" in name]
     assert not [name for name in default if "confidence" in name]
 

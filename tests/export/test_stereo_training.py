@@ -1,4 +1,4 @@
-"""A small network trains, stops, resumes and becomes a graph that agrees with it."""
+"""A small stereo network trains, stops, resumes and exports to a matching graph."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ pytestmark = pytest.mark.export
 
 
 def _batch() -> StereoBatch:
-    """A noise picture moved by 6 px: everything matches except the first columns."""
+    """Return a noise pair shifted by 6 px, in which all but the first columns match."""
     rng = np.random.default_rng(1)
     left = rng.integers(0, 255, (64, 64, 3), dtype=np.uint8)
     flags = np.ones((64, 64), bool)
@@ -68,7 +68,7 @@ def test_correlation_is_highest_at_the_match_and_its_loss_knows() -> None:
     batch = _batch()
     right_cells = torch.full((1, 16, 16, 16), -4.0)
     column = torch.arange(16)
-    # 6 px are one and a half cells of 4 px: the match lies between two cells.
+    # 6 px is one and a half 4 px cells, so the match lies between two cells.
     for shift in (1, 2):
         right_cells[:, :, column[2:], column[2:] - shift] = 4.0
     matched = losses.matching_loss(right_cells, batch)
@@ -128,7 +128,7 @@ def test_a_stopped_run_continues_as_if_it_had_not_stopped(tmp_path: Path) -> Non
 
 @pytest.fixture
 def common(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Options of a run of a tiny network."""
+    """Command-line options for training a tiny network."""
     monkeypatch.setattr(command, "SHIPPED", TINY)
     monkeypatch.setattr(data, "SHAPES", ((1, 64),))
     monkeypatch.setattr(data, "LayeredScenes", partial(data.LayeredScenes, textures=1))
@@ -223,7 +223,7 @@ def test_graph_agrees_with_its_network_at_any_size(tmp_path: Path) -> None:
 
 
 class Flat:
-    """The same pair again and again; its validations never become better after the second."""
+    """A source that repeats one pair, so validation stops improving after the second run."""
 
     def __init__(self, stop: Callable[[], None] | None = None) -> None:
         self.judged = iter([3.0, 2.0, *[2.5] * 9])

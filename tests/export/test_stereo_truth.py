@@ -1,4 +1,4 @@
-"""Truth stays where it belongs when a pair is cut, shrunk, mirrored or disturbed."""
+"""Ground truth stays aligned when a pair is cropped, scaled, mirrored or augmented."""
 
 from functools import partial
 from pathlib import Path
@@ -22,7 +22,7 @@ OFFSET_PX = 200
 
 
 def _picture(columns: np.ndarray) -> np.ndarray:
-    """A smooth picture that can be drawn at any fractional column, (rows, columns, 3) uint8."""
+    """Sample a smooth (rows, columns, 3) uint8 image at fractional columns."""
     rows = np.arange(columns.shape[0])[:, None]
     waves = [np.sin(columns / a + rows / b) for a, b in ((5, 9), (7, 6), (11, 8))]
     return np.stack([127 + 100 * wave for wave in waves], axis=-1).astype(np.uint8)
@@ -34,7 +34,7 @@ def plane(tmp_path: Path) -> Path:
     columns = np.broadcast_to(np.arange(SIDE, dtype=float), (SIDE, SIDE))
     slope, base = 0.05, 6.0
     disparity = (base + slope * columns + OFFSET_PX).astype(np.float32)
-    # What the right eye sees at x came from (x + base) / (1 - slope) in the left.
+    # Column x of the right image comes from (x + base) / (1 - slope) in the left.
     np.savez_compressed(
         tmp_path / "1.npz",
         left=_picture(columns),
@@ -48,7 +48,7 @@ def plane(tmp_path: Path) -> Path:
 
 
 def _mismatch(pair: object) -> float:
-    """Mean grey difference between left pixels and their true matches."""
+    """Return the mean gray difference between left pixels and their true matches."""
     columns = np.arange(pair.disparity.shape[1]) - pair.disparity  # type: ignore[attr-defined]
     inside = (columns >= 0) & (columns <= pair.disparity.shape[1] - 1)  # type: ignore[attr-defined]
     matched = sample.sample_columns(columns, pair.right[..., 0].astype(np.float32))  # type: ignore[attr-defined]
@@ -120,7 +120,7 @@ def test_photographs_become_textures_and_a_damaged_one_does_not(tmp_path: Path) 
 def test_fruit_stays_on_its_columns(plane: Path) -> None:
     small = sample.shrink(data.read_shard(plane), 64, 64)
     assert np.array_equal(np.flatnonzero(small.fruit[5]), np.arange(46, 64))
-    # Column 91 is seen at 91 - 6 - 0.05 * 91 = 80.45 by the right eye, which is then mirrored.
+    # Column 91 is at 91 - 6 - 0.05 * 91 = 80.45 in the right image, which is then mirrored.
     turned = sample.mirrored_swap(data.read_shard(plane))
     assert np.flatnonzero(turned.fruit[5]).max() in (127 - 81, 127 - 80)
 

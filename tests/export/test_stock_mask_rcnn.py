@@ -1,4 +1,4 @@
-"""Mask R-CNN checkpoints of Detectron2 and torchvision become files that the app sizes with."""
+"""Conversion of Detectron2 and torchvision Mask R-CNN checkpoints for use in the app."""
 
 import json
 from pathlib import Path
@@ -23,12 +23,12 @@ networks = pytest.importorskip("export.export_segmentation")
 pytestmark = pytest.mark.export
 
 GOLDEN = json.loads((Path(__file__).parents[1] / "golden" / "detectron2.json").read_text())
-"""What Detectron2's own code finds in the made picture."""
+"""Detectron2's detections on the test image."""
 
 
 @pytest.fixture(scope="module")
 def trained(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A checkpoint with its configuration beside it, as Detectron2 leaves them."""
+    """A checkpoint and its configuration file, as Detectron2 saves them."""
     folder = tmp_path_factory.mktemp("output")
     weights = {name: torch.from_numpy(value) for name, value in detectron2_weights().items()}
     torch.save({"model": weights, "iteration": 9999}, folder / "model_final.pth")
@@ -37,7 +37,7 @@ def trained(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def detectron2_found(kind: int) -> list[object]:
-    """Its fruitlets of some classes, as the graph would give them."""
+    """Return Detectron2's detections of some classes in the graph's output format."""
     kept = np.equal(GOLDEN["classes"], kind)
     boxes = np.array(GOLDEN["boxes_px"])[kept]
     bits = np.array([list(bytes.fromhex(each)) for each in GOLDEN["masks"]], np.uint8)
@@ -70,7 +70,7 @@ def test_masks_end_where_detectron2_ends_them() -> None:
     box = torch.tensor([[5.3, 4.8, 64.9, 85.6]])
     (window,), (wider,) = (each.numpy() for each in graphs.framed(box, logits))
     mine = resample(wider[0], window.tolist(), Region(0, 0, 72, 96)) > 0
-    # Its way: probabilities of pixel centres in the box, and zero beyond.
+    # Detectron2 samples probabilities at pixel centers inside the box, and zero outside.
     x = (torch.arange(72) + 0.5 - 5.3) / 59.6 * 2 - 1
     y = (torch.arange(96) + 0.5 - 4.8) / 80.8 * 2 - 1
     grid = torch.stack(torch.meshgrid(x, y, indexing="xy"), dim=-1)[None]
@@ -116,7 +116,7 @@ def test_torchvision_finds_the_same(tmp_path: Path) -> None:
     torch.save(source.state_dict(), tmp_path / "mine.pth")
     picture = torch.from_numpy(made_picture(160, 224))
     network = conversion.load_network(tmp_path / "mine.pth", None, from_coco=False)
-    for model in (source, network):  # a thousand proposals would take a while
+    for model in (source, network):  # A thousand proposals would be slow.
         model.rpn._post_nms_top_n = {"testing": 20}
     with torch.no_grad():
         (theirs,) = source([picture / 255])

@@ -1,4 +1,4 @@
-"""Looks that the orchard lacks: seeded, crowded, of the leaves' colour, in the sun."""
+"""Out-of-distribution scenes: seeded, crowded, leaf-colored and sunlit."""
 
 import numpy as np
 import pytest

@@ -1,4 +1,4 @@
-"""Weights as the model zoo of Detectron2 has them."""
+"""Weights in the pickle format of the Detectron2 model zoo."""
 
 import os
 import pickle

@@ -1,4 +1,4 @@
-"""A stereo network that learns in seconds."""
+"""A stereo network that trains in seconds."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Bounds on files from elsewhere: their kind, their length, and what reading them costs."""
+"""Limits on the type, size and parsing cost of untrusted files."""
 
 import os
 import sys
@@ -18,7 +18,7 @@ TIGHT = FileLimits("note", 10, max_cpu_s=1, max_memory_bytes=100 * MIB)
 
 @pytest.fixture(autouse=True)
 def readers_of_this_module(monkeypatch: pytest.MonkeyPatch) -> None:
-    """So that a child finds them."""
+    """Make this module's readers importable in a subprocess."""
     folders = (HERE.parents[1], HERE.parent, HERE)
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(map(str, folders)))
 

@@ -1,4 +1,4 @@
-"""Small blocks written down by hand."""
+"""Small handwritten block records."""
 
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
@@ -8,7 +8,7 @@ from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, Size
 FIRST = date(2026, 5, 10)
 FALLEN, NOT_SEEN, SEEN = Presence.FALLEN, Presence.NOT_SEEN, Presence.SEEN
 Known = float | Presence | None
-"""A size, or what else is known; None for nothing."""
+"""A size, another kind of observation, or None if there is none."""
 
 
 def on(day: int) -> date:
@@ -16,7 +16,7 @@ def on(day: int) -> date:
 
 
 def made_fruitlet(tag: int, name: str, known: Mapping[int, Known]) -> FruitletRecord:
-    """By day from 0 on."""
+    """Build a fruitlet record from observations by day, starting at day 0."""
     return FruitletRecord(
         tag, name, {on(day): _sighting(what) for day, what in known.items() if what is not None}
     )
@@ -31,7 +31,7 @@ def _sighting(what: float | Presence) -> Sighting:
 def made_block(
     fruitlets: Sequence[FruitletRecord], source: SizeSource = SizeSource.CALIPERS
 ) -> BlockRecord:
-    """Visited wherever something is known."""
+    """Build a block in which a cluster counts as visited on each day that it has data."""
     days = sorted({day for each in fruitlets for day in each.sightings})
     visited = {
         day: frozenset(each.tag_id for each in fruitlets if day in each.sightings) for day in days
@@ -40,5 +40,5 @@ def made_block(
 
 
 def fast_ones(count: int = 20, rate: float = 1.0, days: int = 4) -> list[FruitletRecord]:
-    """Fruitlets of cluster 1 with one rate, from 8 mm on."""
+    """Build fruitlets of cluster 1 that start at 8 mm and grow at the same rate."""
     return [made_fruitlet(1, f"fast {i}", {0: 8.0, days: 8.0 + rate * days}) for i in range(count)]

@@ -12,8 +12,8 @@ SIZES = st.lists(st.floats(3, 30), min_size=2, max_size=30)
 def test_a_worked_example() -> None:
     found = compute_agreement(5 * [10.2, 9.9, 12.5, 8.0], 5 * [10.0, 10.0, 12.0, 8.4])
     assert found is not None and found.n == 20
-    # Differences 0.2, -0.1, 0.5, -0.4: mean 0.05, sum of squares 0.46 - 4 * 0.05^2 = 0.45, five
-    # times over 19.
+    # The differences 0.2, -0.1, 0.5, -0.4 have mean 0.05 and sum of squares 0.46 - 4 * 0.05^2 =
+    # 0.45. They occur five times, with 19 degrees of freedom.
     assert found.bias_mm == pytest.approx(0.05)
     sd_mm = (5 * 0.45 / 19) ** 0.5
     assert found.sd_mm == pytest.approx(sd_mm)

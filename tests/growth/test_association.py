@@ -1,4 +1,4 @@
-"""Fruitlets are followed from picture to picture by where they hang, not by their size."""
+"""Fruitlets are tracked across captures by position, not by size."""
 
 from dataclasses import replace
 
@@ -91,7 +91,7 @@ def test_size_that_no_fruitlet_grows_to_in_two_days_is_not_matched() -> None:
 def test_a_fruitlet_does_not_shrink_by_more_than_its_errors(
     grown_mm: float, sd_mm: float | None, one: bool
 ) -> None:
-    """At a place that would do for either."""
+    """The position is consistent with either outcome."""
     views = [
         made_view(name, [Sphere(0, np.zeros(3), size, sd_mm)], Pose(tagged=True))
         for name, size in (("a", 12.0), ("b", 12.0 + grown_mm))
@@ -108,7 +108,7 @@ def test_a_fruitlet_does_not_shrink_by_more_than_its_errors(
 def test_the_odds_of_sizes_are_those_of_growth_that_is_never_negative(
     days: int, sizes: list[float | None], sd_mm: float | None
 ) -> None:
-    """Against the integral over all growth, in steps; an unknown size says nothing."""
+    """The odds match a numerical integral over growth; an unknown size is uninformative."""
     first, second = (
         extract_points(made_view(name, [replace(s, sd_mm=sd_mm) for s in ring(sizes)]))
         for name in "ab"
@@ -161,7 +161,7 @@ def test_of_two_views_the_better_known_size_counts(
     sds_mm: tuple[float | None, float | None],
     counts: int,
 ) -> None:
-    """The second view's is the larger; of unknown errors that one counts, as in the paper."""
+    """The second view has the larger size, which wins if errors are unknown (as in the paper)."""
     views = [
         made_view(name, [replace(s, diameter_mm=size, sd_mm=sd) for s in ring([8.0])])
         for name, size, sd in zip("ab", (8.0, 8.2), sds_mm, strict=True)

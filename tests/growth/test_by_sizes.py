@@ -1,4 +1,4 @@
-"""Forecasts from the sizes of two walks whose fruitlets nobody followed."""
+"""Forecasts from the size distributions of two untagged walks."""
 
 from dataclasses import replace
 from datetime import date, timedelta
@@ -26,13 +26,13 @@ def trials() -> list[Trial]:
 
 
 def made_walk(day: date, sizes_mm: list[float], clusters: int = 30) -> SizeSample:
-    """Each cluster has these sizes, and is none of another walk's."""
+    """Build a walk of clusters with these sizes that appear in no other walk."""
     found = (SampledCluster((day, n), tuple(sizes_mm), len(sizes_mm)) for n in range(clusters))
     return SizeSample(day, tuple(found))
 
 
 def grown(sample: SizeSample, days: int, mm_per_day: float) -> SizeSample:
-    """All of its fruitlets, some days later."""
+    """Return the sample with all of its fruitlets grown for some days."""
     clusters = (
         replace(each, diameters_mm=tuple(mm + days * mm_per_day for mm in each.diameters_mm))
         for each in sample.clusters

@@ -1,4 +1,4 @@
-"""Dates that no season has: told before a forecast or a comparison is believed."""
+"""Implausible dates are reported with forecasts and comparisons."""
 
 import json
 from datetime import date, timedelta
@@ -64,7 +64,7 @@ def test_a_table_with_such_dates_is_told_first(
 
 
 def evaluated(tmp_path: Path, capsys: Capture, years: int) -> tuple[int, str, str]:
-    """The stored block against its own sizes, as a table of other years would have them."""
+    """Evaluate the stored block against its own sizes, dated in other years."""
     field = grown_field(tmp_path / "field")
     heading = ",".join(f"diam.{day.replace(year=day.year + years)}" for day in DAYS)
     lines = [

@@ -1,4 +1,4 @@
-"""Sizes by camera against calipers: who is compared with whom, and what comes out."""
+"""Pairing and scoring of camera sizes against caliper sizes."""
 
 from datetime import timedelta
 

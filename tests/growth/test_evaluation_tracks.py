@@ -1,4 +1,4 @@
-"""Association, fates and forecasts are scored by names."""
+"""Association, fates and forecasts are scored against named fruitlets."""
 
 from dataclasses import replace
 from datetime import date
@@ -26,7 +26,7 @@ GROWN = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[12.0, 9.0, 9.5, 8.9]]
 
 
 def tracked(number: int, *visits: tuple[int, list[tuple[str, int]] | Presence]) -> Track:
-    """What each day holds: (reading, fruitlet) of each picture, or what is said of it."""
+    """Build a track from each day's (result, fruitlet) pairs or presence state."""
     found: dict[date, TrackedVisit] = {}
     for on, what in visits:
         if isinstance(what, Presence):
@@ -42,11 +42,11 @@ LOST = {
     said: tracked(1, (0, [("17/0/0", 0)]), (4, said))
     for said in (Presence.FALLEN, Presence.NOT_SEEN)
 }
-"""Fruit "a", of which there is nothing to be seen on day 4."""
+"""Fruit "a" is not visible on day 4."""
 
 
 def joined(*pairs: tuple[int, int]) -> list[Track]:
-    """Fruitlets of day 0 and of day 4 that are taken for one."""
+    """Build tracks that match fruitlets of day 0 with fruitlets of day 4."""
     return [
         tracked(k, (0, [("17/0/0", one)]), (4, [("17/4/0", other)]))
         for k, (one, other) in enumerate(pairs)

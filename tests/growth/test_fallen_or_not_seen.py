@@ -1,4 +1,4 @@
-"""Whether a missing fruitlet has fallen is told by what is seen at its place."""
+"""A missing fruitlet counts as fallen or occluded depending on what is seen at its position."""
 
 from dataclasses import replace
 
@@ -11,7 +11,7 @@ from fieldcam.growth.tracks import ClusterVisit, Track
 from fieldcam.types import FruitletRef, Presence
 
 GONE = 1
-"""Its place is at the cluster's right, where no other fruitlet hangs before it."""
+"""This fruitlet is on the right of the cluster, where no other fruitlet occludes it."""
 LEAF = Pose(leaf_mm={"from": 8.0, "to": 40.0})
 
 
@@ -104,7 +104,7 @@ def test_operators_mark_comes_first(
 
 @pytest.mark.parametrize("fell", [0, 1])
 def test_which_has_fallen_and_which_is_hidden_is_as_the_operator_said(fell: int) -> None:
-    """Of two that are missing alike."""
+    """The two fruitlets are missing in the same way."""
     gone = (GONE, 0)
     whole = made_view("b", later(ring())).result
     left = tuple(f for f in whole.fruitlets if f.id not in gone)

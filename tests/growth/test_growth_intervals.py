@@ -1,4 +1,4 @@
-"""The intervals hold the truth as often as they say, and the reference is not too fast."""
+"""Confidence intervals have nominal coverage, and the reference rate is not biased upward."""
 
 from dataclasses import replace
 
@@ -70,14 +70,14 @@ def test_one_cluster_says_nothing_of_other_trees() -> None:
 
 
 def test_the_noise_does_not_push_the_reference_up() -> None:
-    """Two days apart the errors of the rates are nearly as large as their spread."""
+    """Over two days, the errors of the rates are nearly as large as their spread."""
     measured, corrected = np.mean([errors_of_reference(seed) for seed in range(57, 63)], axis=0)
     assert measured > 0.1
     assert abs(corrected) < 0.03
 
 
 def errors_of_reference(seed: int) -> tuple[float, float]:
-    """As measured and corrected, mm/day."""
+    """Return the errors of the measured and corrected reference rates, in mm/day."""
     rng = np.random.default_rng(seed)
     rates = rng.normal(0.6, 0.2, 300)
     sizes = 9.0 + np.stack([0 * rates, 2 * rates]) + rng.normal(0.0, 0.25, (2, 300))
@@ -103,7 +103,7 @@ def test_calipers_keep_the_reference_of_spreadsheets() -> None:
 
 @pytest.mark.parametrize(("grown", "corrects"), [(19, False), (20, True)])
 def test_the_mean_of_all_needs_no_correction(grown: int, corrects: bool) -> None:
-    """Hidden fruitlets are guessed at for the interval; the fastest of them are no reference."""
+    """Occluded fruitlets are imputed for the interval but do not enter the reference."""
     rates = np.linspace(-0.4, 0.4, grown)
     seen = [
         made_fruitlet(k % 7, str(k), {0: 9.0, 4: 9.0 + 4.0 * float(rate)})
@@ -117,7 +117,7 @@ def test_the_mean_of_all_needs_no_correction(grown: int, corrects: bool) -> None
 
 
 def with_errors(block: BlockRecord, *sds_mm: float | None) -> BlockRecord:
-    """The same sizes, those of each visit with this standard deviation."""
+    """Return the block with these standard deviations for the sizes of each visit."""
     of_day = dict(zip(block.visits, sds_mm, strict=True))
     fruitlets = [
         replace(
@@ -132,7 +132,7 @@ def with_errors(block: BlockRecord, *sds_mm: float | None) -> BlockRecord:
 
 
 def test_the_interval_is_as_wide_as_the_sizes_say() -> None:
-    """Where either size says nothing, the camera's usual errors stand in."""
+    """If either size has no standard deviation, the camera's typical error is used."""
     block = measured_block(BlockPlan.plan(59, 70), Measuring(SizeSource.CAMERA, (0, 4)), 59)
     widths = {}
     for sds_mm in ((None, None), (0.05, None), (None, 0.4), (0.0, 0.0), (0.05, 0.05), (0.4, 0.4)):
@@ -179,7 +179,7 @@ def test_an_interval_holds_the_forecast_and_nine_of_ten_values(forecast_value: f
     ids=str,
 )
 def test_nine_of_ten_intervals_hold_the_truth(case: Case) -> None:
-    """With 250 blocks a coverage of 90 % is measured as 85 to 95 % nearly always."""
+    """With 250 blocks, a true coverage of 90% is nearly always measured as 85% to 95%."""
     found = coverage([trial(case, seed) for seed in range(8_500_000, 8_500_250)])
     assert 85.0 <= found.tagged_pct <= 95.0
     assert 85.0 <= found.trees_pct <= 95.0

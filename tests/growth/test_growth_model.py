@@ -1,4 +1,4 @@
-"""The fruitlet growth model: who persists, who counts, and what is refused."""
+"""The fruitlet growth model: classification, counts and invalid input."""
 
 import math
 from dataclasses import replace
@@ -64,7 +64,7 @@ def test_each_fruitlet_has_one_state(known: dict[int, Known], state: FruitletSta
 
 
 def steady(*days: int) -> list[FruitletRecord]:
-    """20 fruitlets of cluster 1 that grow 1 mm/day, of many sizes, so that none is an outlier."""
+    """Return 20 fruitlets of cluster 1 growing 1 mm/day, with varied sizes and no outlier."""
     return [made_fruitlet(1, str(i), {day: 6.0 + i / 4 + day for day in days}) for i in range(20)]
 
 
@@ -86,7 +86,7 @@ BY_CAMERA: dict[str, tuple[dict[int, Known], FruitletState, float | None]] = {
 def test_what_a_camera_sees_later_hung_there_at_first(
     known: dict[int, Known], state: FruitletState, rate: float | None
 ) -> None:
-    """In a cluster that was photographed on the first visit."""
+    """This applies to a cluster that was photographed on the first visit."""
     others = [*steady(0, 2, 4), made_fruitlet(2, "other", {0: 8.0, 2: 10.0, 4: 12.0})]
     block = made_block([*others, made_fruitlet(2, "it", known)], SizeSource.CAMERA)
     found = compute_forecast(block, on(0), on(4))
@@ -100,7 +100,7 @@ def test_what_a_camera_sees_later_hung_there_at_first(
 
 
 def test_what_only_the_end_shows_changes_no_percent_and_no_end_but_the_intervals() -> None:
-    """A late one stands for others that had fallen before anybody saw them."""
+    """A fruitlet seen late represents others that dropped before they were seen."""
     fast = [made_fruitlet(1, str(i), {0: 8.0, 4: 12.0}) for i in range(20)]
     fell = [made_fruitlet(1, f"fell {i}", {0: 8.0, 4: FALLEN}) for i in range(20)]
     late = [made_fruitlet(1, f"late {i}", {4: 9.0}) for i in range(10)]
@@ -124,7 +124,7 @@ def test_a_cluster_that_was_tagged_later_is_not_counted(source: SizeSource) -> N
 
 
 def test_a_cluster_without_a_picture_on_the_first_of_the_two_visits_leaves_as_a_whole() -> None:
-    """Though a visit between the two shows it."""
+    """It is excluded even though an intermediate visit shows it."""
     known: dict[int, Known] = {0: 8.0, 6: 12.0, 8: 14.0}
     block = made_block([*steady(0, 4, 6, 8), made_fruitlet(2, "it", known)], SizeSource.CAMERA)
     assert state_of(compute_forecast(block, on(4), on(8)), "it") is FruitletState.NOT_SEEN
@@ -147,7 +147,7 @@ def test_counts_and_percent() -> None:
 
 
 def test_every_fruitlet_grows_over_its_own_days() -> None:
-    """Clusters 1 on days 0 and 4, cluster 2 on the days after the first and before the last."""
+    """Cluster 1 is measured on days 0 and 4, and cluster 2 a day later and a day earlier."""
     fruitlets = [
         *(made_fruitlet(1, f"a{i}", {0: 8.0, 5: 13.0}) for i in range(20)),
         made_fruitlet(2, "same rate", {1: 8.0, 6: 13.0}),
@@ -347,7 +347,7 @@ SIZES = st.integers(30, 200).map(lambda tenths: tenths / 10)
 @settings(max_examples=25)
 @given(st.lists(st.tuples(SIZES, st.none() | SIZES), min_size=21, max_size=60))
 def test_agrees_with_the_rule_of_the_spreadsheets(pairs: list[tuple[float, float | None]]) -> None:
-    """Written down anew, in tenths of a millimetre: exact, but for ties that persist there."""
+    """The rule is reimplemented exactly in tenths of a millimeter; there, ties persist."""
     if not any(after is not None for _, after in pairs):
         return
     grown = [None if after is None else round(10 * after) - round(10 * b) for b, after in pairs]
@@ -449,7 +449,7 @@ def test_growth_that_no_fruitlet_has_is_marked() -> None:
 
 
 def known_to(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> FruitletRecord:
-    """With the standard deviations of its sizes, by day."""
+    """Return the fruitlet with these standard deviations for its sizes, by day."""
     sightings = {
         day: replace(seen, sd_mm=sds_mm.get((day - on(0)).days))
         for day, seen in fruitlet.sightings.items()
@@ -474,7 +474,7 @@ def known_to(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> FruitletReco
 def test_no_fruitlet_shrinks_by_more_than_its_errors(
     source: SizeSource, sds_mm: dict[int, float], grown_mm: float, shrunk: bool
 ) -> None:
-    """It counts as falling, and what speaks against its sizes is told everywhere."""
+    """The fruitlet counts as abscising, and every output shows the warning."""
     it = known_to(made_fruitlet(2, "it", {0: 9.5, 4: 9.5 + grown_mm}), sds_mm)
     found = compute_forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
     marked = found.fruitlets[-1]

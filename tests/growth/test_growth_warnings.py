@@ -1,4 +1,4 @@
-"""What a grower is told to doubt."""
+"""Warnings in the growth report."""
 
 from dataclasses import replace
 
@@ -16,7 +16,7 @@ from fieldcam.types import BlockRecord, FruitletRecord, Setting, SizeSource, Spr
 
 
 def many_clusters(first_mm: float = 8.0, rate: float = 0.8, days: int = 4) -> list[FruitletRecord]:
-    """50 clusters of two fruitlets, visited three times."""
+    """Return 50 clusters of two fruitlets, visited three times."""
     return [
         made_fruitlet(
             tag,

@@ -12,8 +12,11 @@ from fieldcam.types import BlockRecord, Presence, Sighting
 
 @pytest.fixture
 def block() -> BlockRecord:
-    """20 that stay, one of them doubtful; one near the cutoff, one fallen, two not seen, and one
-    that was seen without a size."""
+    """A block with every kind of uncertain fruitlet.
+
+    It has 20 that persist (one an uncertain match), one near the cutoff, one fallen, two not seen,
+    and one seen without a size.
+    """
     unsure = made_fruitlet(3, "unsure", {0: 8.0})
     sightings = {**unsure.sightings, on(4): Sighting(Presence.SIZED, 12.0, confidence=0.6)}
     others = [

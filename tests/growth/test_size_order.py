@@ -1,4 +1,4 @@
-"""A block whose fruitlets are told apart by their sizes alone."""
+"""Matching the fruitlets of a block by size rank alone."""
 
 from made_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 
@@ -7,7 +7,7 @@ from fieldcam.types import BlockRecord
 
 
 def rows_of(block: BlockRecord) -> dict[tuple[int, str], list[Known]]:
-    """What is known of each fruitlet, visit by visit."""
+    """Return the observations of each fruitlet, visit by visit."""
     return {
         (each.tag_id, each.fruitlet): [
             seen.diameter_mm or seen.presence

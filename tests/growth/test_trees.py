@@ -1,4 +1,4 @@
-"""The forecast tree by tree, and where the trees stand."""
+"""Per-tree forecasts and tree positions."""
 
 from dataclasses import replace
 

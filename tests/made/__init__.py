@@ -1,1 +1,1 @@
-"""Values that are made by hand, for the tests of several packages."""
+"""Handmade test values shared by the tests of several packages."""

@@ -1,4 +1,4 @@
-"""Records of simulated blocks, as if somebody had measured them; and what is true of them."""
+"""Simulated measurements of planned blocks, and their ground truth."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ NOT_SEEN_BY_CAMERA = 0.1
 
 @dataclass(frozen=True, slots=True)
 class PlannedFruitlet:
-    """One that hung there on the first of the days."""
+    """A fruitlet that is present on the first day."""
 
     tag_id: int
     plan: FruitletPlan
@@ -30,7 +30,7 @@ class Measuring:
     days: tuple[int, ...]
     noisy: bool = True
     own_sds: bool = False
-    """Each size states its own standard deviation, truly; else they scatter as was fitted."""
+    """Whether each size has its true standard deviation; otherwise errors follow the fit."""
 
 
 def day_date(day: int) -> date:
@@ -47,7 +47,7 @@ def hanging(block: BlockPlan, day: int) -> list[PlannedFruitlet]:
 
 
 def measured_block(block: BlockPlan, measuring: Measuring, seed: int) -> BlockRecord:
-    """What a crew records of a planned block."""
+    """Simulate a crew's measurements of a planned block."""
     rng = np.random.default_rng([seed, 7])
     fruitlets = hanging(block, measuring.days[0])
     seen = np.stack([_seen(rng, fruitlets, measuring, day) for day in measuring.days])
@@ -78,7 +78,7 @@ def measured_block(block: BlockPlan, measuring: Measuring, seed: int) -> BlockRe
 
 
 def true_set_pct(block: BlockPlan, start: int, end: int) -> float:
-    """The model on the noise-free sizes of every fruitlet."""
+    """Run the growth model on the noise-free sizes of every fruitlet."""
     fruitlets = hanging(block, start)
     rates = np.array(
         [(f.plan.diameter_mm(end) - f.plan.diameter_mm(start)) / (end - start) for f in fruitlets]
@@ -98,7 +98,7 @@ def _seen(
 
 
 def _sds(rng: np.random.Generator, count: int, measuring: Measuring) -> Floats:
-    """(N,) NaN where sizes state none."""
+    """Return (N,) standard deviations, with NaN for sizes that have none."""
     if not measuring.own_sds:
         return np.full(count, np.nan)
     return sample_reported_sds_mm(rng, count)

@@ -1,4 +1,4 @@
-"""Clusters of spheres in space, as a camera would read them, for tests of association."""
+"""Synthetic analysis results for clusters of spheres, for association tests."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -27,14 +27,14 @@ from fieldcam.types import (
 F64 = npt.NDArray[np.float64]
 CAMERA = Calibration(1440, 1080, 1717.0, 720.0, 540.0, 60.0)
 BEHIND_MM = 650.0
-"""Range of what stands behind every cluster."""
+"""The range of the background behind every cluster."""
 FIRST_DAY = date(2026, 5, 21)
 RING = np.array(
     [[0.0, -4, -9], [17, -7, 3], [6, 15, 8], [-13, 10, -5], [-16, -9, 6], [3, -19, 4]], np.float64
 )
-"""Middles of six fruitlets about their spur, mm."""
+"""Centers of six fruitlets relative to their spur, in mm."""
 GROWN = 0.9
-"""mm of growth from one made visit to the next."""
+"""Growth in mm from one synthetic visit to the next."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -43,32 +43,32 @@ class Sphere:
 
     id: int
     center_mm: F64
-    """From the cluster's middle."""
+    """The position relative to the cluster's center."""
     diameter_mm: float | None = 8.0
-    """None for one that is seen, but not sized."""
+    """None for a fruitlet that is detected but not sized."""
     sd_mm: float | None = None
-    """Standard deviation of the diameter, as its reading says."""
+    """The standard deviation of the diameter, as reported in the result."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Pose:
-    """How a cluster and its tag stand before the camera."""
+    """The pose of a cluster and its tag relative to the camera."""
 
     turn_rad: tuple[float, float, float] = (0.0, 0.0, 0.0)
     middle_mm: tuple[float, float, float] = (0.0, 0.0, 440.0)
     tag_from_middle_mm: tuple[float, float, float] = (45.0, 20.0, -5.0)
     tagged: bool = True
     leaf_mm: Mapping[str, float] = field(default_factory=dict)
-    """A leaf before the cluster that covers x from `from` to `to` (mm, at its middle)."""
+    """A leaf that occludes x from `from` to `to`, in mm at the cluster's center."""
 
 
 def ring(sizes_mm: Iterable[float | None] = (9.0, 8.0, 7.5, 8.5, 6.5, 7.0)) -> list[Sphere]:
-    """As many fruitlets as sizes, up to six."""
+    """Return one fruitlet for each size, up to six."""
     return [Sphere(k, RING[k], size) for k, size in enumerate(sizes_mm)]
 
 
 def later(spheres: Sequence[Sphere], spread: float = 1.09) -> list[Sphere]:
-    """The same fruitlets, grown and moved apart."""
+    """Return the same fruitlets, grown and moved apart."""
     return [
         Sphere(s.id, s.center_mm * spread, None if s.diameter_mm is None else s.diameter_mm + GROWN)
         for s in spheres
@@ -76,7 +76,7 @@ def later(spheres: Sequence[Sphere], spread: float = 1.09) -> list[Sphere]:
 
 
 def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) -> View:
-    """A picture of a cluster; ids of its fruitlets are those of the spheres."""
+    """Build a view of a cluster whose fruitlet IDs are those of the spheres."""
     pose = pose or Pose()
     turn = Rotation.from_rotvec(pose.turn_rad).as_matrix()
     placed = [(s, turn @ s.center_mm + pose.middle_mm) for s in spheres]
@@ -135,7 +135,7 @@ def _fruitlet(sphere: Sphere, center: F64) -> Fruitlet:
 
 
 def _surface(center: F64, radius: float) -> npt.NDArray[np.float32]:
-    """Points of the half that faces the camera."""
+    """Return points on the hemisphere that faces the camera."""
     k = np.arange(60)
     z = -(k + 0.5) / 60
     around = k * np.pi * (3 - np.sqrt(5))
@@ -145,7 +145,7 @@ def _surface(center: F64, radius: float) -> npt.NDArray[np.float32]:
 
 
 def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow:
-    """Fruitlets and leaf before a far background, as discs and a strip."""
+    """Draw the disparity of fruitlets (discs) and a leaf (strip) on a far background."""
     region = Region(420, 240, 1020, 840)
     disparity = np.full((region.height, region.width), CAMERA.disparity_px(BEHIND_MM), np.float32)
     rows, columns = np.mgrid[region.y0 : region.y1, region.x0 : region.x1]
@@ -162,5 +162,5 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
 
 
 def followed(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
-    """Ids of each track's fruitlets, picture by picture."""
+    """Return the fruitlet IDs of each track, capture by capture."""
     return [tuple(p.fruitlet for v in t.visits.values() for p in v.refs) for t in tracks]

@@ -1,4 +1,4 @@
-"""Cues made up for tests of what is done with cues."""
+"""Synthetic aiming cues."""
 
 from dataclasses import replace
 

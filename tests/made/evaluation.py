@@ -1,4 +1,4 @@
-"""Clusters with named fruitlets, and what calipers say of them, for tests of evaluation."""
+"""Clusters with named fruitlets and their caliper sizes, for evaluation tests."""
 
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
@@ -9,16 +9,16 @@ from fieldcam.types import BlockRecord, FruitletRecord, FruitletRef, Presence, S
 from made.clusters import FIRST_DAY, made_view, made_visit, ring
 
 Sizes = Mapping[str, float | None]
-"""By the fruit's name; None where it has fallen."""
+"""Sizes by fruit name, with None for fallen fruit."""
 
 
 def day(number: int) -> date:
-    """Day 0 is that of the first visit."""
+    """Return the date of a day number, where day 0 is the first visit."""
     return FIRST_DAY + timedelta(days=number)
 
 
 def caliper_fruit(tag_id: int, name: str, sizes: Mapping[int, float | None]) -> FruitletRecord:
-    """Sizes by day; None from the day on which it had fallen."""
+    """Build a caliper record from sizes by day, with None once the fruit has fallen."""
     return FruitletRecord(
         tag_id,
         name,
@@ -39,9 +39,9 @@ def caliper_block(fruitlets: Sequence[FruitletRecord], days: Sequence[int] = (0,
 def named_cluster(
     tag_id: int, visits: Mapping[int, Sequence[Sequence[float | None]]], names: str = "abcdef"
 ) -> NamedCluster:
-    """For each day the sizes of each picture; fruitlet k of the ring is called names[k].
+    """Build a cluster from each day's sizes per capture; fruitlet k is named names[k].
 
-    A NaN takes a fruitlet out of a picture, None leaves it without a size.
+    NaN removes a fruitlet from a capture, and None leaves it without a size.
     """
     called: dict[FruitletRef, str] = {}
     made: list[ClusterVisit] = []

@@ -1,4 +1,4 @@
-"""A good pair's evidence, and what it is made of."""
+"""Verdict evidence for a good capture, and builders for its parts."""
 
 from dataclasses import replace
 from typing import Any
@@ -34,7 +34,7 @@ def make_tag(
     tag_id: int = 17,
     camera: Calibration = CAMERA,
 ) -> TagPose:
-    """A tag that faces the left eye."""
+    """Build a tag that faces the left camera."""
     scale = camera.focal_px / z_mm
     u, v = camera.cx_px + x_mm * scale, camera.cy_px + y_mm * scale
     half = TAG_MM / 2 * scale
@@ -43,9 +43,9 @@ def make_tag(
 
 
 def in_right(tag: TagPose, rows_px: float = 0.0, wider: float = GAMMA_BIAS) -> TagPose:
-    """The same tag in the right eye, some rows lower, with a disparity that is off."""
+    """Return the tag in the right image, with a row offset and a disparity error."""
     assert tag.range_mm is not None
-    # A side measured by triangulation goes with the inverse of the disparity.
+    # A triangulated side length is inversely proportional to the disparity.
     shift = CAMERA.disparity_px(tag.range_mm) / (1 + wider)
     corners = tuple((x - shift, y + rows_px) for x, y in tag.corners_px)
     u, v = tag.center_px
@@ -55,7 +55,7 @@ def in_right(tag: TagPose, rows_px: float = 0.0, wider: float = GAMMA_BIAS) -> T
 def spots(
     rows_px: float = 0.0, disparity_px: float = 234.0, found: int = 20, slope: float = 0.0
 ) -> PatchMatches:
-    """Spots at many depths; `slope`: rows for each pixel of disparity."""
+    """Build feature matches at many depths; `slope` is rows per pixel of disparity."""
     disparities = disparity_px * np.linspace(0.6, 1.1, found)
     rows = rows_px + slope * disparities
     return PatchMatches(24, np.column_stack((disparities, rows)))
@@ -85,7 +85,7 @@ GOOD_QUALITY = Quality(
 
 
 def evidence(**changes: object) -> Evidence:
-    """A good pair's evidence; names of Quality's fields change its quality."""
+    """Build a good capture's evidence; keywords may also override image quality fields."""
     given: dict[str, Any] = dict(changes)
     measures = {k: given.pop(k) for k in changes if k in Quality.__dataclass_fields__}
     tag = given.get("tag", make_tag())
@@ -105,7 +105,7 @@ def evidence(**changes: object) -> Evidence:
 
 
 def judged(found: Evidence) -> Verdict:
-    """Whichever test makes a reason, its sentence has to fit the smallest screen."""
+    """Compute the verdict and check that each reason's text fits the smallest screen."""
     verdict = judge(found, find_uncertain_spots(found))
     for reason in verdict.reasons:
         lines = 3 if reason.code in ("calibration_drift", "mispaired", "swapped_eyes") else 1

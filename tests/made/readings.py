@@ -1,4 +1,4 @@
-"""Readings made up for tests of what is done with readings."""
+"""Synthetic analysis results."""
 
 from collections.abc import Sequence
 
@@ -32,7 +32,7 @@ TAG = TagPose(
 
 
 def disc_mask(x: float, y: float, diameter_px: float) -> Mask:
-    """A filled circle."""
+    """Build a filled circular mask."""
     x0, y0 = int(x - diameter_px / 2) - 1, int(y - diameter_px / 2) - 1
     side = int(diameter_px) + 3
     rows, columns = np.mgrid[y0 : y0 + side, x0 : x0 + side]
@@ -48,7 +48,7 @@ def made_fruitlet(
     flags: tuple[Flag, ...] = (),
     sd_mm: float | None = None,
 ) -> Fruitlet:
-    """A round fruitlet of 18 px at the tag's range."""
+    """Build a round fruitlet of 18 px at the tag's range."""
     x, y = center_px
     sized = diameter_mm is not None
     return Fruitlet(
@@ -77,7 +77,7 @@ def made_reading(
     tag: TagPose | None = TAG,
     expectation: Expectation | None = None,
 ) -> AnalysisResult:
-    """A reading of the camera above."""
+    """Build a result for the camera defined above."""
     return AnalysisResult(
         tag=tag,
         tags_seen=() if tag is None else (tag.id,),
@@ -94,10 +94,10 @@ def made_reading(
 
 
 def encoded(reading: AnalysisResult) -> EncodedResult:
-    """As the analysis process hands it over."""
+    """Encode a result as the worker process does."""
     return parse_result(dump_result(reading))
 
 
 def grey_image(level: int = 90) -> ImageU8:
-    """(480, 640, 3) of one grey."""
+    """Return a uniformly gray (480, 640, 3) image."""
     return np.full((CAMERA.height_px, CAMERA.width_px, 3), level, np.uint8)

@@ -1,4 +1,4 @@
-"""States of a walk made up for the screens, and a walk that only notes what it is asked."""
+"""Synthetic walk states for screen tests, and a stub walk that records commands."""
 
 from dataclasses import replace
 from datetime import UTC, date, datetime
@@ -43,7 +43,7 @@ ROUTE = WalkRoute(
 )
 _FOLDER = TemporaryDirectory(prefix="fieldcam-states-")
 with small_store(Path(_FOLDER.name)):
-    """Screens look there for other days, of which it has none."""
+    """Screens search this folder for other days, and it has none."""
 AIM = WalkState(
     block="North",
     day=date(2026, 5, 23),
@@ -68,7 +68,7 @@ def shown_with(
     struck: tuple[int, ...] = (),
     pixel_format: PixelFormat = PixelFormat.BAYER_RG8,
 ) -> DisplayedCapture:
-    """A grey picture of tag 12 in a file of its own, with what was read in it."""
+    """Save a gray image of tag 12 and return it together with its result."""
     left = folder / "left.pgm"
     left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
     record = CaptureRecord(
@@ -96,7 +96,7 @@ def shown_with(
 def verdict(
     folder: Path, status: Status, code: ReasonCode | None = None, fruitlets: int = 5
 ) -> WalkState:
-    """Tag 12 with this verdict; the last visit had five fruitlets."""
+    """Build a state for tag 12 with this verdict; the last visit had five fruitlets."""
     return replace(AIM, shown=shown_with(folder, read(12, fruitlets, status, code)))
 
 
@@ -112,12 +112,12 @@ def _summary(reading: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
 
 
 class NotedWalk:
-    """Does nothing, and remembers what it was asked for."""
+    """A stub walk that only records its commands."""
 
     def __init__(self) -> None:
         self.asked: list[Command | Literal["close"]] = []
         self.previews = 0
-        """How many look through the camera."""
+        """The number of active previews."""
 
     def submit(self, command: Command) -> None:
         match command:

@@ -1,4 +1,4 @@
-"""Fruitlets followed by their ids, for screens that show what was followed."""
+"""Tracks built from fruitlet IDs, for screens that show tracking."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -9,7 +9,7 @@ from fieldcam.growth.tracks import Association, ClusterVisit, Track, TrackedVisi
 from fieldcam.types import FruitletRef, Presence, Sighting
 
 SURE_OF = {2: 0.6}
-"""By the fruitlet's id; 1 for all others."""
+"""Match confidence by fruitlet ID; all others have 1."""
 
 
 def tracked_by_id(
@@ -17,7 +17,7 @@ def tracked_by_id(
     cluster: Sequence[ClusterVisit],
     method: Association = Association.GEOMETRY,
 ) -> tuple[Track, ...]:
-    """A fruitlet is the one of the same id on the other days; who is missing has fallen."""
+    """Match fruitlets with equal IDs across days, and treat missing ones as fallen."""
     numbers = {f.id for visit in cluster for view in visit.views for f in view.result.target}
     said = {place for word in rows.matches for place in (word.one, word.other)}
     tracks = []

@@ -1,1 +1,1 @@
-"""Programs that print figures: speed and size of the app, intervals, calibrations, the sync."""
+"""Benchmarks of app speed and memory, interval coverage, calibration and sync."""

@@ -1,6 +1,6 @@
-"""`make measure`: prints a Markdown table of what the app takes on this machine.
+"""Print a Markdown table of the app's latency and resource use (`make measure`).
 
-PYTHONPATH=tests python -m measuring [--only keys times idle captures networks]
+Usage: PYTHONPATH=tests python -m measuring [--only keys times idle captures networks]
 """
 
 import argparse
@@ -29,7 +29,7 @@ KEYS = {
     "skip": ("k\r", "Skip", "skipped"),
     "undo": ("u", "Undo …", "Undone"),
 }
-"""What is pressed, what says that it was heard, and what that it was done."""
+"""The keys to press, the text that acknowledges them, and the text that shows completion."""
 KEY_S = 2.0
 PRESSES = 40
 PICTURES, CAPTURES, READ = 3, 1000, 200
@@ -59,7 +59,7 @@ def p95(values: Sequence[float]) -> float:
 
 
 def _keys(folder: Path, scenery: Scenery) -> Iterator[str]:
-    """Keys while pictures are being read without a pause."""
+    """Measure key latency while captures are analyzed continuously."""
     with telling_app(folder, scenery) as told:
         heard_ms: list[float] = []
         done_ms: list[float] = []
@@ -83,9 +83,9 @@ def _keys(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 
 def _pressed(told: Telling, keys: str, heard: str, done: str) -> tuple[float, float]:
-    """Milliseconds from the key to the first output that says something of it, and to its answer.
+    """Return the milliseconds from a key press to its acknowledgment and to its result.
 
-    An answer that comes before the screen is drawn takes the place of the other one.
+    A result that arrives before the screen is drawn also counts as the acknowledgment.
     """
     terminal = told.terminal
     terminal.forget()
@@ -103,7 +103,7 @@ def _pressed(told: Telling, keys: str, heard: str, done: str) -> tuple[float, fl
 
 
 def _times(folder: Path, scenery: Scenery) -> Iterator[str]:
-    """One picture after the other, each read before the next is taken."""
+    """Measure sequential captures, each analyzed before the next is taken."""
     with telling_app(folder, scenery) as told:
         for number in range(1, 31):
             told.terminal.press(" ")
@@ -118,7 +118,7 @@ def _times(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 
 def _idle(folder: Path, scenery: Scenery) -> Iterator[str]:
-    """Nothing happens after the first picture was read."""
+    """Measure the idle app after the first capture has been analyzed."""
     with telling_app(folder, scenery) as told:
         told.terminal.press(" ")
         told.wait_for(read=1)
@@ -132,7 +132,7 @@ def _idle(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 
 def _captures(folder: Path, scenery: Scenery) -> Iterator[str]:
-    """Full pictures in a row, with an analysis that answers at once."""
+    """Measure back-to-back full-size captures with an instant analyzer."""
     with telling_app(folder, scenery, QUICK) as told:
         size_mib: list[float] = []
         for number in range(1, CAPTURES + 1):
@@ -157,7 +157,7 @@ def _captures(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 
 def _networks(folder: Path, scenery: Scenery) -> Iterator[str]:
-    """The analysis process over many pictures."""
+    """Measure the worker process over many captures."""
     with telling_app(folder, scenery) as told:
         size_mib: list[float] = []
         for number in range(1, READ + 1):

@@ -1,4 +1,4 @@
-"""The real app in a terminal, with rendered pictures, telling what happens and when."""
+"""The real app in a terminal with rendered captures, instrumented to report event times."""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -35,7 +35,7 @@ class Scenery:
 
 
 def render(pictures: int) -> Scenery:
-    """So many clusters of one simulated block; takes seconds for each."""
+    """Render clusters of one simulated block, which takes seconds for each."""
     block = plan_block(1, pictures)
     with SimulatedCamera(block, [SimulatedVisit(index, 0) for index in range(pictures)]) as camera:
         assert camera.calibration is not None
@@ -44,14 +44,14 @@ def render(pictures: int) -> Scenery:
 
 
 def _as_a_camera_gives(rendered: RawPair) -> RawPair:
-    """Behind a colour filter; not marked, since its folder is thrown away."""
+    """Convert to a Bayer pair, not marked as simulated because its folder is discarded."""
     bayer = PixelFormat.BAYER_RG8
     left, right = to_bayer(rendered.left, bayer), to_bayer(rendered.right, bayer)
     return replace(rendered, left=left, right=right, pixel_format=bayer, simulated=False)
 
 
 class SceneryCamera(ToldCamera):
-    """Gives the pairs in turn, each time with another first row, so that no two are alike."""
+    """A camera that cycles through the pairs, varying the first row so that each is unique."""
 
     def __init__(self, pairs: Sequence[RawPair]) -> None:
         super().__init__()
@@ -67,7 +67,7 @@ class SceneryCamera(ToldCamera):
 
 
 class Telling:
-    """The app, and what it has told so far."""
+    """The running app and the events that it has reported."""
 
     def __init__(self, terminal: Terminal, told: int) -> None:
         self.terminal = terminal
@@ -77,7 +77,7 @@ class Telling:
         self.saved_ms: list[float] = []
         self.verdict_ms: list[float] = []
         self.unread = 0
-        """Pictures that got no verdict, as on a machine too busy for the deadline."""
+        """Captures that got no verdict, for example because a busy machine missed the deadline."""
         self.keys: list[str] = []
         os.set_blocking(told, False)
 
@@ -91,7 +91,7 @@ class Telling:
                 return
 
     def wait_for(self, saved: int = 0, read: int = 0) -> None:
-        """Until so many pictures are saved, and read or given up."""
+        """Wait until this many captures are saved, and analyzed or abandoned."""
         until_s = monotonic() + PATIENCE_S
         while len(self.saved_ms) < saved or len(self.verdict_ms) + self.unread < read:
             assert monotonic() < until_s, ESCAPE.sub("", self.terminal.seen[-2000:])
@@ -124,7 +124,7 @@ class Telling:
 def telling_app(
     folder: Path, scenery: Scenery, child: Sequence[str] = WORKER_COMMAND
 ) -> Iterator[Telling]:
-    """The app, walked until this ends."""
+    """Run the app with an active walk for the duration of the context."""
     reader, writer = os.pipe()
     with Terminal(partial(_screens, folder, scenery, child, writer), (120, 40)) as terminal:
         os.close(writer)

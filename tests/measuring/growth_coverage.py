@@ -1,13 +1,13 @@
-"""How often the intervals of a forecast hold the truth, on simulated blocks.
+"""Coverage of the forecast's confidence intervals on simulated blocks.
 
-`make coverage` prints the table of docs/growth-quality.md. For each block the interval of its
-tagged clusters has to hold the model's set on their noise-free sizes, and the interval of
-all trees what blocks of the same variety have on average: the parabola through the
-noise-free sets of all blocks over the share of persisting fruitlets, which is all in which
-varieties differ for the model.
+`make coverage` prints the table in docs/growth-quality.md. For each block, the interval for the
+tagged clusters must contain the fruit set computed from their noise-free sizes. The interval for
+all trees must contain the mean for blocks of the same variety. That mean is a parabola fitted to
+the noise-free sets of all blocks against the fraction of persisting fruitlets, which is the only
+way in which varieties differ for the model.
 
-With `--trees` it prints how often the intervals of single trees hold what the clusters of their
-block keep on average. With `--advice` it prints how often the spray recommendation is wrong.
+`--trees` prints how often the intervals of single trees contain the mean set of their block's
+clusters. `--advice` prints how often the spray recommendation is wrong.
 """
 
 import argparse
@@ -36,26 +36,26 @@ from fieldcam.types import Floats, SizeSource
 
 FIRST_SEED = 9_000_000
 SHAPES = ((70, 0, 4), (70, 4, 8), (70, 2, 6), (35, 0, 4), (35, 4, 8), (105, 0, 4), (105, 2, 6))
-"""Clusters and the two days."""
+"""The number of clusters, the start day and the end day."""
 BETWEEN = (2,)
-"""Days of a visit between the first two days of SHAPES, which a camera's forecast uses too."""
+"""Intermediate visit days for the first of SHAPES, which a camera forecast also uses."""
 
 PER_TREE = (3, 5, 7)
-"""Tagged clusters."""
+"""Tagged clusters per tree."""
 
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """One kind of block and of measuring."""
+    """One combination of block and measurement method."""
 
     source: SizeSource
     clusters: int
     start: int
     end: int
     between: tuple[int, ...] = ()
-    """Days of visits between the two."""
+    """The days of intermediate visits."""
     own_sds: bool = False
-    """Each size states its own standard deviation."""
+    """Whether each size has its own standard deviation."""
 
     @property
     def days(self) -> tuple[int, ...]:
@@ -64,10 +64,10 @@ class Case:
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """One block: what is true, and what was forecast."""
+    """The ground truth and the forecast for one block."""
 
     persist_share: float
-    """Of its variety."""
+    """The variety's fraction of persisting fruitlets."""
     true_pct: float
     set_pct: float
     tagged_pct: tuple[float, float]
@@ -76,7 +76,7 @@ class Trial:
 
 @dataclass(frozen=True, slots=True)
 class Coverage:
-    """Of all trials of a case; all in percent or points."""
+    """A summary of all trials of a case, in percent or percentage points."""
 
     tagged_pct: float
     trees_pct: float
@@ -84,7 +84,7 @@ class Coverage:
     trees_width: float
     bias: float
     mean_error: float
-    """Absolute."""
+    """The mean absolute error."""
 
 
 def trial(case: Case, seed: int) -> Trial:
@@ -123,7 +123,7 @@ def coverage(trials: Sequence[Trial]) -> Coverage:
 
 
 def _held(intervals: Floats, truth: Floats) -> float:
-    # A set of so many fruitlets is a fraction, whose last digit depends on how it was reached.
+    # Fruit set is a ratio of counts, so its last digit depends on the order of operations.
     low, high = intervals[:, 0] - 1e-9, intervals[:, 1] + 1e-9
     return float(100.0 * ((low <= truth) & (truth <= high)).mean())
 

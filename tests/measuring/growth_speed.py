@@ -1,6 +1,7 @@
-"""How long Growth takes to open on a large block: `make growth-speed`.
+"""Time to open the Growth screen on a large block (`make growth-speed`).
 
-The block is made of synthetic rows: readings of the simulated orchard's truth, without pictures.
+The block consists of synthetic results derived from the simulated orchard's ground truth, without
+images.
 """
 
 import argparse
@@ -29,7 +30,7 @@ SEED, DAYS_APART = 5, 2
 
 
 def made_block(store: Store, trees: int, visits: int) -> EntryId:
-    """With one tagged cluster in each tree."""
+    """Create a block with one tagged cluster on each tree."""
     plan = BlockPlan.plan(SEED, trees)
     block = store.ensure_block(Block("Large"))
     days = range(0, visits * DAYS_APART, DAYS_APART)

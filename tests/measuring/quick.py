@@ -1,4 +1,4 @@
-"""An analysis that answers at once, to measure all the rest."""
+"""An instant analyzer, for measuring everything except the analysis."""
 
 import sys
 from pathlib import Path
@@ -14,7 +14,7 @@ QUICK = (*PYTHON, "-m", "measuring.quick")
 
 
 class Quick:
-    """Finds five fruitlets in every picture."""
+    """An analyzer that finds five fruitlets in every capture."""
 
     def warm_up(self) -> None:
         pass

@@ -1,8 +1,8 @@
-"""How often a forecast without tags holds the truth, on simulated blocks; nothing is rendered.
+"""Interval coverage of untagged forecasts on simulated blocks, without rendering.
 
-`make coverage-sizes` prints the table of docs/growth.md. Each block is a variety of its own, and
-each of its two walks takes other clusters of it. The interval has to hold the share of the
-fruitlets on the first walk's day that persists in such blocks on average.
+`make coverage-sizes` prints the table in docs/growth.md. Each block is a separate variety, and its
+two walks sample different clusters. The interval must contain the mean fraction, over such blocks,
+of the first walk's fruitlets that persist.
 """
 
 import argparse
@@ -22,19 +22,19 @@ from fieldcam.types import Floats
 
 FIRST_SEED = 8_001_000
 OTHER_CLUSTERS = 1_000_000
-"""Between the seeds of the two walks."""
+"""The offset between the seeds of the two walks."""
 LAST_START = 4
 """The first walk is on one of the days from 0 to this one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """One way to walk."""
+    """One sampling plan."""
 
     clusters: int
-    """On each walk."""
+    """Clusters per walk."""
     days: tuple[int, int]
-    """Between the walks, the fewest and the most."""
+    """The minimum and maximum number of days between the walks."""
 
 
 CASES = (Case(120, (7, 10)), Case(200, (7, 10)), Case(60, (7, 10)))
@@ -42,19 +42,19 @@ CASES = (Case(120, (7, 10)), Case(200, (7, 10)), Case(60, (7, 10)))
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """One block: what is true, and what was forecast; in percent."""
+    """The ground truth and the forecast for one block, in percent."""
 
     start: int
-    """Day of the first walk."""
+    """The day of the first walk."""
     persist_share: float
-    """Of its variety."""
+    """The variety's fraction of persisting fruitlets."""
     true_pct: float
-    """Of both walks' clusters."""
+    """The true fruit set over the clusters of both walks."""
     found: SizeForecast
 
 
 def walked(block: BlockPlan, day: int, seed: int) -> SizeSample:
-    """What a walk without tags measures of a planned block."""
+    """Simulate the measurements of an untagged walk in a planned block."""
     rng = np.random.default_rng([seed, 7, day])
     fruitlets = [each for each in hanging(block, day) if rng.random() >= NOT_SEEN_BY_CAMERA]
     errors = rng.normal(0.0, sample_reported_sds_mm(rng, len(fruitlets)))
@@ -78,7 +78,7 @@ def trial(case: Case, seed: int) -> Trial:
 
 
 def expected_pct(trials: Sequence[Trial]) -> Floats:
-    """(N,) what stays on average of blocks of a variety that are first walked on that day."""
+    """Return the (N,) mean fruit set for each trial's variety and start day."""
     known = np.array([(each.persist_share, each.start) for each in trials])
     share, start = known.T
     terms = np.stack([np.ones(len(known)), share, share**2, start, start * share], axis=1)

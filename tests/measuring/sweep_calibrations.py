@@ -1,7 +1,7 @@
-"""How well calibrations come out on rendered boards: `make sweep-calibrations`.
+"""Calibration accuracy on rendered boards (`make sweep-calibrations`).
 
-Heads as the published calibrations vary, at full size, under several conditions. Ends
-with status 1 where a goal is missed.
+Rigs are sampled from the range of the published calibrations and rendered at full size under
+several conditions. The exit status is 1 if a goal is missed.
 """
 
 import sys
@@ -38,14 +38,14 @@ PRINTED = {BoardKind.CHECKERBOARD: printed_checkerboard, BoardKind.CHARUCO: prin
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """How the pictures are taken."""
+    """The imaging conditions."""
 
     name: str
     kind: BoardKind
     blur_px: float = 0.8
     noise: float = 2.0
     spoiled: int = 0
-    """Views in which the board moved between the eyes."""
+    """The number of views in which the board moved between the left and right exposures."""
 
 
 CONDITIONS = (
@@ -59,10 +59,10 @@ CONDITIONS = (
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """How far one calibration is off."""
+    """The errors of one calibration."""
 
     focal: float
-    """Of the worse eye, relative."""
+    """The relative focal length error of the worse camera."""
     baseline_mm: float
     rows_px: float
     used: int
@@ -70,7 +70,7 @@ class Outcome:
 
 
 def outcome(condition: Condition, seed: int) -> Outcome:
-    """One head, calibrated once."""
+    """Calibrate one random rig."""
     rng = np.random.default_rng(seed)
     head, printed = random_head(rng), PRINTED[condition.kind](COLUMNS, ROWS, SQUARE_MM)
     board = Board(condition.kind, COLUMNS, ROWS, SQUARE_MM)

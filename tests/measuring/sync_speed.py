@@ -1,9 +1,9 @@
-"""How fast pictures go home.
+"""Push throughput, compared with rsync copying the same files to the same disk.
 
-PYTHONPATH=tests python -m measuring.sync_speed FOLDER [ROUNDS] [CAPTURES] [PAIRS]
+Usage: PYTHONPATH=tests python -m measuring.sync_speed FOLDER [ROUNDS] [CAPTURES] [PAIRS]
 
-Beside rsync, which copies the same files to the same disk: plain it waits for nothing. The disk
-and other programs are not the same from minute to minute, so the three take turns.
+Plain rsync does not wait for the disk. Disk speed and system load vary over time, so the three
+methods are interleaved.
 """
 
 import os
@@ -55,7 +55,7 @@ def main(folder: Path, rounds: int = 1, captures: int = 10_000, pairs: int = 200
 
 
 def _fill(laptop: Laptop, captures: int, pairs: int) -> None:
-    """Captures that share so many pairs of images, each with its time and decision."""
+    """Add captures, each with a time and a decision, that reuse this many image pairs."""
     rng = np.random.default_rng(1)
     with laptop.opened() as store:
         objects, walk = Objects(laptop.path), MadeWalk(store)
@@ -82,7 +82,7 @@ def _fill(laptop: Laptop, captures: int, pairs: int) -> None:
 
 
 def _time(what: str, action: Callable[[], object]) -> None:
-    """By the clock, and what a core worked for it: others may use the machine."""
+    """Measure both wall time and CPU time, since the machine may be shared."""
     started_s, worked_s = perf_counter(), _worked_s()
     action()
     took_s, worked_s = perf_counter() - started_s, _worked_s() - worked_s
@@ -91,7 +91,7 @@ def _time(what: str, action: Callable[[], object]) -> None:
 
 
 def _worked_s() -> float:
-    """Of this process and those that it waited for."""
+    """Return the CPU time of this process and the children that it waited for."""
     return sum(os.times()[:4])
 
 

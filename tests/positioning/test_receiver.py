@@ -1,4 +1,4 @@
-"""A GPS receiver says where pictures are taken, and is not believed when it cannot be."""
+"""The GPS receiver reports capture positions and rejects implausible fixes."""
 
 import socket
 import sys
@@ -113,7 +113,7 @@ def test_a_wrong_first_fix_is_not_believed() -> None:
 
 
 def test_a_place_that_is_kept_to_is_believed_in_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A receiver may begin with where it was made."""
+    """A receiver may start by reporting the location of its factory."""
     monkeypatch.setattr("fieldcam.camera.gps.STEADY_S", 0.3)
     taiwan = GeoPoint(24.8, 121.0)
 

@@ -1,4 +1,4 @@
-"""An evaluation for pages to show."""
+"""A sample evaluation for report tests."""
 
 from made.evaluation import caliper_block, caliper_fruit, named_cluster
 

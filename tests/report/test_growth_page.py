@@ -1,4 +1,4 @@
-"""The page that a grower prints: the verdict first, and nothing broken where little is known."""
+"""The printable growth report puts the verdict first and handles sparse data."""
 
 from dataclasses import replace
 from datetime import date
@@ -31,7 +31,7 @@ def measured() -> BlockRecord:
 
 
 def fruitlet(tag_id: int, name: str, *sizes: float | None) -> FruitletRecord:
-    """Sizes on days 0 and 4; None where it has fallen."""
+    """Build a fruitlet with sizes on days 0 and 4, or None if it has fallen."""
     seen = {
         day_date(day): Sighting(Presence.FALLEN) if mm is None else Sighting(Presence.SIZED, mm)
         for day, mm in zip((0, 4), sizes, strict=True)

@@ -1,4 +1,4 @@
-"""The overlay picture shows what the reading says, on any image."""
+"""The overlay draws an analysis result on any image."""
 
 from dataclasses import replace
 
@@ -21,7 +21,7 @@ from fieldcam.types import (
 
 NOTE = "Trained on rendered fruit."
 ZOOM = 2.25
-"""The test images are 640 pixels wide, the picture is 1440."""
+"""The test images are 640 pixels wide, and the overlay is 1440."""
 
 
 def overlay(reading: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
@@ -29,7 +29,7 @@ def overlay(reading: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
 
 
 def close_to(picture: ImageU8, colour: tuple[int, int, int], tolerance: int = 30) -> int:
-    """How many pixels have about this colour."""
+    """Count the pixels of approximately this color."""
     difference = np.abs(picture.astype(int) - colour).max(axis=-1)
     return int((difference <= tolerance).sum())
 

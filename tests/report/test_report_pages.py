@@ -1,4 +1,4 @@
-"""The pages of reports: nothing cut on a phone, no heading alone on paper."""
+"""Report layout: no clipping on a phone, and no orphaned headings in print."""
 
 import re
 import shutil

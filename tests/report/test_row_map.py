@@ -1,4 +1,4 @@
-"""The report's map: trees in their rows, told apart without colours too."""
+"""The report's map of trees in their rows, which is readable without color."""
 
 import re
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Sizes are compared with the fruitlet that they really belong to."""
+"""Measured sizes are scored against the matching ground-truth fruitlet."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class TrueOne:
-    """What scoring looks at of a true fruitlet."""
+    """The fields of a ground-truth fruitlet that scoring uses."""
 
     id: int
     in_target: bool

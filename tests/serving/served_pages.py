@@ -1,4 +1,4 @@
-"""The real `fieldcam serve`, for tests that look at its page."""
+"""A helper that runs the real `fieldcam serve` for tests of its web page."""
 
 import re
 import subprocess
@@ -10,7 +10,7 @@ from pathlib import Path
 
 @contextmanager
 def serving(data: Path) -> Iterator[tuple[subprocess.Popen[str], str]]:
-    """The real command, and its address."""
+    """Run the real command and yield its process and URL."""
     command = [sys.executable, "-m", "fieldcam", "--data", str(data), "serve", "--port", "0"]
     process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
     try:

@@ -1,4 +1,4 @@
-"""The phone's page in a real browser: both ways to hold it, both themes."""
+"""The phone page in a real browser, in both orientations and both themes."""
 
 import asyncio
 import base64
@@ -27,11 +27,11 @@ CHROMIUM = shutil.which("chromium") or ""
 UPRIGHT, LYING = (390, 844), (844, 390)
 PATIENCE_S = 60.0
 KEPT = os.environ.get("FIELDCAM_PHONE_SCREENSHOTS", "")
-"""A folder for the pictures, to be looked at."""
+"""An optional folder in which to save screenshots for inspection."""
 
 
 class Browser:
-    """One page of a browser, driven by its debugging protocol."""
+    """One browser page, driven through the DevTools protocol."""
 
     def __init__(self, socket: ClientWebSocketResponse) -> None:
         self._socket, self._numbers = socket, itertools.count(1)
@@ -56,7 +56,7 @@ class Browser:
         await self.ask("Emulation.setDeviceMetricsOverride", **metrics)
 
     async def tap_day_or_night(self, size: tuple[int, int]) -> None:
-        """The right one of the two big buttons at the bottom."""
+        """Tap the right one of the two large buttons at the bottom."""
         place = {"x": size[0] * 0.75, "y": size[1] - 45, "button": "left", "clickCount": 1}
         for kind in ("mousePressed", "mouseReleased"):
             await self.ask("Input.dispatchMouseEvent", type=kind, **place)
@@ -67,7 +67,7 @@ class Browser:
         return np.asarray(cv2.imdecode(content, cv2.IMREAD_GRAYSCALE), np.uint8)
 
     async def until(self, name: str, light: bool) -> None:
-        """The page has this ground, and something is drawn on it; kept to be looked at."""
+        """Wait until the page shows content on the expected background, and save a screenshot."""
         until_s, seen = monotonic() + PATIENCE_S, np.zeros((1, 1), np.uint8)
         while monotonic() < until_s:
             seen = await self.picture()
@@ -81,7 +81,7 @@ class Browser:
 
 @contextmanager
 def chromium(folder: Path) -> Iterator[str]:
-    """A headless browser; gives the address of its debugger."""
+    """Start a headless browser and yield its debugger address."""
     command = [CHROMIUM, "--headless=new", "--no-sandbox", "--disable-gpu", "--no-first-run"]
     command += ["--remote-debugging-port=0", f"--user-data-dir={folder}", "about:blank"]
     process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)

@@ -1,4 +1,4 @@
-"""The phone's server: who may look, and that every browser's app ends with it."""
+"""The web server's access control, and the cleanup of each browser's app process."""
 
 import asyncio
 import os
@@ -36,12 +36,12 @@ while packet := os.read(0, 1000):
         break
     os.write(1, b"D" + len(packet).to_bytes(4, "big") + packet)
 """
-"""Speaks like one of Textual's apps: says who it is, then gives back what it gets."""
+"""A stub that speaks Textual's app protocol: it identifies itself, then echoes its input."""
 Client: TypeAlias = TestClient[web.Request, web.Application]
 
 
 class Shown:
-    """A laptop's screen that remembers the codes."""
+    """A fake laptop screen that records the access codes shown."""
 
     def __init__(self) -> None:
         self.codes: list[str] = []
@@ -49,7 +49,7 @@ class Shown:
 
 
 def served(gate: Gate | None, script: Callable[[Client], Awaitable[None]], *more: str) -> None:
-    """Run a script against a server at a free port."""
+    """Run a script against a server on a free port."""
 
     async def run() -> None:
         server = PhoneServer((sys.executable, "-c", APP, *more), gate)
@@ -145,7 +145,7 @@ def test_the_code_lets_one_browser_in() -> None:
 
 
 def test_wrong_codes_lock_nobody_out() -> None:
-    """Somebody tries codes without a pause; the operator's is taken at once all the same."""
+    """While an attacker tries codes nonstop, the operator's code is still accepted at once."""
     shown = Shown()
 
     async def script(client: Client) -> None:
@@ -333,7 +333,7 @@ def test_what_is_no_message_of_the_page_is_ignored() -> None:
 
 
 async def first_screen(session: ClientSession, url: str, part: str) -> ClientWebSocketResponse:
-    """A socket whose app has shown this."""
+    """Return a socket once its app has displayed `part`."""
     headers = {"Origin": url.rstrip("/")}
     socket = await session.ws_connect(f"{url}ws?width=48&height=46", headers=headers)
     shown = ""

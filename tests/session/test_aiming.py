@@ -1,4 +1,4 @@
-"""Previews while somebody aims, a camera that is found again, and its own shutter."""
+"""Previews while aiming, camera reconnection, and the camera's own shutter button."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -31,7 +31,7 @@ PREVIEW = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
 
 @pytest.fixture
 def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
-    """At tag 11; all waiting is short."""
+    """A walk at tag 11, with short timeouts."""
     monkeypatch.setattr(shutter, "PREVIEW_EVERY_S", 0.01)
     monkeypatch.setattr(shutter, "REOPEN_EVERY_S", 0.01)
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
@@ -56,7 +56,7 @@ def test_the_camera_is_looked_through_only_while_somebody_aims(walk: Walked) -> 
 
 
 def test_of_two_tags_in_view_the_due_one_counts(walk: Walked) -> None:
-    """The neighbour's tag is nearer, and comes and goes."""
+    """The neighboring tag is closer and appears intermittently."""
     walk.analysis.sights = [(tag(12, 300.0), tag(11)), (tag(12, 300.0),), (tag(11), tag(12))]
     walk.start()
     walk.live.submit(StartPreview())
@@ -120,7 +120,7 @@ def test_a_camera_that_was_never_there_is_found_without_a_key(walk: Walked) -> N
 
 
 def test_the_same_trouble_is_said_once(walk: Walked, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A camera that opens, and then fails whenever it is looked through."""
+    """The camera opens, but then fails on every preview."""
     walk.start()
 
     def fail(deadline_s: float) -> Preview | None:
@@ -207,7 +207,7 @@ def test_without_a_runtime_folder_the_data_folder_is_used(
 
 
 class Aimed:
-    """Aiming at tag 11, and what it told."""
+    """An aiming session at tag 11, with the events that it published."""
 
     def __init__(self, folder: Path) -> None:
         self.analysis, self.told = ToldAnalysis(), list[Previewed]()

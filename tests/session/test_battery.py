@@ -1,4 +1,4 @@
-"""Batteries, as a folder like the kernel's describes them."""
+"""Battery status, read from a folder laid out like the kernel's sysfs."""
 
 from pathlib import Path
 

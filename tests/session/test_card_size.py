@@ -1,4 +1,4 @@
-"""The size of a block's cards: set up once, and used by whatever sees them."""
+"""A block's tag size is set once and used everywhere that tags are detected."""
 
 import json
 from argparse import Namespace
@@ -46,7 +46,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 def size_in(data: Path, block: str) -> float | None:
-    """What is set up; None where nothing is."""
+    """Return the block's configured tag size, or None if it is not set."""
     with closing(open_read_only(data)) as found:
         known = find_block(found.database, block)
         assert known is not None
@@ -54,7 +54,7 @@ def size_in(data: Path, block: str) -> float | None:
 
 
 class Noting:
-    """A pipeline that only notes the size of the cards."""
+    """A pipeline that only records the tag size that it is given."""
 
     def __init__(self) -> None:
         self.sizes_mm: list[float] = []
@@ -71,7 +71,7 @@ class Noting:
 
 
 def test_a_picture_is_read_with_the_cards_of_its_block(store: Store) -> None:
-    """As they are set up when it is read, whoever has it read."""
+    """The size is looked up at analysis time, whichever code requests the analysis."""
     walk, noting = MadeWalk(store), Noting()
     other = store.ensure_visit(store.ensure_block(Block("South")), FIRST_DAY)
     pictures = [walk.take(walk.visit(), 11), walk.take(other, 11)]
@@ -84,7 +84,7 @@ def test_a_picture_is_read_with_the_cards_of_its_block(store: Store) -> None:
 
 
 def test_cards_that_were_taken_for_others_are_followed_as_what_they_are(store: Store) -> None:
-    """Their range is by their size; what was read is kept as it is."""
+    """Tracking rescales the tag's range by the corrected size; stored results are unchanged."""
     walk = MadeWalk(store)
     walk.accept(walk.visit(), 11)
     before = load_cluster_rows(store.database, walk.block, 11)
@@ -176,7 +176,7 @@ def test_cards_of_no_block_are_told_to_be_set_up(
     ("wider", "code"), [(30 / TAG_SIZE_MM - 1, "calibration_drift"), (0.25, "mispaired")]
 )
 def test_a_card_of_another_size_is_told_as_what_it_may_be(wider: float, code: str) -> None:
-    """Not only as eyes that have moved, which no calibration cures."""
+    """The reason must not blame only calibration drift, since recalibrating would not help."""
     (reason,) = judged(evidence(right_tag=in_right(make_tag(), wider=wider))).reasons
     assert reason.code == code
     measured_mm = TAG_SIZE_MM * (1 + wider + 0.0055)

@@ -1,4 +1,4 @@
-"""What a look says of the aim, and when that fires by itself."""
+"""The aiming cue computed from a preview, and when it triggers an automatic capture."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -122,7 +122,7 @@ def test_it_is_off_until_it_is_switched_on() -> None:
 
 
 def moved(state: ClusterState, tag_id: int | None = 21) -> WalkState:
-    """The next state, in which tag 12 is like this."""
+    """Return the next state, with tag 12 changed as given."""
     stops = tuple(replace(s, state=state) if s.tag_id == DUE else s for s in ROUTE.stops)
     return replace(AIM, tag_id=tag_id, route=replace(ROUTE, stops=stops))
 

@@ -1,4 +1,4 @@
-"""A cluster and a block day by day, and every word about a cluster."""
+"""Daily summaries of a cluster and a block, and a cluster's annotation history."""
 
 from itertools import pairwise
 from pathlib import Path
@@ -31,7 +31,7 @@ def walk(tmp_path: Path) -> MadeWalk:
 
 
 def retake(walk: MadeWalk, visit: str, first: SavedCapture) -> str:
-    """A picture of tag 11 in place of the first one, accepted with four fruitlets."""
+    """Replace the first capture of tag 11 with an accepted one that has four fruitlets."""
     again = walk.store.save(raw_pair(9), visit=visit, tag_expected=11, retake_of=first.key).key
     walk.read(again, 11, 4)
     walk.store.append(Decision(again, Action.ACCEPT))

@@ -1,4 +1,4 @@
-"""A follower sees what an app of another process writes, and says why when it sees nothing."""
+"""A monitor sees what another process's app writes, and explains when it sees nothing."""
 
 import os
 import sqlite3
@@ -25,14 +25,14 @@ PATIENCE_S = 60.0
 
 
 class Watched:
-    """A follower that asks often, and what it told."""
+    """A monitor that polls frequently, with the updates that it published."""
 
     def __init__(self, folder: Path) -> None:
         self._told: Queue[MonitorUpdate] = Queue()
         self.follower = WalkMonitor(folder, self._told.put, poll_s=0.005, retry_s=0.005)
 
     def until(self, right: Callable[[MonitorUpdate], bool]) -> MonitorUpdate:
-        """The next sight that is right."""
+        """Return the next update that satisfies the predicate."""
         while not right(sight := self._told.get(timeout=PATIENCE_S)):
             pass
         return sight
@@ -203,7 +203,7 @@ def test_looking_writes_nothing(tmp_path: Path) -> None:
 
 
 def written(folder: Path) -> dict[Path, int]:
-    """When each file was written last, SQLite's own index of readers apart."""
+    """Return each file's modification time, except for SQLite's shared-memory index."""
     files = [path for path in folder.rglob("*") if path.is_file()]
     return {path: path.stat().st_mtime_ns for path in files if f"{DATABASE_NAME}-" not in path.name}
 

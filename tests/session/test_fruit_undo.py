@@ -1,4 +1,4 @@
-"""U on a cluster's own screens takes back words on its fruitlets, and nothing else."""
+"""On a cluster's screens, U undoes only annotations of that cluster's fruitlets."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -25,7 +25,7 @@ from fieldcam.types.commands import (
 
 
 class Cluster:
-    """Tag 11 on two days, and tag 12 beside it; all accepted on the second visit's walk."""
+    """Tag 11 on two days and tag 12, all accepted during the second visit."""
 
     def __init__(self, made: MadeWalk) -> None:
         self.store = made.store

@@ -1,4 +1,4 @@
-"""Naming fruitlets, measuring them by caliper and matching them, on a live walk."""
+"""Naming fruitlets, entering caliper sizes and matching fruitlets during a live walk."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -34,7 +34,7 @@ def walk(tmp_path: Path) -> Iterator[Walked]:
 
 
 def shoot(walk: Walked, tag_id: int = 11) -> tuple[DisplayedCapture, EntryId]:
-    """A picture of three fruitlets, with its reading."""
+    """Capture three fruitlets and return the capture and its result ID."""
     shown = walk.shoot(read(tag_id, 3)).shown
     assert shown is not None and shown.record.result is not None
     return shown, shown.record.result.id
@@ -94,7 +94,7 @@ def test_a_name_of_another_fruitlet_is_asked_about(walk: Walked) -> None:
     assert get_fruit_names(database, reading) == {0: "3"} and sizes(walk) == [(11, "3", 9.25)]
     walk.after(doubt.confirm, Done)
     assert get_fruit_names(database, reading) == {1: "3"} and sizes(walk) == [(11, "3", 8.5)]
-    # Another view of the day shows the same fruit again.
+    # A second view on the same day shows the same fruit again.
     other, again = second_view(walk)
     walk.after(NameFruit(other.id, 0, "fl3", None), Done)
     assert get_fruit_names(database, again) == {0: "3"}

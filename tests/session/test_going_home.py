@@ -1,4 +1,4 @@
-"""A sync that the operator starts from the app: in the background, with its progress told."""
+"""A sync started from the app runs in the background and reports its progress."""
 
 from contextlib import closing
 from itertools import repeat

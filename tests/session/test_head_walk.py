@@ -1,4 +1,4 @@
-"""The live walk over the emulated head: pictures, its button, a pulled plug, its calibration."""
+"""A live walk with the emulated rig: captures, button, unplugging and calibration."""
 
 from collections.abc import Iterator
 from datetime import date
@@ -26,7 +26,7 @@ CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)
 
 
 class HeadWalk:
-    """A live walk with the emulated head, and an analysis that does as told."""
+    """A live walk with the emulated stereo rig and a scripted analysis."""
 
     def __init__(self, store: Store, bench: Bench) -> None:
         made = MadeWalk(store)
@@ -86,7 +86,7 @@ def test_without_a_calibration_pictures_wait_and_are_read_with_the_first(walk: H
     assert saved.calibration is None
     state = walk.heard.next(Changed).state
     assert (state.uncalibrated, state.waiting) == (UNCALIBRATED_MESSAGE, 1)
-    # Of the calibration is told as long as it is missing, of the camera until it is opened anew.
+    # The calibration note stays while it is missing; camera notes clear on reopening.
     (note,) = state.camera_notes
     assert "as the left camera" in note
     assert walk.analysis.asked == []

@@ -1,4 +1,4 @@
-"""Recorded pairs reach the store whole, once, and in their place, however often one tries."""
+"""Recorded pairs are stored intact, once and under the right tag, on any number of runs."""
 
 import hashlib
 import os
@@ -244,7 +244,7 @@ def test_a_calibration_that_is_none_spoils_its_day_only(store: Store, folder: Pa
 
 
 class SeeingPipeline:
-    """Remembers what it was given."""
+    """A pipeline that records its inputs."""
 
     def __init__(self) -> None:
         self.seen: list[tuple[StereoPair, Calibration]] = []
@@ -303,7 +303,7 @@ def test_what_a_crash_left_without_a_row_is_imported_all_the_same(
 
 
 def import_apart(data: Path, folder: Path) -> int:
-    """In a process of its own, which ends with 0 if all went well; gives its id."""
+    """Import in a subprocess that exits with 0 on success, and return its process ID."""
     child = os.fork()
     if child == 0:
         status = 1
@@ -421,7 +421,7 @@ def test_the_good_original_mends_the_damaged_copy(store: Store, folder: Path) ->
 
 
 class BusyAnalyst(FakeAnalyst):
-    """Has no time for a pair at first."""
+    """An analysis that times out on its first attempts."""
 
     def __init__(self, failures: int) -> None:
         super().__init__()

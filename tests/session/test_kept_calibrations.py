@@ -1,4 +1,4 @@
-"""Every picture is kept with the calibration of the camera that took it."""
+"""Every capture is stored with the calibration of the camera that took it."""
 
 from collections.abc import Iterator
 from datetime import date
@@ -21,7 +21,7 @@ from fieldcam.types.state import CameraState
 
 
 def calibrate(walk: Walked, comment: str = "") -> bytes:
-    """Put the data folder's next calibration into use; gives its content."""
+    """Activate a new calibration in the data folder and return its content."""
     folder = get_next_calibration_path(walk.store.folder.path, date(2026, 5, 21))
     folder.mkdir(parents=True)
     path = write_calibration(folder / "calibration.yml")
@@ -30,7 +30,7 @@ def calibrate(walk: Walked, comment: str = "") -> bytes:
 
 
 def kept_with(walk: Walked) -> bytes | None:
-    """The calibration file of the next picture, as a later start finds it."""
+    """Take a capture and return its calibration file, as a later start would find it."""
     walk.analysis.outcomes.append(read(11))
     saved, _ = walk.after(Shoot(), Saved)
     found = find_saved_capture(walk.store.database, saved.capture.key)
@@ -68,7 +68,7 @@ def test_aiming_needs_no_new_start_for_a_first_calibration(
         walk.heard.next(Previewed)
         assert walk.analysis.looked_with[-1] is None
         calibrate(walk)
-        for _ in range(2):  # one may be on its way
+        for _ in range(2):  # one preview may already be in flight
             walk.heard.next(Previewed)
         assert walk.analysis.looked_with[-1] == own.file is not None
 
@@ -91,7 +91,7 @@ def unreadable(path: Path) -> Iterator[Path]:
 
 
 def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
-    """One of rectified pictures, and one that is damaged."""
+    """The test covers a calibration for rectified images and a corrupted one."""
     with walked(tmp_path) as walk:
         calibrate(walk)
         data = walk.store.folder.path

@@ -1,4 +1,4 @@
-"""On a later visit each fruitlet is compared with itself, and who is missing has a place."""
+"""On a later visit, fruitlets are compared with their last size and missing ones are located."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -87,7 +87,7 @@ def test_what_was_told_of_it_stands_there_and_asks_no_more(cluster: Revisited) -
 
 
 def test_a_second_view_counts_beside_the_first_and_is_asked_for_once(cluster: Revisited) -> None:
-    """The first shows all but one behind a leaf, the second that one and not another."""
+    """The first view misses one fruitlet behind a leaf; the second shows it but misses another."""
     cluster.photograph(cluster.visit, without(later(ring())), LEAF)
     cluster.photograph(cluster.visit, without(later(ring()), 4), TURNED, view=2)
     shown, last = cluster.state.shown, cluster.look_back()
@@ -106,7 +106,7 @@ def test_what_was_struck_out_since_is_no_match(cluster: Revisited) -> None:
 
 
 def test_names_say_who_is_who(cluster: Revisited) -> None:
-    """As somebody gave them who saw the fruit; without them places decide."""
+    """Names given by someone who saw the fruit take priority. Without them, positions decide."""
     now = cluster.photograph(cluster.visit, later(ring()), TURNED)
     names = {cluster.first: ("1", "2"), now: ("2", "1")}
     cluster.made.store.append(

@@ -1,4 +1,4 @@
-"""A route that nobody planned: the first picture of a tag adds it to the tree that is walked."""
+"""On an unplanned route, the first capture of a tag adds it to the current tree."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -19,7 +19,7 @@ RETAKE = Status.RETAKE
 
 
 class BareWalk(MadeWalk):
-    """A block of which nothing is known but its name."""
+    """A walk of a block that has only a name."""
 
     tags = ()
 
@@ -38,7 +38,7 @@ def places(state: WalkState) -> list[tuple[str, int]]:
 
 
 def take(walk: Walked, tag_id: int) -> WalkState:
-    """A picture that shows this tag, accepted."""
+    """Take and accept a capture that shows the given tag."""
     walk.shoot(read(tag_id))
     return walk.after(Accept(), Done)[1]
 
@@ -140,7 +140,7 @@ def test_a_tag_beside_a_planned_route_is_asked_about(walk: Walked) -> None:
 
 
 def take_planned(walk: Walked) -> None:
-    """Tag 5 of tree 1 was asked for, tag 40 was read; tag 6 hangs in tree 2."""
+    """Capture tag 40 where tag 5 of tree 1 was expected; tag 6 is in tree 2."""
     walk.start()
     take(walk, 5)
     walk.after(NextTree(), Done)
@@ -151,7 +151,7 @@ def take_planned(walk: Walked) -> None:
 
 
 def take_all_the_same(walk: Walked, reading: AnalysisResult) -> None:
-    """Another picture where the operator stands before a cluster that is done."""
+    """Take another capture at a cluster that is already done."""
     doubt, _ = walk.after(Shoot(), ConfirmationRequested)
     walk.analysis.outcomes.append(reading)
     walk.after(doubt.confirm, VerdictReady)

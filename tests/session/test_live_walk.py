@@ -1,4 +1,4 @@
-"""The live walk: pictures first, decisions as rows, trouble that costs nothing."""
+"""The live walk saves captures first, stores decisions as rows and survives errors."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -80,7 +80,7 @@ def walk(tmp_path: Path) -> Iterator[Walked]:
 
 @pytest.fixture
 def later(tmp_path: Path) -> Iterator[Walked]:
-    """Two days after a visit on which tag 11 was accepted with five fruitlets."""
+    """A walk two days after a visit on which tag 11 was accepted with five fruitlets."""
     with walked(tmp_path, days_later=2) as found:
         found.made.accept(found.made.visit(), 11)
         yield found
@@ -100,7 +100,7 @@ def test_a_walk_begins_at_the_first_cluster(walk: Walked) -> None:
 
 
 class SpoiltOnce(ToldCamera):
-    """Its first picture is dark."""
+    """A camera whose first capture is dark."""
 
     def capture(self, deadline_s: float) -> RawPair:
         if self.taken == 0:
@@ -233,7 +233,7 @@ def test_pictures_wait_for_an_analysis_that_is_off(walk: Walked) -> None:
 
 
 def test_a_failed_picture_that_is_read_again_is_told_as_such(walk: Walked) -> None:
-    """By R on the Device screen; a second failure is one again."""
+    """The retry is requested with R on the Device screen, and a second failure is shown again."""
     walk.start()
     failed = AnalysisError("The analysis crashed.")
     walk.analysis.outcomes.append(failed)
@@ -356,7 +356,7 @@ def test_a_missing_fruitlet_without_a_place_is_told_too(later: Walked) -> None:
 
 
 def test_pictures_of_earlier_visits_are_decided_on(later: Walked) -> None:
-    """As an import leaves them: the walk stands elsewhere, on another day."""
+    """As after an import, the walk is at another cluster on another day."""
     made, block = later.made, later.made.block
     visit = made.visit(1)
     fewer, whole = made.take(visit, 11).key, made.take(visit, 12).key
@@ -421,7 +421,7 @@ def test_a_cluster_that_nobody_counted_has_a_bound_too(walk: Walked) -> None:
 
 
 def test_the_same_fruitlets_are_not_counted_twice(later: Walked) -> None:
-    """The next visit expects those that are hidden, once."""
+    """The next visit expects each hidden fruitlet once."""
     fewer = read(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
     later.start()
     later.shoot()
@@ -465,7 +465,7 @@ def test_the_operators_word_on_a_misread_tag_counts(walk: Walked) -> None:
     walk.shoot(read(99, status=RETAKE, code=ReasonCode.WRONG_TAG))
     walk.analysis.outcomes.append(read(99))
     _, state = walk.after(CorrectTag(11), VerdictReady)
-    # Were 11 expected, the tag that is read would be called wrong for ever.
+    # If 11 were still expected, the decoded tag would always be reported as wrong.
     assert walk.analysis.asked[-1][1].tag_id == 99
     assert (state.tag_id, state.warnings) == (11, ())
     done, _ = walk.after(Accept(), Done)

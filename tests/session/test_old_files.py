@@ -1,4 +1,4 @@
-"""Damage of old pictures is found while the app runs, though a start looks only at new ones."""
+"""Corruption in old images is found in the background, since startup checks only new ones."""
 
 import threading
 from pathlib import Path
@@ -15,7 +15,7 @@ from fieldcam.types import events
 
 
 def season(folder: Path) -> Path:
-    """More pictures than a start looks at; the oldest one's left image."""
+    """Store more captures than startup checks, and return the oldest left image."""
     with small_store(folder) as store:
         walk = MadeWalk(store)
         visit = walk.visit()

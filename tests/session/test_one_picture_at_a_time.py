@@ -1,4 +1,4 @@
-"""What was fired belongs to the cluster where it was fired, however keys follow each other."""
+"""A capture belongs to the cluster where it was triggered, in any order of key presses."""
 
 import threading
 from collections.abc import Iterator
@@ -45,7 +45,7 @@ BUSY = "A photo is being taken. Wait until it is saved."
 
 
 class SlowCamera(ToldCamera):
-    """Says when an exposure has begun, and ends it when it is let."""
+    """A camera that signals the start of an exposure and finishes it only when released."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -59,7 +59,7 @@ class SlowCamera(ToldCamera):
 
 
 class LateCamera(ToldCamera):
-    """Takes a while to be opened."""
+    """A camera that is slow to open."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -80,7 +80,7 @@ def walk(tmp_path: Path) -> Iterator[Walked]:
 
 @contextmanager
 def exposing(walk: Walked) -> Iterator[None]:
-    """While a picture is being taken where the operator stands."""
+    """Keep a capture in progress at the current cluster for the duration of the context."""
     camera = walk.camera
     assert isinstance(camera, SlowCamera)
     camera.begun.clear()
@@ -102,7 +102,7 @@ def saved(walk: Walked) -> WalkState:
 
 
 def test_presses_do_not_queue(walk: Walked) -> None:
-    """Space three times at tag 11, Enter twice: one picture, which nothing undoes."""
+    """Pressing Space three times and Enter twice at tag 11 gives one capture, which is kept."""
     walk.start()
     with exposing(walk):
         for press in (Shoot(), Shoot(), walk.camera.press, SecondView()):
@@ -188,7 +188,7 @@ def test_moving_on_drops_what_waits(tmp_path: Path, name: str) -> None:
 
 
 def test_a_new_tag_joins_the_tree_where_it_was_fired(tmp_path: Path) -> None:
-    """Not the one that the operator has reached when it is saved."""
+    """The tag does not join the tree that the operator has reached by the time it is saved."""
     with walked(tmp_path) as walk:
         block = walk.store.ensure_block(Block("South"))
         walk.visit = walk.store.ensure_visit(block, FIRST_DAY)
@@ -208,7 +208,7 @@ def test_a_new_tag_joins_the_tree_where_it_was_fired(tmp_path: Path) -> None:
 
 
 def test_a_picture_of_another_day_waits_for_an_answer(walk: Walked) -> None:
-    """The camera's own button is no way around it."""
+    """The camera's own button cannot bypass the question."""
     day = DateChange(FIRST_DAY, FIRST_DAY + timedelta(days=1))
     asked = [day, day, None]
     walk.start(another_day=lambda: asked.pop(0))

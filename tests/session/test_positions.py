@@ -1,4 +1,4 @@
-"""Each picture of a walk has its position, where a receiver knows it."""
+"""Each capture of a walk records its GPS position if the receiver has a fix."""
 
 import threading
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.5, str(n)) for n, at in enumera
 
 
 def shot(walk: Walked) -> Position | None:
-    """Where the next picture was taken, as its row says."""
+    """Take a capture and return its stored position."""
     saved = walk.after(Shoot(), Saved)[0].capture
     record = find_capture_record(walk.store.database, saved.key)
     assert record is not None

@@ -1,4 +1,4 @@
-"""Why a command was not carried out, with the keys that help: only screens know keys."""
+"""Messages for refused commands name the keys that help, which only the UI knows."""
 
 import re
 from pathlib import Path

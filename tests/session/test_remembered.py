@@ -1,4 +1,4 @@
-"""Following takes long: what came of it is kept from one start of the app to the next."""
+"""Tracking is slow, so its results are cached between app starts."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -24,7 +24,7 @@ from fieldcam.types.events import Changed
 
 @pytest.fixture
 def followed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Tags of the clusters that were followed."""
+    """The tags of the clusters that were tracked."""
     found: list[int] = []
 
     def tracks_of(
@@ -64,7 +64,7 @@ def test_only_clusters_with_news_are_followed_again(tmp_path: Path, followed: li
 def test_an_accepted_cluster_is_followed_before_anybody_asks(
     tmp_path: Path, followed: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What is ordered of the other process; here it is carried out in this one."""
+    """The work that the other process would do runs in this process."""
     theirs, orders = Pipe(duplex=False)
     monkeypatch.setattr(Precomputer, "_start", lambda ahead: setattr(ahead, "_orders", orders))
     with small_store(grown_field(tmp_path)) as store:

@@ -1,4 +1,4 @@
-"""Pictures read again get a reading beside the one that counts, and it counts once that is said."""
+"""Reprocessing stores a new result next to the active one, and uses it once activated."""
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -45,7 +45,7 @@ def read_all(store: Store, read: Read = smaller) -> list[ReprocessOutcome]:
 
 
 def sizes(store: Store) -> dict[int, list[float]]:
-    """What growth takes of the first day."""
+    """Return the first day's sizes as the growth model sees them."""
     (block,) = list_blocks(store.database)
     found = {}
     for each in load_block_rows(store.database, block.id):
@@ -56,7 +56,7 @@ def sizes(store: Store) -> dict[int, list[float]]:
 
 
 def seen(store: Store, tag_id: int) -> tuple[FruitletSummary, ...]:
-    """What screens show of the first day's picture."""
+    """Return the fruitlets that the screens show for the first day's capture."""
     (block,) = list_blocks(store.database)
     reading = list_cluster_captures(store.database, block.id, tag_id)[0].result
     assert reading is not None
@@ -104,7 +104,7 @@ def test_words_on_fruitlets_go_along(store: Store) -> None:
     )
     read_all(store)
     chosen = activate_results(store, list_captures_by_config(store.database, NEW))
-    # Of each picture's four names one is of the fruitlet that the new reading does not show.
+    # One of each capture's four names belongs to a fruitlet that the new result lacks.
     assert chosen.transferred == 4 * 3 + 3
     assert {each.name for each in chosen.unmatched} == {
         f"tag {tag_id} on {day:%d %b %Y}, view 1" for tag_id in START for day in DAYS

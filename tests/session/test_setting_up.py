@@ -1,4 +1,4 @@
-"""What is set up before a walk: every change is a row, and the next start finds it."""
+"""Every Set-up change is stored as a row and restored at the next start."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -24,14 +24,14 @@ BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
 
 class Told:
-    """A set-up whose day can be told."""
+    """A Set-up fixture whose current date can be changed."""
 
     def __init__(self, store: Store) -> None:
         self.store, self.day = store, FIRST_DAY
         self.setup = WalkSetup(store, lambda: self.day)
 
     def again(self) -> WalkSetup:
-        """As the app finds it at its next start."""
+        """Return the Set-up as the app would load it at its next start."""
         self.store.operator = None
         self.setup = WalkSetup(self.store, lambda: self.day)
         self.setup.resume()
@@ -132,7 +132,7 @@ def test_an_earlier_day_than_the_last_visit_is_asked_about(told: Told, north: Wa
 
 @pytest.mark.parametrize("day", [date(2000, 1, 1), date(1970, 1, 1), date(2026, 4, 30)])
 def test_a_day_before_this_version_is_asked_about(told: Told, north: WalkSetup, day: date) -> None:
-    """On the first walk, and at each start: a flat battery sets every day to the same one."""
+    """This applies to the first walk and every start, because a dead clock battery resets the date."""
     told.day = day
     for _ in range(2):
         setup = told.again()

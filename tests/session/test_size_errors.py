@@ -1,4 +1,4 @@
-"""The standard deviation of a size goes wherever the size goes; unknown, it stays unknown."""
+"""A size's standard deviation is kept wherever the size is used, and may be unknown."""
 
 import json
 from collections.abc import Iterator, Sequence
@@ -32,7 +32,7 @@ from fieldcam.types import Action, EntryId, Fruitlet
 from fieldcam.types.serialization import FruitletSchema
 
 Known = tuple[float | None, float | None]
-"""A size and its standard deviation, mm."""
+"""A size and its standard deviation, in millimeters."""
 
 
 @pytest.fixture
@@ -47,7 +47,7 @@ def seen(number: int, known: Known) -> Fruitlet:
 
 
 def read(walk: MadeWalk, visit: EntryId, sizes: Sequence[Known]) -> tuple[EntryId, EntryId]:
-    """A picture of tag 11, and its reading."""
+    """Store a capture of tag 11 and its result, and return both IDs."""
     capture = walk.take(visit, 11).key
     fruitlets = [seen(n, known) for n, known in enumerate(sizes)]
     reading = made_reading(fruitlets, tag=replace(TAG, id=11))
@@ -83,7 +83,7 @@ def test_beside_calipers_the_better_known_size_stands(walk: MadeWalk) -> None:
 def test_a_file_that_knew_no_errors_has_unknown_ones(
     walk: MadeWalk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its fruitlets are counted as before."""
+    """Its fruitlets are still counted as before."""
 
     def without(fruitlet: FruitletSchema) -> dict[str, Any]:
         return {"id": fruitlet.id, "in_target": fruitlet.in_target, "diameter_mm": 9.0}
@@ -98,7 +98,7 @@ def test_a_file_that_knew_no_errors_has_unknown_ones(
 
 
 SECOND_VIEW = ((11.6, 0.05), (9.3, 0.3), (9.1, None), (None, None))
-"""Of fruitlets that the first view sized as 12.0, 9.0, 9.5 and 8.9 mm, each ±0.1."""
+"""A second view of fruitlets first sized as 12.0, 9.0, 9.5 and 8.9 mm, each ±0.1."""
 COUNT = [(11.6, 0.05), (9.0, 0.1), (9.5, 0.1), (8.9, 0.1)]
 
 

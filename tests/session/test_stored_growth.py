@@ -1,4 +1,4 @@
-"""`fieldcam growth` of a stored block, and the page that it writes."""
+"""`fieldcam growth` on a stored block, and its HTML report."""
 
 import json
 from pathlib import Path
@@ -26,7 +26,7 @@ from fieldcam.types import Action, SizeSource
 
 @pytest.fixture
 def field(tmp_path: Path) -> Path:
-    """With the calibration that its pictures were read with, as their images need it."""
+    """A data folder that includes the calibration needed to display its images."""
     folder = grown_field(tmp_path / "field")
     in_use = get_next_calibration_path(folder, DAYS[0]) / CALIBRATION_NAMES[0]
     in_use.parent.mkdir(parents=True)
@@ -64,7 +64,7 @@ SECOND_VIEWS = {
 def test_block_and_cluster_have_the_sizes_behind_the_forecast(
     capsys: Capture, field: Path, name: str
 ) -> None:
-    """Two pictures of one visit: each fruitlet's larger size, on the screens as in growth."""
+    """With two captures in one visit, screens and growth both use each fruitlet's larger size."""
     with small_store(field) as store:
         walk = MadeWalk(store)
         photograph(walk, walk.visit(LATER_DAYS), 11, SECOND_VIEWS[name])

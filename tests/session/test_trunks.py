@@ -1,4 +1,4 @@
-"""The thickness of a trunk is taken as written, or asked about in one sentence."""
+"""A trunk size is parsed exactly as entered, or rejected with a one-line message."""
 
 import pytest
 

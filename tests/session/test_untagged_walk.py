@@ -1,4 +1,4 @@
-"""A block that nobody tagged: walked, stored, and forecast by sizes alone."""
+"""An untagged block can be walked, stored and forecast from sizes alone."""
 
 import json
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""A visit whose day was wrong: the word on it counts on screens, in growth, export and import."""
+"""A corrected visit date applies to screens, growth, export and import."""
 
 import csv
 from collections.abc import Iterator
@@ -32,7 +32,7 @@ WRONG, RIGHT = date(2000, 1, 1), FIRST_DAY + timedelta(days=LATER_DAYS)
 
 @pytest.fixture
 def store(tmp_path: Path) -> Iterator[Store]:
-    """The later of two visits was walked by a clock that stood at the year 2000."""
+    """A store whose second visit was recorded with the clock set to the year 2000."""
     with small_store(tmp_path) as found:
         walk = MadeWalk(found)
         for day, sizes in ((FIRST_DAY, START), (WRONG, GROWN)):
@@ -112,7 +112,7 @@ def test_a_correction_can_be_corrected_and_undone(store: Store, setup: WalkSetup
 
 
 def test_two_halves_of_a_day_count_as_one(store: Store, setup: WalkSetup) -> None:
-    """As when the clock was put right at noon."""
+    """This happens when the clock is corrected at noon."""
     said = setup.correct_day(wrong_visit(setup), FIRST_DAY)
     assert said.endswith("That day now has two visits, which count as one.")
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block(setup)), {}))

@@ -1,4 +1,4 @@
-"""The orchard moves enough between days that the paper's recipe scores as published."""
+"""The orchard changes enough between days for the paper's method to score as published."""
 
 import itertools
 from dataclasses import replace
@@ -18,7 +18,7 @@ def test_paper_recipe_scores_near_its_published_figures() -> None:
 
 
 def association_score(seeds: range, clusters: int) -> tuple[float, float]:
-    """Precision and recall of the paper's recipe over days 0-2 and 2-4."""
+    """Return the precision and recall of the paper's method over days 0-2 and 2-4."""
     made = right = common = 0
     for seed in seeds:
         for index in range(clusters):
@@ -34,7 +34,7 @@ def association_score(seeds: range, clusters: int) -> tuple[float, float]:
 
 
 def visible_clouds(seed: int, clusters: int, index: int, day: float) -> dict[int, Points]:
-    """True surface points of the target's visible fruitlets, from a quarter-size view."""
+    """Return true surface points of the visible target fruitlets, from a quarter-size view."""
     from fieldcam.simulator.capture import draw_shot, get_calibration
     from fieldcam.simulator.plan import BlockPlan, Faults
     from fieldcam.simulator.render import Renderer

@@ -1,4 +1,4 @@
-"""The simulated orchard: planned from seeds, true to its geometry, cheap in triangles."""
+"""The simulated orchard is reproducible, geometrically exact and cheap to render."""
 
 import cv2
 import numpy as np

@@ -1,4 +1,4 @@
-"""Sketches show the truth of the orchard where its rendered pictures show it."""
+"""Sketches show the orchard's ground truth at the same positions as rendered images."""
 
 import numpy as np
 import pytest

@@ -1,4 +1,4 @@
-"""A store in which everything was said that can be said, with corrections and undoing."""
+"""A helper that fills a store with every kind of annotation, correction and undo."""
 
 from datetime import date
 
@@ -32,7 +32,7 @@ def reading_of(walk: MadeWalk, capture: EntryId) -> EntryId:
 
 
 def say_everything(walk: MadeWalk) -> None:
-    """Words of every kind: each once, once more, and some of them undone or undone and redone."""
+    """Add every kind of annotation twice, then undo some and redo some of those."""
     store, first, later = walk.store, walk.visit(), walk.visit(4)
     one, two = walk.accept(first, 11), walk.accept(later, 11, fruitlets=4)
     other = walk.accept(first, 12)

@@ -1,4 +1,4 @@
-"""A PostgreSQL server of our own on loopback, which goes when the tests end."""
+"""A temporary PostgreSQL server on loopback for the tests."""
 
 import os
 import shutil
@@ -17,7 +17,7 @@ START_S = 60
 
 
 def programs() -> Path:
-    """The folder of the newest server's programs; skips the test where there is none."""
+    """Return the newest server's program folder, or skip the test if there is none."""
     found = shutil.which("initdb")
     if found is not None:
         return Path(found).resolve().parent
@@ -29,9 +29,9 @@ def programs() -> Path:
 
 @contextmanager
 def postgres() -> Iterator[str]:
-    """Its address, without the name of a database; who connects is called `office`."""
+    """Start a server and yield its URL, for the user `office` and without a database name."""
     where = programs()
-    # It refuses to run as root, and Debian brings a user for it.
+    # PostgreSQL refuses to run as root, and Debian provides a user for it.
     user = "postgres" if os.geteuid() == 0 else None
     folder = Path(mkdtemp(prefix="fieldcam-postgres-"))
     if user is not None:

@@ -1,4 +1,4 @@
-"""A writer that is killed between the header of the write-ahead log and its first page."""
+"""A writer is killed after writing the write-ahead log's header but before its first page."""
 
 import shutil
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A reading that is not what was written is named, left out, and read again."""
+"""A corrupted result is reported, skipped and analyzed again."""
 
 import json
 import sqlite3
@@ -30,7 +30,7 @@ Capture = pytest.CaptureFixture[str]
 
 
 def damage(folder: Path, change: str, which: str = "") -> None:
-    """Change columns of the first readings, as a bad disk does behind the database's back."""
+    """Change columns of the first results directly, as a failing disk would."""
     with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
         database.execute("DROP TRIGGER IF EXISTS no_update_of_result")
         database.execute("PRAGMA ignore_check_constraints=ON")

@@ -1,4 +1,4 @@
-"""Each question that datasette offers has an answer in a database of the present form."""
+"""Every canned Datasette query returns rows on the current schema."""
 
 import json
 from pathlib import Path

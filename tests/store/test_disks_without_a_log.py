@@ -1,4 +1,4 @@
-"""A disk that cannot keep SQLite's write-ahead log is told by name, at the first opening."""
+"""A disk that does not support SQLite's write-ahead log is reported on first open."""
 
 import json
 import sqlite3
@@ -16,7 +16,7 @@ from fieldcam.types import DataKind
 
 
 class CardConnection(sqlite3.Connection):
-    """As on a card whose driver shares no memory: the log's index cannot be made."""
+    """A connection that fails like one on a card whose driver lacks shared memory."""
 
     def execute(self, sql: str, *parameters: object) -> sqlite3.Cursor:
         if "journal_mode=WAL" in sql:

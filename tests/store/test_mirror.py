@@ -1,4 +1,4 @@
-"""PostgreSQL holds the same rows as the database, and its views say the same last words."""
+"""The PostgreSQL mirror has the same rows and the same view results as SQLite."""
 
 import json
 from collections.abc import Iterator
@@ -22,7 +22,7 @@ from fieldcam.types import DataKind
 
 SECRET = "hunter2"
 KEYS = ("id", "result", "capture", "fruitlet", "tag_id", "capture_id", "visit_id")
-"""Which row of a view it is."""
+"""The columns that identify a row of a view."""
 
 
 @pytest.fixture(scope="module")
@@ -33,7 +33,7 @@ def server() -> Iterator[str]:
 
 @pytest.fixture
 def address(server: str) -> str:
-    """An empty database."""
+    """The URL of an empty database."""
     name = f"orchard_{uuid4().hex}"
     with psycopg.connect(f"{server}/postgres", autocommit=True) as connection:
         connection.execute(f"CREATE DATABASE {name}".encode())
@@ -51,7 +51,7 @@ def bring(walk: MadeWalk, address: str, kind: DataKind = DataKind.FIELD) -> Mirr
 
 
 def as_kept(value: object, mirrored: object) -> object:
-    """What SQLite has, as PostgreSQL gives it."""
+    """Convert a SQLite value to the form in which PostgreSQL returns it."""
     if not isinstance(value, str):
         return value
     json_too = isinstance(mirrored, list | dict)
@@ -88,7 +88,7 @@ def test_a_second_run_brings_only_what_is_new(walk: MadeWalk, address: str) -> N
 
 
 def test_rows_that_come_late_fill_the_gap(walk: MadeWalk, address: str) -> None:
-    """As at the office, where a stick may arrive days after the next one."""
+    """At the office, one USB drive may arrive days after a later one."""
     store = walk.store
     entry = fetch_rows(store.database, "SELECT * FROM entry ORDER BY seq DESC LIMIT 1")[0]
 

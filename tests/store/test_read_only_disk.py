@@ -1,4 +1,4 @@
-"""A data folder on a disk that takes no writing is opened to look, and nothing else."""
+"""A data folder on a read-only disk can be opened for reading."""
 
 import shutil
 from contextlib import closing

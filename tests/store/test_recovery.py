@@ -1,4 +1,4 @@
-"""After a lost, foreign or damaged database the pictures come back with all that was known."""
+"""Captures and their metadata are recovered after a database is lost, replaced or corrupted."""
 
 import json
 import shutil
@@ -56,7 +56,7 @@ KNOWN = (
 
 
 def walk_of(folder: Path, pictures: int = 6) -> list[dict[str, Any]]:
-    """Pictures of two visits with calibration and shutter times; what the rows say of them."""
+    """Store captures of two visits with calibration and shutter times, and return their rows."""
     clock = SteppingClock()
     with small_store(folder, clock) as store:
         walk = MadeWalk(store)
@@ -87,7 +87,7 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 @contextmanager
 def crashed(folder: Path, card: Path) -> Iterator[Path]:
-    """What a copy without the write-ahead log is, while the walk of a crash goes on."""
+    """Yield a copy of a folder in mid-walk that lacks its write-ahead log."""
     with small_store(folder) as store:
         walk = MadeWalk(store)
         for _ in range(4):
@@ -179,7 +179,7 @@ def test_the_last_rows_of_a_copy_are_missed_too(tmp_path: Path) -> None:
 def test_what_many_crashes_left_is_no_reason(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Several programs that wrote were killed; the log that they left is there."""
+    """Several writers were killed, but the write-ahead log that they left is present."""
     with small_store(tmp_path / "data") as store:
         MadeWalk(store)
         with monkeypatch.context() as patch:
@@ -208,11 +208,11 @@ def test_a_pair_that_a_crash_left_is_no_reason(
 
 
 ASKED = [((), "yes\n", True), ((), "no\n", False), ((), "", False), (("--yes",), "", True)]
-"""Options, what is typed, and whether the folder is recovered."""
+"""The options, the typed answer, and whether the folder is recovered."""
 
 
 def spoil(file: Path, seed: int) -> None:
-    """Zeros over a page of the readings, which fill most of the file, as a bad sector leaves."""
+    """Zero a page of the results, which fill most of the file, as a bad sector would."""
     content = bytearray(file.read_bytes())
     pages = [
         at for at in range(0, len(content), 4096) if b'"fruitlets":' in content[at : at + 4096]
@@ -334,7 +334,7 @@ def test_whoever_sits_there_is_asked_before_anything_is_written(
     monkeypatch.setattr("sys.stdin", terminal)
     monkeypatch.setattr(
         "fieldcam.cli.maintenance._analyze_pending", lambda path: ()
-    )  # takes the networks
+    )  # this needs the networks
     assert main(["--data", str(tmp_path), "recover", *options]) == ExitCode.OK
     assert ("no database. Are fieldcam.db" in capsys.readouterr().err) is not bool(options)
     assert (contents(tmp_path) != before) is recovers
@@ -399,7 +399,7 @@ MOMENTS = st.builds(
     st.text(max_size=5),
     st.integers(0, 2**62),
 )
-"""Any moment that a row can hold."""
+"""Any timestamp that a row can hold."""
 
 
 @given(st.text(max_size=20), st.one_of(st.none(), MOMENTS), st.one_of(st.none(), st.text()))

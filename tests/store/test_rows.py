@@ -1,4 +1,4 @@
-"""A kind of rows is said on its class alone: reading, undoing and the last word follow."""
+"""A row class alone defines how its rows are read, undone and resolved to the current one."""
 
 from dataclasses import dataclass
 from datetime import date, datetime
@@ -39,7 +39,7 @@ def test_what_is_written_is_read_back(kind: type[Row]) -> None:
 
 @dataclass(frozen=True)
 class Mixed:
-    """Of types that rows do not have, or only some of them."""
+    """A row with field types that few or no real rows use."""
 
     day: date | None
     at: datetime
@@ -60,12 +60,12 @@ def test_columns_of_a_query_become_what_the_fields_are() -> None:
 
 
 def test_a_kind_with_a_subject_has_a_name() -> None:
-    """Which the operator is told when one is undone."""
+    """The operator sees this name when a row of that kind is undone."""
     assert all(kind.undo_label for kind in (*ANNOTATION_KINDS, *SETUP_KINDS))
 
 
 def test_no_word_on_a_reading_is_left_behind(tmp_path: Path) -> None:
-    """What a table refers to is what its kind is known to name, when a picture is read again."""
+    """Reprocessing relies on each kind declaring every column that refers to a result."""
     with small_store(tmp_path) as store:
         for kind in KINDS:
             keys = fetch_rows(store.database, f"PRAGMA foreign_key_list({kind.table})")
@@ -94,7 +94,7 @@ def test_views_of_another_version_are_replaced(tmp_path: Path) -> None:
 
 
 def test_each_table_of_the_journal_is_a_known_kind(tmp_path: Path) -> None:
-    """Sync, mirror and verify go by the kinds, and would leave any other table out."""
+    """Sync, mirror and verify iterate over the kinds and would skip any other table."""
     with small_store(tmp_path) as store:
         keys = [key for table in store.database.tables for key in table.foreign_keys]
     journal = {key.table for key in keys if (key.column, key.other_table) == ("id", "entry")}

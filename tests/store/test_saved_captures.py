@@ -1,4 +1,4 @@
-"""A pair that was announced as saved is on the disk, whole and unchanged."""
+"""A pair that was reported as saved is on disk, complete and unchanged."""
 
 from dataclasses import fields, replace
 from datetime import timedelta

@@ -1,4 +1,4 @@
-"""Rows are only added, numbered without a gap, and the last word that stands counts."""
+"""Rows are append-only and numbered without gaps, and the latest active row applies."""
 
 import sqlite3
 import subprocess
@@ -58,7 +58,7 @@ def test_the_last_decision_that_was_not_undone_counts(
     walk: MadeWalk,
     steps: list[Action | tuple[bool, int]],
 ) -> None:
-    """A step is a decision, or undoing (else redoing) an earlier one, in any order."""
+    """Each step adds a decision, or undoes or redoes an earlier one, in any order."""
     made: list[tuple[str, Action]] = []
     undone: set[str] = set()
     capture = walk.take(walk.visit(), 11).key

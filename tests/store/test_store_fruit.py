@@ -1,4 +1,4 @@
-"""Caliper sizes, names of fruit, and the operator's matches: rows, last words, old files."""
+"""Storage of caliper sizes, fruit names and manual matches, and which of them are current."""
 
 import sqlite3
 from collections.abc import Iterator
@@ -92,7 +92,7 @@ NAMES = st.lists(st.tuples(st.integers(0, 2), st.sampled_from("abc"), st.boolean
 def test_a_fruitlet_has_one_name_and_a_name_one_fruitlet(
     crowded: MadeWalk, said: list[tuple[int, str, bool]]
 ) -> None:
-    """Against a plain table of the words that were not undone."""
+    """The store is compared with a simple model of the annotations that were not undone."""
     reading = reading_of(crowded, crowded.accept(crowded.visit(), 11))
     made = [(*each, crowded.store.append(CaliperIdentity(reading, *each[:2]))[0]) for each in said]
     standing: list[tuple[int, str]] = []
@@ -120,7 +120,7 @@ def test_fruit_is_compared_by_name_and_day(walk: MadeWalk) -> None:
     first, second, bad, other = (walk.accept(visit, tag) for tag in (11, 11, 11, 12))
     store.append(Decision(bad, Action.RETAKE))
     a, b, c, d = (reading_of(walk, capture) for capture in (first, second, bad, other))
-    # A made reading's fruitlet n measures 9 + n mm; those of the other cluster have no size.
+    # In a fake result, fruitlet n is 9 + n mm, and the other cluster's fruitlets have no size.
     store.append(
         CaliperIdentity(a, 0, "fl1"),
         CaliperIdentity(b, 1, "fl1"),
@@ -234,7 +234,7 @@ def test_what_counts_of_a_cluster_on_each_visit(walk: MadeWalk) -> None:
         11,
         12,
     ]
-    # With cluster 1 as its target the late picture shows three fruitlets, as the first does.
+    # With cluster 1 as its target, the later capture shows three fruitlets, like the first.
     assert [[p.capture for p in visit.captures] for visit in visits] == [[early, late], [later], []]
     assert fewest not in {p.capture for p in visits[0].captures}
     assert [p.cluster for p in visits[0].captures] == [None, 1]
@@ -253,7 +253,7 @@ def test_of_a_robots_many_views_the_two_with_the_largest_target_area_count(
 
 
 ROBOT_VIEWS_PX = ((18.0,) * 5, (30.0, 30.0), (12.0,) * 6, (24.0,) * 3, (25.0,))
-"""Diameters of the target's masks; most fruitlets are not the largest area."""
+"""Diameters of the target's masks. The view with the most fruitlets is not the largest by area."""
 
 
 def accept_discs(walk: MadeWalk, visit: EntryId, sides_px: tuple[float, ...]) -> EntryId:

@@ -1,4 +1,4 @@
-"""What a crash leaves behind is found at the next start, and nothing is thrown away."""
+"""The startup check finds what a crash left behind and discards nothing."""
 
 import gc
 import os
@@ -33,7 +33,7 @@ from fieldcam.types import DataKind
 
 
 def write_pair_only(path: Path, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As `save` up to the moment before the transaction."""
+    """Do what `save` does, stopping just before the transaction."""
     with small_store(path) as store, monkeypatch.context() as patch:
         patch.setattr(store, "append", lambda *entries: (_ for _ in ()).throw(KeyboardInterrupt))
         with pytest.raises(KeyboardInterrupt):

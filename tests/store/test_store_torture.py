@@ -1,4 +1,4 @@
-"""Nothing that was acknowledged is lost: killed writers, a full disk, a read-only one."""
+"""Acknowledged data survives killed writers, a full disk and a read-only disk."""
 
 import os
 import shutil
@@ -17,7 +17,7 @@ ROUNDS = f"{sys.executable} -m torture.store_rounds"
 
 @pytest.fixture
 def small_disk(tmp_path: Path) -> Path:
-    """Where a small disk may be mounted."""
+    """A mount point for a small file system."""
     if reason := why_not(tmp_path):
         pytest.skip(reason)
     return tmp_path
@@ -35,7 +35,7 @@ def check_killed(folder: Path, rounds: int, note: Callable[[str], None]) -> None
 
 @pytest.fixture
 def memory_folder(tmp_path: Path) -> Iterator[Path]:
-    """A folder in memory where there is one: more happens between two kills there."""
+    """A folder on a RAM disk if available, where more writes happen between kills."""
     memory = Path("/dev/shm")
     if not os.access(memory, os.W_OK):
         yield tmp_path

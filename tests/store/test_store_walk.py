@@ -1,4 +1,4 @@
-"""What the screens read: the route, the next tag, the last count, where the walk stopped."""
+"""The queries behind the screens: route, next tag, previous count and resume point."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -69,7 +69,7 @@ def accept_undone(walk: MadeWalk, visit: str) -> None:
 
 
 def wrong_tag_retaken(walk: MadeWalk, visit: str) -> None:
-    """A neighbour's tag was read: the picture counts neither for it nor as done."""
+    """Retake a capture of a neighbor's tag, which counts for neither cluster."""
     capture = walk.take(visit, 12).key
     walk.read(capture, 11)
     walk.store.append(Decision(capture, Action.RETAKE))

@@ -1,4 +1,4 @@
-"""Where the user's own files lie, also for a service's user, who has no home folder."""
+"""Locations of the user's files, including for a service user with no home directory."""
 
 from pathlib import Path
 
@@ -18,7 +18,7 @@ NO_FOLDERS = ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_H
 
 @pytest.fixture
 def homeless(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As `env -u HOME` of a user that /etc/passwd does not know."""
+    """Simulate `env -u HOME` for a user who is not in /etc/passwd."""
 
     def unknown() -> Path:
         raise RuntimeError("Could not determine home directory.")

@@ -1,4 +1,4 @@
-"""What is missing, changed or extra is named, and nothing is written."""
+"""`fieldcam verify` reports missing, changed and extra files, and writes nothing."""
 
 import json
 import re
@@ -42,7 +42,7 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 
 def file_of(folder: Path, suffix: str) -> Path:
-    """Not the first one: the first capture with facts says since when there are some."""
+    """Pick a file other than the first, because the first sidecar marks when sidecars began."""
     return max(folder.rglob(f"*{suffix}"), key=lambda path: (path.stat().st_mtime_ns, path.name))
 
 
@@ -53,7 +53,7 @@ def spoil(file: Path) -> None:
 
 
 def run(folder: Path, *statements: str) -> None:
-    """As a bad disk or another program does, behind the back of the triggers."""
+    """Change the database directly, bypassing the triggers, as a bad disk or program would."""
     with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
         for (name,) in database.execute("SELECT name FROM sqlite_schema WHERE type = 'trigger'"):
             database.execute(f"DROP TRIGGER {name}")
@@ -142,7 +142,7 @@ def test_a_folder_without_its_marker_is_told(folder: Path, capsys: Capture) -> N
 
 @pytest.mark.parametrize("left", [("-wal",), ("-wal", "-shm")])
 def test_rows_that_only_the_log_has_count(tmp_path: Path, left: tuple[str, ...]) -> None:
-    """As after a crash, and in a copy of that."""
+    """This is the state after a crash, and in a copy made then."""
     with small_store(tmp_path / "data") as store:
         walk = MadeWalk(store)
         walk.accept(walk.visit(), 11)

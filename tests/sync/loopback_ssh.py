@@ -1,4 +1,4 @@
-"""A real ssh server on this machine alone, with a key that may only run rsync in one folder."""
+"""A real ssh server on loopback, with a key that can only run rsync in one folder."""
 
 import os
 import shutil
@@ -17,7 +17,7 @@ START_S = 20.0
 
 
 def why_not() -> str:
-    """Why no server can be started here; empty where one can."""
+    """Return why no server can be started here, or an empty string if one can."""
     needed = (SSHD, RRSYNC, "rsync", "ssh", "ssh-keygen")
     missing = [program for program in needed if shutil.which(program) is None]
     return f"not installed: {', '.join(missing)}" if missing else ""
@@ -25,7 +25,7 @@ def why_not() -> str:
 
 @contextmanager
 def served_inbox(folder: Path, inbox: Path) -> Iterator[Path]:
-    """Serves until it is left; gives a folder for PATH, whose `ssh` reaches the host `office`."""
+    """Serve the inbox and yield a folder for PATH whose `ssh` reaches the host `office`."""
     folder.mkdir()
     for key in ("host", "laptop"):
         command = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(folder / key)]

@@ -1,4 +1,4 @@
-"""The line of authorized_keys, and what is refused instead of being put into one."""
+"""The generated authorized_keys line, and the inputs that are rejected for it."""
 
 from pathlib import Path
 

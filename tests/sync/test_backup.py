@@ -1,4 +1,4 @@
-"""A copy of everything, of which each file was read back, and from which it comes again."""
+"""A backup is a complete copy that is verified by reading it back and can be restored."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -74,7 +74,7 @@ def test_only_a_folder_can_be_read_back(laptop: Laptop, capsys: Capture) -> None
 def test_the_places_that_are_away_do_not_hold_up_the_others(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As at night, without a network or with the stick in somebody's pocket."""
+    """This happens at night, with no network or with the USB drive in someone's pocket."""
     stick = tmp_path / "media/stick"
     stick.mkdir(parents=True)
     back_up(laptop, stick / "fieldcam")

@@ -1,4 +1,4 @@
-"""What somebody else put into an inbox: left out with a sentence, and nothing else suffers."""
+"""Invalid content in an inbox is skipped and reported, and affects nothing else."""
 
 import json
 from collections.abc import Callable
@@ -20,7 +20,7 @@ def changed(row: int, **values: object) -> Callable[[Lines], object]:
 
 
 def said(kind: str, **values: object) -> Callable[[Lines], object]:
-    """Another word in the first row of a kind."""
+    """Return an edit that changes values in the first row of a kind."""
 
     def change(lines: Lines) -> None:
         next(line for line in lines if line.get("kind") == kind)["row"].update(values)
@@ -67,7 +67,7 @@ ROW: dict[str, Callable[[Lines], object]] = {
 
 @pytest.fixture
 def inbox(tmp_path: Path) -> Path:
-    """With the rows of a laptop, and an office that knows it and another one."""
+    """An inbox with one laptop's rows, and an office that knows this laptop and one other."""
     laptop = Laptop(tmp_path / "laptop")
     with laptop.opened() as store:
         store.sign_in("Ann")
@@ -76,7 +76,7 @@ def inbox(tmp_path: Path) -> Path:
 
 
 def harm_log(inbox: Path, harm: Callable[[Lines], object]) -> Lines:
-    """Put another log in place of the only one; gives its lines."""
+    """Replace the only log with a modified one and return its lines."""
     (log,) = inbox.glob("log/*/*")
     lines = list(map(json.loads, log.read_text().splitlines()))
     last = lines[-1]["seq"]
@@ -97,7 +97,7 @@ def test_a_file_that_fieldcam_does_not_write_is_left_out(
     harm_log(inbox, harm)
     (reason,) = office.ingest(inbox).refused.values()
     assert why in reason
-    assert len(content(office.path)) == 2  # the office itself, and the name that it gave
+    assert len(content(office.path)) == 2  # the office itself, and the device name that it assigned
     laptop.send(inbox)
     office.ingest(inbox)
     assert content(office.path).keys() >= content(laptop.path).keys()

@@ -1,4 +1,4 @@
-"""What an office says is its own word: no other office, copy or stick changes it."""
+"""An office's receipts cannot be changed by another office, a copy or a USB drive."""
 
 import shutil
 from pathlib import Path
@@ -52,7 +52,7 @@ def test_a_second_office_takes_back_nothing_that_the_first_said(
 
 
 def test_a_folder_answers_for_nobody_whom_it_did_not_admit(tmp_path: Path, laptop: Laptop) -> None:
-    """Though it has all pictures, as a spare laptop does; nor is its word one for itself."""
+    """This holds even if it has all captures, like a spare laptop, and it cannot confirm its own."""
     inbox, spare = tmp_path / "inbox", Office(tmp_path / "spare")
     spare.pull(inbox)
     spare.ingest(inbox)
@@ -201,7 +201,7 @@ def test_only_names_of_receipts_are_read() -> None:
 def test_a_recovery_makes_up_no_pairs_of_what_was_taken_in(
     tmp_path: Path, laptop: Laptop, office: Office
 ) -> None:
-    """Images come in any order, so that their times say nothing."""
+    """Images arrive in any order, so their timestamps cannot be used to pair them."""
     office.walk(21)
     office.ingest(tmp_path / "inbox")
     find_database(office.path).unlink()
@@ -232,7 +232,7 @@ def test_what_is_cut_short_at_the_office_is_not_confirmed_and_comes_again(
 def test_a_place_that_nobody_synced_to_is_called_so(
     tmp_path: Path, office: Office, command: str, capsys: Capture
 ) -> None:
-    """As the top of a stick, where the folder on it was meant."""
+    """For example, the root of a USB drive was given instead of the folder on it."""
     for place in (tmp_path, tmp_path / "inbox"):
         assert main(["--data", str(office.path), *command.split(), str(place)]) == ExitCode.OK
         assert ("No laptop" in capsys.readouterr().err) == (place == tmp_path)

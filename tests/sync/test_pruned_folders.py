@@ -32,13 +32,13 @@ Capture = pytest.CaptureFixture[str]
 
 @pytest.fixture(autouse=True)
 def disks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The office keeps its pictures beside its inbox."""
+    """Put the office's images on the same disk as its inbox."""
     beside = ("inbox", "office")
     give_disks(monkeypatch, lambda folder: "" if folder.name in beside else str(folder))
 
 
 class Home:
-    """A laptop with two pictures that an office has confirmed, and a backup of them."""
+    """A laptop with two captures that an office has confirmed, and a backup of them."""
 
     def __init__(self, folder: Path) -> None:
         self.laptop, self.office = Laptop(folder / "one"), Office(folder / "office")

@@ -1,4 +1,4 @@
-"""A short run of what `make torture` does for long."""
+"""A short version of the sync test in `make torture`."""
 
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test

@@ -1,4 +1,4 @@
-"""A target that was synced to before: what lies there now counts, not what was sent once."""
+"""A repeated sync relies on the remote's current content, not on what was sent before."""
 
 import errno
 import os
@@ -168,7 +168,7 @@ def test_a_target_that_takes_nothing_is_named_and_not_remembered(
     said: str,
 ) -> None:
     def refuse(source: Path, target: Path) -> None:
-        """As the system does, which names the file that it read."""
+        """Fail as the OS does, naming the source file in the error."""
         raise OSError(number, os.strerror(number), str(source), None, str(target))
 
     monkeypatch.setattr("fieldcam.sync.transport.copy_durably", refuse)

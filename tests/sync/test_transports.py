@@ -1,4 +1,4 @@
-"""Each way to another place holds the same tree: a folder, ssh with rsync, an object store."""
+"""Every transport stores the same tree: a folder, rsync over ssh, and an object store."""
 
 import os
 from collections.abc import Callable, Iterator
@@ -62,7 +62,7 @@ def object_store(tmp_path: Path) -> Iterator[str]:
             "AWS_ALLOW_HTTP": "true",
         }.items():
             patched.setenv(name, value)
-        # The server remembers what was there in the tests before.
+        # The server keeps its contents between tests, so each test needs its own bucket.
         bucket = sha256(str(tmp_path).encode()).hexdigest()[:20]
         urlopen(Request(f"{address}/{bucket}", method="PUT")).close()
         yield f"s3://{bucket}/season"

@@ -1,4 +1,4 @@
-"""Two laptops, a stick and an office: what goes there arrives, once, and is confirmed."""
+"""Data from two laptops reaches the office via a USB drive, once, and is confirmed."""
 
 from pathlib import Path
 from shutil import copytree
@@ -58,7 +58,7 @@ def test_pictures_of_two_laptops_come_together_and_are_confirmed(
 def test_what_lies_on_the_same_disk_is_nowhere_safe(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Unless an office on another machine has it, to which some program brings the folder."""
+    """The exception is when another program copies the folder to an office on another machine."""
     monkeypatch.undo()
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "office")
     laptop.walk(11, 12)
@@ -85,7 +85,7 @@ def test_partitions_and_volumes_of_one_drive_are_one_disk(
     monkeypatch.undo()
     assert identify_disk(tmp_path) == identify_disk(tmp_path.parent)
     assert identify_disk(Path("/proc")) != identify_disk(tmp_path)
-    # The numbers of these are no device's either.
+    # The device numbers of these paths do not belong to a block device either.
     one, other, third = map(Path, ("/proc/sys", "/proc/tty", "/proc/bus"))
     mounts = tmp_path / "mounts"
     mounts.write_text(
@@ -181,7 +181,7 @@ def test_laptops_of_one_copied_disk_lose_no_row(tmp_path: Path, inbox: Path) -> 
 
 
 def test_what_follows_lost_rows_is_sent(tmp_path: Path, inbox: Path) -> None:
-    """An older database was put back, or the newest one lost its log."""
+    """An older database was restored, or the current one lost its write-ahead log."""
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
     laptop.walk(11)
     older = find_database(laptop.path).read_bytes()
@@ -206,7 +206,7 @@ def test_what_follows_lost_rows_is_sent(tmp_path: Path, inbox: Path) -> None:
 
 
 def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inbox: Path) -> None:
-    """Whichever comes first: what was said of fruitlets was said of the walk's reading."""
+    """In either order of arrival, the fruitlet annotations belong to the walk's own result."""
 
     def counting(folder: Laptop) -> list[dict[str, str]]:
         with folder.opened() as store:
@@ -232,7 +232,7 @@ def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inb
 
 
 def test_what_a_twin_brought_stands_for_no_picture_of_ones_own(tmp_path: Path, inbox: Path) -> None:
-    """Their rows have the same numbers."""
+    """Rows from cloned laptops have the same sequence numbers."""
     one = Laptop(tmp_path / "one")
     one.walk(11)
     copytree(one.path, tmp_path / "two")
@@ -252,7 +252,7 @@ def test_what_a_twin_brought_stands_for_no_picture_of_ones_own(tmp_path: Path, i
 
 
 def test_a_file_stands_for_no_row_that_it_lacks(tmp_path: Path, inbox: Path) -> None:
-    """Who passes on the rows of others may not have all of them."""
+    """A device that relays the rows of others may not have all of them."""
     laptop, between = Laptop(tmp_path / "one"), Laptop(tmp_path / "between")
     for tag in (11, 12, 21):
         laptop.walk(tag)
@@ -270,7 +270,7 @@ def test_a_file_stands_for_no_row_that_it_lacks(tmp_path: Path, inbox: Path) -> 
 
 
 def test_one_block_that_two_crews_walked_is_one(tmp_path: Path, inbox: Path) -> None:
-    """The same tag in the same minute: both pictures count."""
+    """Both captures count, even for the same tag in the same minute."""
     one, two, office = Laptop(tmp_path / "one"), Laptop(tmp_path / "two"), Office(tmp_path / "home")
     office.admit(one, two)
     for laptop in (one, two):
@@ -288,7 +288,7 @@ def test_one_block_that_two_crews_walked_is_one(tmp_path: Path, inbox: Path) -> 
 def test_a_spare_laptop_goes_on_with_the_block_of_several_crews(
     tmp_path: Path, inbox: Path
 ) -> None:
-    """Each crew made it, and by chance the one that counts here may have the higher id."""
+    """Each crew created the block, and the one that counts here may have the higher ID."""
     for number in range(6):
         laptop = Laptop(tmp_path / str(number))
         laptop.walk(11)

@@ -1,5 +1,5 @@
-"""What the app must survive: kills, a full disk, power cuts, an analysis that misbehaves.
+"""Stress tests: kills, a full disk, power cuts and a misbehaving analysis.
 
-`make torture` runs all of it and prints a table; the tests run a short version.
-Each program is seeded, so that a failure can be run again.
+`make torture` runs all of them and prints a table; the test suite runs a short version. Every
+program is seeded, so that failures can be reproduced.
 """

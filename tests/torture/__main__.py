@@ -1,7 +1,7 @@
-"""`make torture`: everything at full count; prints a Markdown table.
+"""Run all stress tests at full length (`make torture`) and print a Markdown table.
 
-cd tests && python -m torture [--kills N] [--faults N] [--full N] [--every N] [--seed N]
-        [--home N] [--only kills faults full cuts home]
+Usage: `cd tests && python -m torture [--kills N] [--faults N] [--full N] [--every N] [--seed N]
+[--home N] [--only kills faults full cuts home]`.
 """
 
 import argparse
@@ -24,7 +24,7 @@ from torture.small_disks import on_a_small_disk, why_not
 HEAD = "| what happened | times | announced pictures | lost | rows without image | damaged |"
 SMALL_DISK = "24m"
 PICTURES = 4
-"""Of each sitting whose power is cut."""
+"""The number of captures per session in the power cut test."""
 
 
 def main() -> None:
@@ -105,7 +105,7 @@ def _home(folder: Path, options: argparse.Namespace) -> Iterator[str]:
         max_examples=options.home,
         stateful_step_count=50,
         deadline=None,
-        # Where others use the machine, what is drawn waits for what was done.
+        # Data generation waits for earlier steps, which can be slow on a shared machine.
         suppress_health_check=list(HealthCheck),
     )
     run_state_machine_as_test(way_home.WayHome, settings=steps)

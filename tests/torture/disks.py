@@ -1,8 +1,8 @@
-"""What a power cut can leave on a disk, after any of the recorded calls.
+"""A model of what a power cut can leave on disk after any recorded system call.
 
-The model is that of ext4: fsync of a file makes its content and its name durable,
-fsync of a folder makes the names in it durable, and of all else any part may be
-there or not. Data survives or is lost by sectors, so a single write may be torn.
+It follows ext4: fsync of a file makes its content and name durable, and fsync of a folder makes the
+names in it durable. Any part of the remaining changes may or may not survive. Data survives by
+sector, so a single write can be torn.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ SECTOR_BYTES = 512
 
 @dataclass(eq=False, slots=True)
 class File:
-    """What is durable of a file, and what may be."""
+    """A file's durable content and its pending writes."""
 
     durable: bytes = b""
     pending: list[Patch] = field(default_factory=list)
@@ -27,23 +27,23 @@ class File:
 
 @dataclass(frozen=True, slots=True)
 class Patch:
-    """Bytes that were written, or the size to which a file was cut."""
+    """A write or a truncation."""
 
     at: int
     data: bytes | None
-    """None: everything from `at` on was cut off."""
+    """None means that the file was truncated at `at`."""
     ended: int
-    """Line of the trace."""
+    """The trace line on which the call ended."""
 
 
 @dataclass(frozen=True, slots=True)
 class Renaming:
-    """A change of names in a folder."""
+    """A change to the names in a folder."""
 
     removed: Path | None
     added: Path | None
     file: File | None
-    """Behind the added name; None: a folder."""
+    """The file that the added name refers to, or None for a folder."""
     ended: int
 
 
@@ -51,23 +51,23 @@ Keep = Callable[[], bool]
 
 
 class Disk:
-    """Replays calls; `contents` is what could be read after a cut just now."""
+    """A replay of system calls. `contents` gives what a power cut now could leave."""
 
     def __init__(self, root: Path) -> None:
-        """Only what lies in `root` is looked at, and that name itself."""
+        """Model only `root` and the paths inside it."""
         self._root = root
         self._names: dict[Path, File | None] = {}
-        """Durable ones; None: a folder."""
+        """The durable names; None stands for a folder."""
         self._changes: list[Renaming] = []
         self._live: dict[Path, File | None] = {root.parent: None}
-        """What running programs see."""
+        """The names that running programs see."""
         self.changed = False
-        """By the last call."""
+        """Set by the most recent call."""
         self._open: dict[int, tuple[Path, File | None, int]] = {}
-        """Path, file and offset by descriptor."""
+        """The path, file and offset of each descriptor."""
 
     def replay(self, call: Call) -> bytes:
-        """Gives what the program wrote to its standard output."""
+        """Apply a call and return anything that it wrote to stdout."""
         self.changed = False
         if call.name == "write" and call.numbers[0] == 1:
             self.changed = True
@@ -78,7 +78,7 @@ class Disk:
         return b""
 
     def contents(self, keep: Keep) -> Iterator[tuple[Path, bytes | None]]:
-        """Folders (None) and files; `keep` decides on all that is not durable."""
+        """Yield folders (None) and files; `keep` decides which pending changes survive."""
         names = dict(self._names)
         for change in self._changes:
             if keep():
@@ -162,7 +162,7 @@ class Disk:
             self._changes.append(Renaming(None, call.paths[0], None, call.ended))
 
     def _settle(self, durable: Callable[[Renaming], bool]) -> None:
-        """Changes of one name become durable in their order."""
+        """Make changes durable, keeping the order of those that affect the same name."""
         for change in [change for change in self._changes if durable(change)]:
             names = _names(change)
             while change in self._changes:
@@ -172,7 +172,7 @@ class Disk:
 
 
 def some(chance: Random, share: float) -> Keep:
-    """Keeps this share of what is not durable."""
+    """Return a `Keep` function that keeps the given fraction of pending changes."""
     return lambda: chance.random() < share
 
 

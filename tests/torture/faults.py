@@ -1,4 +1,4 @@
-"""An analysis that goes wrong on every single picture; the walk must not even slow down."""
+"""An analysis that fails on every capture must not even slow down the walk."""
 
 import os
 from collections import Counter
@@ -27,17 +27,17 @@ _Event = TypeVar("_Event", bound=LiveEvent)
 
 @dataclass(slots=True)
 class Suffered:
-    """What each picture made the analysis do, and what it cost."""
+    """The faults that the captures triggered, and the resulting losses."""
 
     faults: Counter[str] = field(default_factory=Counter)
     unanswered: int = 0
-    """Pictures that got neither a reading nor a reason why there is none."""
+    """Captures that got neither a result nor a failure reason."""
     gave_up: bool = False
     losses: Losses = field(default_factory=Losses)
 
 
 def suffer(folder: Path, pictures: int) -> Suffered:
-    """Take pictures whose analysis fails, each as soon as the one before is answered."""
+    """Take captures whose analysis fails, each as soon as the previous one is answered."""
     os.environ |= IMPORTS
     found, heard = Suffered(), Queue[LiveEvent]()
     with TemporaryDirectory(dir=folder) as data:

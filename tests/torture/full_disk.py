@@ -1,10 +1,8 @@
-"""A disk that fills up while a row is walked, again and again.
+"""A disk that repeatedly fills up during a walk.
 
-    python -m torture.full_disk FOLDER ROUNDS SEED
-
-FOLDER is a small file system of its own. A ballast leaves a little room, another
-amount each time, and grows while pictures are taken and decisions made; then it
-goes, and the walk must go on. The result is one JSON document on stdout.
+Run `python -m torture.full_disk FOLDER ROUNDS SEED`, where FOLDER is a small dedicated file system.
+A ballast file leaves a random amount of free space and grows while captures and decisions are made.
+It is then removed, and the walk must continue. The result is one JSON document on stdout.
 """
 
 import json
@@ -32,29 +30,29 @@ from torture.rowed_walk import QuickCamera, open_row
 
 PATIENCE_S = 60.0
 STEPS = 40
-"""Pictures and decisions in a round; the disk is full long before the last one."""
+"""Captures and decisions per round. The disk is full long before the last one."""
 ROOM_BYTES = (40_000, 1_500_000)
 OUTCOMES = (Saved, Done, ConfirmationRequested, Refused, StorageFailed)
 
 
 @dataclass(slots=True)
 class Filled:
-    """What was said, and what it cost."""
+    """The events that were reported, and the resulting losses."""
 
     said: dict[str, int] = field(default_factory=dict)
     did_not_go_on: int = 0
-    """Rounds after which there was room again and yet nothing could be saved."""
+    """Rounds in which nothing could be saved even after space was freed."""
     losses: Losses = field(default_factory=Losses)
 
 
 class Ballast:
-    """A file that takes up room on the disk."""
+    """A file that takes up space on the disk."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     def leave(self, free: int) -> None:
-        """Fill the disk until only this many bytes are free."""
+        """Fill the disk until only `free` bytes remain."""
         with self._path.open("ab") as stream:
             surplus = shutil.disk_usage(self._path.parent).free - free
             for _ in range(max(0, surplus) // 4096):
@@ -65,7 +63,7 @@ class Ballast:
 
 
 def fill(folder: Path, rounds: int, seed: int) -> Filled:
-    """Every round has a data folder of its own."""
+    """Run the rounds, each in its own data folder."""
     chance, found = Random(seed), Filled()
     for number in range(rounds):
         data = folder / str(number)
@@ -101,7 +99,7 @@ def _round(data: Path, ballast: Ballast, chance: Random, found: Filled) -> None:
 
 
 def _outcome(heard: Queue[LiveEvent]) -> LiveEvent:
-    """What came of a command; that a picture is being taken is not the last word."""
+    """Return the final event of a command, skipping the one that announces a capture."""
     while True:
         event = heard.get(timeout=PATIENCE_S)
         under_way = isinstance(event, Done) and event.message.startswith("Taking")

@@ -1,4 +1,4 @@
-"""What is left of a data folder, beside what had been announced."""
+"""Comparison of a data folder's contents with what was acknowledged as saved."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from fieldcam.types.events import LiveEvent, Saved
 
 @dataclass(slots=True)
 class Announced:
-    """What the operator was told to be safe."""
+    """The data that the app has acknowledged as saved."""
 
     pictures: set[str] = field(default_factory=set)
     rows: int = 0
 
     def hear(self, line: str) -> None:
-        """One line of `announcement`."""
+        """Record one line produced by `announcement`."""
         count, _, key = line.partition(" ")
         self.rows = max(self.rows, int(count))
         if key:
@@ -33,18 +33,18 @@ class Announced:
 
 @dataclass(frozen=True, slots=True)
 class Losses:
-    """All but `pictures` should be nought."""
+    """Counts of losses. All except `pictures` should be zero."""
 
     pictures: int = 0
-    """That had been announced as saved."""
+    """The number of captures that were acknowledged as saved."""
     lost: int = 0
-    """Announced pictures, and other announced rows, that are gone."""
+    """Acknowledged captures and other rows that are gone."""
     without_image: int = 0
     """Rows whose image file is missing or changed."""
     gaps: int = 0
-    """Folders whose rows do not count without a gap."""
+    """Folders whose row numbers have a gap."""
     damaged: int = 0
-    """Databases that fail SQLite's full check."""
+    """Databases that fail SQLite's integrity check."""
 
     def __add__(self, other: Self) -> Losses:
         pairs = ((getattr(self, f.name), getattr(other, f.name)) for f in fields(self))
@@ -56,19 +56,19 @@ class Losses:
 
 
 def announcement(database: Database, event: LiveEvent) -> str:
-    """How many rows are announced with this event, and which picture."""
+    """Format the row count and the capture that an event acknowledges."""
     count = _count(database)
     return f"{count} {event.capture.key}" if isinstance(event, Saved) else f"{count}"
 
 
 def missing(database: Database, announced: Announced) -> int:
-    """Announced rows that are not there."""
+    """Count the acknowledged rows that are missing."""
     known = {row["id"] for row in fetch_rows(database, "SELECT id FROM capture")}
     return len(announced.pictures - known) + max(0, announced.rows - _count(database))
 
 
 def inspect(store: Store, announced: Announced) -> Losses:
-    """As the app does at its next start, and then every file and row."""
+    """Run the app's startup check, then check every file and row."""
     try:
         run_startup_check(store)
         full_check(store.database)

@@ -1,9 +1,8 @@
-"""kill -9 of the app, of its analysis and of its launcher, at random moments.
+"""SIGKILL of the app, its worker and its launcher at random moments.
 
-The real app runs in a terminal of its own and is walked by random keys, with a
-camera and an analysis that are made up. After each death the next app opens what
-the last one left; what had been announced must still be there, and the terminal
-must be as it was found.
+The real app runs in its own terminal and is driven by random keys, with a fake camera and analysis.
+After each kill, the next app opens what the previous one left. All acknowledged data must still be
+there, and the terminal must be restored.
 """
 
 import os
@@ -46,7 +45,7 @@ MAX_S = 0.8
 
 @dataclass(slots=True)
 class Tally:
-    """What was killed, and what it cost."""
+    """The kills that were made, and the resulting losses."""
 
     kills: Counter[str] = field(default_factory=Counter)
     lives: int = 0
@@ -55,8 +54,8 @@ class Tally:
 
 
 def rounds(folder: Path, kills: int, seed: int) -> Tally:
-    """Lives of the app until this many kills are done."""
-    os.environ |= IMPORTS  # the analysis finds its made-up work there
+    """Restart and kill the app until the given number of kills is reached."""
+    os.environ |= IMPORTS  # lets the worker import its fake analysis
     tally, chance = Tally(), Random(seed)
     while tally.kills.total() < kills:
         with TemporaryDirectory(dir=folder) as data:
@@ -75,7 +74,7 @@ def _one_folder(data: Path, kills: int, chance: Random, tally: Tally) -> None:
 
 
 def _look(data: Path, announced: Announced) -> None:
-    """At once, before the next app could hide a loss."""
+    """Check for losses immediately, before the next app could hide them."""
     if announced.pictures or announced.rows:
         database = connect_read_only(data / DATABASE_NAME)
         assert missing(database, announced) == 0, f"lost in {data}"
@@ -83,16 +82,16 @@ def _look(data: Path, announced: Announced) -> None:
 
 
 def _live(data: Path, announced: Announced, chance: Random, tally: Tally) -> None:
-    """One app, from its start to a violent death."""
+    """Run one app from its start until it is killed."""
     with _app(data, announced) as terminal:
-        up = chance.random() < 0.8  # else it is killed while it starts
+        up = chance.random() < 0.8  # otherwise it is killed during startup
         if up:
             terminal.wait_for("North")
         for _ in range(chance.randint(0, 2)):
             _walk(terminal, chance)
             tally.kills["analysis"] += _kill(children(_app_in(terminal)))
         _walk(terminal, chance)
-        # Nobody is left to clean up when the launcher dies before the app can do so.
+        # If the launcher dies before the app is up, no process is left to restore the terminal.
         victim = chance.choice([death for death in DEATHS if up or death != "launcher"])
         DEATHS[victim](terminal)
         tally.kills[victim] += 1
@@ -104,7 +103,7 @@ def _live(data: Path, announced: Announced, chance: Random, tally: Tally) -> Non
 
 
 def _walk(terminal: Terminal, chance: Random) -> None:
-    """Press keys for a while."""
+    """Press random keys for a while."""
     for _ in range(chance.randint(0, 16)):
         terminal.press(chance.choice(KEYS))
         terminal.look_on(chance.uniform(0, MAX_S / 16))
@@ -134,7 +133,7 @@ def _kill(processes: list[int]) -> bool:
 
 
 def _app_in(terminal: Terminal) -> int:
-    """The launcher's child; the kernel's list of children may miss one that is busy."""
+    """Find the launcher's child, which the kernel's list of children can miss while it is busy."""
     while not (found := children(terminal.pid)):
         terminal.look(0.001)
     return found[0]
@@ -142,7 +141,7 @@ def _app_in(terminal: Terminal) -> int:
 
 @contextmanager
 def _app(data: Path, announced: Announced) -> Iterator[Terminal]:
-    """The app in a terminal; what it announced until its end is noted."""
+    """Run the app in a terminal and record everything that it acknowledges."""
     reader, writer = os.pipe()
     try:
         with Terminal(partial(_run_app, data, writer)) as terminal:

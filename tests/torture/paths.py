@@ -1,4 +1,4 @@
-"""What other processes of the torture may import: the tests' modules, and the app."""
+"""Import paths for the stress tests' subprocesses: the test modules and the app."""
 
 import os
 from pathlib import Path

@@ -1,10 +1,9 @@
-"""What a power cut leaves of a walk, rebuilt from its trace and opened.
+"""Simulated power cuts during a walk, reconstructed from a system call trace.
 
-    python -m torture.power_cuts FOLDER [FLAW]     (walks; run under strace)
-
-The trace says which writes, syncs and renames happened and when a picture was
-announced as saved. At each call the power is cut: what was not synced is gone, or
-there, or there in part. A FLAW leaves out a sync, to show that this finds it.
+`python -m torture.power_cuts FOLDER [FLAW]` performs the walk and is run under strace. The trace
+shows the writes, syncs and renames, and when each capture was acknowledged. The power is cut at
+each call, and unsynced data is lost, kept or partly kept. A FLAW omits one sync, to show that the
+test detects it.
 """
 
 import os
@@ -36,29 +35,29 @@ from torture.rowed_walk import QuickCamera, open_folder, open_row
 from torture.traces import COMMAND, calls
 
 SHARES = (0.0, 0.5, 0.9, 1.0)
-"""Of what was not durable at the cut; the parts are drawn at random."""
+"""Fractions of the unsynced data that survive a cut. The surviving parts are random."""
 LOG_PAGES = 60
-"""The database is brought up to date from its log this often, to have cuts in that too."""
+"""The checkpoint interval in log pages, kept short so that cuts also hit checkpoints."""
 PATIENCE_S = 60.0
 
 
 @dataclass(slots=True)
 class Cuts:
-    """How many states were opened, and what was missing in them."""
+    """The number of disk states that were opened, and the losses in them."""
 
     states: int = 0
     losses: Losses = field(default_factory=Losses)
 
 
 def recorded_and_cut(folder: Path, pictures: int, every: int, seed: int, flaw: str = "") -> Cuts:
-    """As many states as there are calls and shares, in a folder of their own."""
+    """Record a walk and check one disk state per call and surviving fraction."""
     scratch = folder / "states"
     scratch.mkdir(parents=True)
     return cut(record(folder, pictures, flaw), folder / "data", scratch, seed, every)
 
 
 def record(folder: Path, pictures: int, flaw: str = "") -> Path:
-    """Walk under strace; gives the trace. The walk's folder is `folder/data`."""
+    """Run a walk in `folder/data` under strace and return the trace file."""
     trace = folder / "trace"
     walk = [sys.executable, "-m", "torture.power_cuts", str(folder / "data"), str(pictures), flaw]
     environment = os.environ | IMPORTS | {"PYTHONDONTWRITEBYTECODE": "1"}
@@ -68,7 +67,7 @@ def record(folder: Path, pictures: int, flaw: str = "") -> Path:
 
 
 def cut(trace: Path, root: Path, scratch: Path, seed: int, every: int = 1) -> Cuts:
-    """Cut the power after each `every`-th call that changed something."""
+    """Cut the power after every `every`-th call that changed something."""
     chance, found, announced = Random(seed), Cuts(), Announced()
     disk = Disk(root)
     with trace.open() as lines:
@@ -86,7 +85,7 @@ def cut(trace: Path, root: Path, scratch: Path, seed: int, every: int = 1) -> Cu
 def _opened(
     disk: Disk, root: Path, scratch: Path, announced: Announced, share: float, chance: Random
 ) -> Losses:
-    """The losses in one state of the disk."""
+    """Open one disk state and return its losses."""
     with TemporaryDirectory(dir=scratch) as state:
         data = Path(state) / "data"
         for path, content in disk.contents(some(chance, share)):
@@ -101,7 +100,7 @@ def _opened(
 
 def _restore(path: Path, content: bytes | None) -> None:
     if not path.parent.is_dir() or path.name.endswith("-shm"):
-        return  # lost with its folder; SQLite makes the shared index anew
+        return  # lost with its folder; SQLite recreates the shared-memory index
     if content is None:
         path.mkdir()
     else:
@@ -109,7 +108,7 @@ def _restore(path: Path, content: bytes | None) -> None:
 
 
 def walk(folder: Path, pictures: int) -> None:
-    """Two sittings, each with pictures, readings and decisions, and an end."""
+    """Run two sessions, each with captures, results, decisions and a clean shutdown."""
     for _ in range(2):
         store, visit = open_row(folder)
         with store:
@@ -152,7 +151,7 @@ def _with_lazy_log(path: Path) -> Database:
 
 
 def _nothing(what: object) -> None:
-    """Is done."""
+    """Do nothing."""
 
 
 FLAWS: dict[str, dict[str, Callable[..., object]]] = {
@@ -164,7 +163,7 @@ FLAWS: dict[str, dict[str, Callable[..., object]]] = {
         "fieldcam.store.objects.fsync_folder": _nothing,
     },
 }
-"""What is not made durable, and what is put out of action for it."""
+"""For each flaw, the functions that are replaced so that something is not made durable."""
 
 
 def main(folder: Path, pictures: int, flaw: str) -> None:

@@ -1,4 +1,4 @@
-"""A folder with one long row to walk, and a camera that never runs out of pictures."""
+"""A data folder with one long row, and a camera that never runs out of images."""
 
 import secrets
 from pathlib import Path
@@ -18,19 +18,19 @@ SMALL_RESERVE = 1 << 16
 
 
 class QuickCamera(ToldCamera):
-    """Small pictures, no two alike."""
+    """A camera that returns small, unique images."""
 
     def capture(self, deadline_s: float) -> RawPair:
         return raw_pair(secrets.randbits(64), SHAPE)
 
 
 def open_folder(folder: Path) -> Store:
-    """With no gate before a capture, so that a full disk is really met."""
+    """Open a store with no free-space check, so that writes really hit a full disk."""
     return open_store(folder, DataKind.FIELD, space=DiskSpace(folder, 0, SMALL_RESERVE))
 
 
 def open_row(folder: Path) -> tuple[Store, EntryId]:
-    """The store, and the visit that is walked; both are made when they are new."""
+    """Return the store and its current visit, creating both if needed."""
     store = open_folder(folder)
     block = store.ensure_block(Block("North", "Home", "Gala", 2026))
     visit = store.ensure_visit(block, FIRST_DAY)

@@ -1,4 +1,4 @@
-"""Programs on a small file system that only they see."""
+"""Helpers that run programs on a small private file system."""
 
 import json
 import os
@@ -13,7 +13,7 @@ _NAMESPACE = ["unshare", "--user", "--map-root-user", "--mount"]
 
 
 def why_not(folder: Path) -> str:
-    """Why no small disk can be mounted there; empty where it can."""
+    """Return why no small disk can be mounted there, or an empty string if one can."""
     if shutil.which("unshare") is None:
         return "unshare is not installed"
     tried = subprocess.run(
@@ -23,12 +23,12 @@ def why_not(folder: Path) -> str:
 
 
 def on_a_small_disk(folder: Path, size: str, *steps: str) -> dict[str, Any]:
-    """What the last of these shell steps printed as JSON."""
+    """Run shell steps on a small disk and return the JSON that the last one prints."""
     return outcome([*_NAMESPACE, "sh", "-ec", "\n".join((_mount(folder, size), *steps))])
 
 
 def outcome(command: list[str]) -> dict[str, Any]:
-    """What a program that may import from the tests printed as JSON."""
+    """Run a program that may import test modules, and return the JSON that it prints."""
     environment = os.environ | IMPORTS
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
     assert done.returncode == 0, done.stderr

@@ -1,11 +1,9 @@
-"""Programs that test_store_torture.py runs apart, since they kill or fill what they use.
+"""Programs that test_store_torture.py runs as subprocesses, since they kill or fill things.
 
-    python -m torture.store_rounds kill FOLDER ROUNDS SEED
-    python -m torture.store_rounds full FOLDER        (a small file system of its own)
-    python -m torture.store_rounds begin-full FOLDER  (the same)
-    python -m torture.store_rounds read-only FOLDER   (mounted read-only, with a store in it)
-
-The result is one JSON document on stdout.
+Run `python -m torture.store_rounds` with `kill FOLDER ROUNDS SEED`, `full FOLDER`, `begin-full
+FOLDER` or `read-only FOLDER`. For `full` and `begin-full`, FOLDER is a small dedicated file system.
+For `read-only`, it is a read-only mount that holds a store. The result is one JSON document on
+stdout.
 """
 
 import json
@@ -33,7 +31,7 @@ from fieldcam.types import DataKind
 
 
 def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:
-    """A writer is killed at a random moment, again and again."""
+    """Kill a writer at a random moment, repeatedly."""
     chance = random.Random(seed)
     acknowledged: list[str] = []
     for number in range(rounds):
@@ -43,7 +41,7 @@ def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:
             write_for_ever(folder, number * 10_000, writer)
         os.close(writer)
         if number % 4:
-            os.read(reader, 1)  # it has opened the store; else it is killed while it does
+            os.read(reader, 1)  # wait until the store is open; otherwise it is killed while opening
         time.sleep(chance.uniform(0.0, 0.12))
         os.kill(child, signal.SIGKILL)
         _, status = os.waitpid(child, 0)
@@ -66,7 +64,7 @@ def write_for_ever(folder: Path, first: int, acknowledge: int) -> None:
 
 
 def fill(folder: Path) -> dict[str, Any]:
-    """Pictures and then rows until nothing goes any more."""
+    """Write captures and then rows until the disk is full."""
     space = DiskSpace(folder, needed=0, reserve=1 << 18)
     saved: list[str] = []
     with open_store(folder, DataKind.FIELD, space=space) as store:
@@ -80,7 +78,7 @@ def fill(folder: Path) -> dict[str, Any]:
 
 
 def begin_full(folder: Path) -> dict[str, Any]:
-    """Images without a row, and then no byte of room for them; and then room again."""
+    """Open a store with orphaned images on a full disk, and again once there is space."""
     with small_store(folder) as store:
         visit = MadeWalk(store).visit()
         store.save(raw_pair(1), visit=visit, tag_expected=11)
@@ -105,7 +103,7 @@ def begin_full(folder: Path) -> dict[str, Any]:
 
 
 def ended(step: Callable[[], object]) -> str:
-    """The name of the error that ends the repetition."""
+    """Repeat a step until it fails, and return the name of the error."""
     for _ in range(10_000):
         try:
             step()
@@ -115,7 +113,7 @@ def ended(step: Callable[[], object]) -> str:
 
 
 def look(folder: Path) -> dict[str, Any]:
-    """A store that cannot be written can be read."""
+    """Check that a store that cannot be written can still be read."""
     try:
         small_store(folder)
         hint = ""

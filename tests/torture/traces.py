@@ -1,4 +1,4 @@
-"""Reads what strace wrote: the calls that change files, in the order in which they ended."""
+"""A parser for strace output that yields file-changing calls in order of completion."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -25,16 +25,16 @@ class Call:
     result: int
     began: int
     ended: int
-    """Lines of the trace: a sync does not cover what ended after it began."""
+    """Trace line numbers. A sync does not cover calls that ended after it began."""
 
     @property
     def texts(self) -> list[bytes]:
-        """Its quoted arguments: paths and data."""
+        """The quoted arguments: paths and data."""
         return [bytes.fromhex(found.replace("\\x", "")) for found in _TEXT.findall(self.arguments)]
 
     @property
     def numbers(self) -> list[int]:
-        """Its numeric arguments, the descriptor first."""
+        """The numeric arguments, starting with the descriptor."""
         plain = _TEXT.sub("", self.arguments)
         return [int(word) for word in re.findall(r"(?<![\w.])\d+(?![\w.])", plain)]
 
@@ -44,7 +44,7 @@ class Call:
 
 
 def calls(lines: Iterable[str]) -> Iterator[Call]:
-    """Those that succeeded; a call that other threads interrupted in the trace is joined."""
+    """Yield the successful calls, rejoining those that other threads split in the trace."""
     begun: dict[str, tuple[str, int]] = {}
     for number, line in enumerate(lines):
         process, _, rest = line.strip().partition(" ")

@@ -1,4 +1,4 @@
-"""An analysis that hangs, crashes or lies now and then, by the picture's content."""
+"""An analysis that hangs, crashes or returns garbage, depending on the capture's content."""
 
 import sys
 from pathlib import Path
@@ -12,7 +12,7 @@ from fieldcam.worker.main import serve
 from fieldcam.worker.protocol import Tags
 
 TREACHEROUS = (*PYTHON, "-m", "torture.treacherous", "12")
-"""The command of a process to which one picture in twelve is bad."""
+"""The command for a worker that fails on one capture in twelve."""
 HOPELESS = (*TREACHEROUS[:-1], "1")
 FAULTS = (
     "segfault", "hang", "hang_with_interpreter", "fall", "garbage", "huge", "forged", "stumble",
@@ -20,13 +20,13 @@ FAULTS = (
 
 
 def fault_of(saved: SavedCapture, one_in: int) -> str:
-    """What this picture makes the analysis do; one picture in `one_in` is bad."""
+    """Return the fault that a capture triggers; one capture in `one_in` triggers one."""
     number = int(saved.left.name[:12], 16)
     return FAULTS[number // one_in % len(FAULTS)] if number % one_in == 0 else "nothing"
 
 
 class Treacherous:
-    """One picture in `one_in` is bad."""
+    """An analysis that fails on one capture in `one_in`."""
 
     def __init__(self, one_in: int) -> None:
         self.one_in = one_in

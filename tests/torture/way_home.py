@@ -1,4 +1,4 @@
-"""Two laptops and an office between which everything goes wrong, until nothing does any more."""
+"""Random faults in the sync between two laptops and an office, followed by clean syncs."""
 
 import shutil
 import tempfile
@@ -23,11 +23,11 @@ TAGS = st.lists(st.sampled_from([11, 12, 21, 22]), min_size=1, max_size=2, uniqu
 WHICH = st.integers(0, 1)
 MAX_LAPTOPS = 4
 HAPPENED: Counter[str] = Counter()
-"""In all runs of this process, for the table of `make torture`."""
+"""Event counts over all runs in this process, for the table of `make torture`."""
 
 
 class CutTransport(FolderTransport):
-    """A stick that is pulled, or full, after so many files; what is half there has another name."""
+    """A USB drive that is unplugged or full after some files, leaving a temporary file."""
 
     def __init__(self, folder: Path, files: int, full: bool) -> None:
         super().__init__(folder)
@@ -42,7 +42,7 @@ class CutTransport(FolderTransport):
 
 
 class WayHome(RuleBasedStateMachine):
-    """After enough syncs all rows and images are everywhere, whatever happened before."""
+    """A state machine: after enough syncs, all rows and images are everywhere."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -68,7 +68,7 @@ class WayHome(RuleBasedStateMachine):
     @precondition(lambda self: len(self._laptops) < MAX_LAPTOPS)
     @rule(which=WHICH)
     def a_disk_is_copied(self, which: int) -> None:
-        """The new laptop counts its rows as the old one does."""
+        """Clone a laptop, so that the new one continues the old one's row numbers."""
         HAPPENED["cloned device"] += 1
         clone = self._folder / f"clone {len(self._laptops)}"
         shutil.copytree(self._laptops[which].path, clone)
@@ -165,7 +165,7 @@ def _truncate(path: Path, place: int) -> None:
 
 
 def _replace(path: Path, whole: bytes) -> None:
-    """Another file: the office may have linked to this one."""
+    """Write a new file, because the office may have hard-linked the old one."""
     path.unlink()
     path.write_bytes(whole)
 

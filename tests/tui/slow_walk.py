@@ -1,4 +1,4 @@
-"""The real app with a camera that takes its time."""
+"""The real app with a slow camera."""
 
 from pathlib import Path
 from time import sleep
@@ -15,7 +15,7 @@ EXPOSED = "exposed"
 
 
 class SlowCamera(ToldCamera):
-    """Exposes until a file is there, so that it can be ended in the middle."""
+    """A camera that exposes until a file appears, so that it can be interrupted mid-capture."""
 
     def __init__(self, until: Path) -> None:
         super().__init__()
@@ -28,7 +28,7 @@ class SlowCamera(ToldCamera):
 
 
 def walk_in(folder: Path) -> None:
-    """The app on a made-up block, until it is ended."""
+    """Run the app on a fake block until it is terminated."""
     with small_store(folder) as store:
         visit = MadeWalk(store).visit()
 

@@ -1,4 +1,4 @@
-"""The Aim screen: what it says of a look, what fires, and when it looks at all."""
+"""The Aim screen: its cues, what triggers a capture, and when previews run."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -72,7 +72,7 @@ CUES: dict[str, Cue] = {
 
 
 COLUMNS = 46
-"""For the cue on the smallest screen."""
+"""The width of the cue on the smallest screen."""
 
 
 @pytest.mark.parametrize("sentence", CUES)

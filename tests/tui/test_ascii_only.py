@@ -1,4 +1,4 @@
-"""Terminals whose locale has no UTF-8 still show everything, and their keys end nothing."""
+"""Terminals without a UTF-8 locale still show everything, and no key crashes the app."""
 
 from pathlib import Path
 

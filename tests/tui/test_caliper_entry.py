@@ -1,4 +1,4 @@
-"""Caliper sizes typed at a tag: a fruitlet is picked by key or mouse, then measured."""
+"""Caliper entry at a tag: a fruitlet is selected by key or mouse, then its size is typed."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -27,7 +27,7 @@ SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 @dataclass
 class AtTag:
-    """The operator stands at tag 11, whose picture shows five fruitlets."""
+    """A walk at tag 11, whose capture shows five fruitlets."""
 
     made: MadeWalk
     state: WalkState

@@ -1,4 +1,4 @@
-"""A signal in the middle: the terminal is given back, and what was taken is kept."""
+"""When a signal ends the app, the terminal is restored and the captures are kept."""
 
 import fcntl
 import os

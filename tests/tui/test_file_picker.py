@@ -1,4 +1,4 @@
-"""Where a file is asked for, it is typed, or found in its folders by keys alone."""
+"""A file can be typed as a path or found by browsing folders with the keyboard."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The following app: the phone's layout as text, and that no key changes anything."""
+"""The monitor app: its phone layout as text, and that no key changes any data."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ from fieldcam.types.events import Previewed
 from fieldcam.types.state import Cue
 
 PHONE, TERMINAL = (48, 46), (80, 24)
-"""Cells of a phone of 390x844 points held upright, and of a terminal."""
+"""The size in cells of a 390x844-point phone in portrait, and of a terminal."""
 
 
 class Watching:
-    """The app under a pilot, with sights made up."""
+    """The app under a Textual pilot, fed with fake updates."""
 
     def __init__(self) -> None:
         self.app, self.closed = MonitorApp(self._start), False
         self.pilot: Pilot[None]
 
     async def see(self, sight: MonitorUpdate) -> str:
-        """The text once this is shown."""
+        """Show an update and return the screen's text."""
         self._tell(sight)
         return await self.text()
 
@@ -55,7 +55,7 @@ class Watching:
 
 
 def watch(size: tuple[int, int], script: Callable[[Watching], Awaitable[None]]) -> Watching:
-    """Run a script against the app in a terminal of this size."""
+    """Run a script against the app in a terminal of the given size."""
 
     async def run() -> Watching:
         watching = Watching()
@@ -68,7 +68,7 @@ def watch(size: tuple[int, int], script: Callable[[Watching], Awaitable[None]]) 
 
 
 def seen(size: tuple[int, int], *sights: MonitorUpdate) -> list[str]:
-    """The texts of these sights, one after the other."""
+    """Return the screen's text for each update in sequence."""
     texts: list[str] = []
 
     async def script(watching: Watching) -> None:

@@ -1,4 +1,4 @@
-"""The Growth screen: prediction, target, trend, warnings, and what drives them."""
+"""The Growth screen: prediction, target, trend, warnings and their inputs."""
 
 import asyncio
 import re
@@ -34,14 +34,14 @@ DAYS = (0, 4, 8)
 
 @dataclass
 class Grown:
-    """Four clusters of six on three visits; the smaller half has nearly stopped."""
+    """Four clusters of six fruitlets on three visits; the smaller half has nearly stopped growing."""
 
     made: MadeWalk
     state: WalkState
 
 
 def grow(made: MadeWalk, tag_id: int, day: int) -> None:
-    """Fruitlet n measures 7 + n / 2 mm at first and gains n / 5 mm a day."""
+    """Add a capture in which fruitlet n starts at 7 + n / 2 mm and grows n / 5 mm a day."""
     capture = made.take(made.visit(day), tag_id).key
     fruitlets = [
         made_fruitlet(n, (100.0 + 30 * n, 100.0), 7 + n / 2 + day * n / 5) for n in range(6)
@@ -58,7 +58,7 @@ def by_id_or_half(
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
 ) -> tuple[Track, ...]:
-    """Size order finds half of the fruitlets only."""
+    """Track by ID, except that matching by size order finds only half of the fruitlets."""
     tracks = tracked_by_id(rows, visits)
     return tracks[3:] if method is Association.SIZE_ORDER else tracks
 
@@ -233,7 +233,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
             await asyncio.to_thread(reached.wait, 10)
             await driven.pilot.pause()
             assert "Following clusters from day to day, 2 of 4." in driven.text
-            # Keys answer meanwhile.
+            # Keys still respond in the meantime.
             await driven.pilot.press("question_mark")
             assert "Any key closes this page." in driven.text
         finally:

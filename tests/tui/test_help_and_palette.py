@@ -1,4 +1,4 @@
-"""Every command has a plain name: on the help page of its screen, and in the palette."""
+"""Every command has a plain name on its screen's help page and in the command palette."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Keys that arrive in one burst do what they would do one by one."""
+"""Keys that arrive in one burst have the same effect as when pressed one by one."""
 
 import asyncio
 
@@ -14,7 +14,7 @@ NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
 
 
 async def burst(driven: Driven, text: str) -> None:
-    """Returns when D, which comes last, has changed the colours."""
+    """Send keys in one burst and wait until the final D has changed the theme."""
     theme = driven.app.theme
     for each in f"{text}d":
         driven.app.post_message(Key(NAMES.get(each, each), each))

@@ -1,4 +1,4 @@
-"""Sentences that are longer than a line are shown whole, and all keys below them."""
+"""Messages longer than one line are shown in full, with all key labels below them."""
 
 import errno
 from dataclasses import replace
@@ -18,7 +18,7 @@ from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, Wal
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))
-"""The longest sentence about a camera, with the rule that the operator has to copy."""
+"""The longest camera message, which includes the udev rule that the operator must copy."""
 EVENTS: list[LiveEvent] = [
     CameraFailed(FORBIDDEN),
     CameraReady(
@@ -84,7 +84,7 @@ def footer(driven: Driven) -> str:
 
 
 def spaced(text: str) -> str:
-    """Its words, wherever lines end."""
+    """Normalize whitespace, so that line breaks do not matter."""
     return " ".join(text.split())
 
 

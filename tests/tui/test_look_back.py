@@ -1,4 +1,4 @@
-"""The screens that look back: Cluster, Block and Device, on a small real store."""
+"""The Cluster, Block and Device screens, on a small real store."""
 
 import re
 from collections.abc import Iterator
@@ -46,12 +46,12 @@ SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 @dataclass
 class Past:
-    """A block with two days and a bit, and the state of the second one."""
+    """A block with two days and part of a third, and the walk state of the second day."""
 
     made: MadeWalk
     state: WalkState
     pictures: list[str]
-    """Captures of tag 11, the earliest first."""
+    """The captures of tag 11, earliest first."""
 
 
 @pytest.fixture
@@ -74,7 +74,7 @@ def past(tmp_path: Path) -> Iterator[Past]:
 
 
 def screen_of(size: tuple[int, int], state: WalkState, *keys: str) -> str:
-    """The text after these keys."""
+    """Return the screen's text after the given keys."""
     shown: list[str] = []
 
     async def script(driven: Driven) -> None:

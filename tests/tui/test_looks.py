@@ -1,4 +1,4 @@
-"""What the app looks like on terminals that can do less, or more."""
+"""The app's appearance on terminals with different capabilities."""
 
 import sys
 from collections.abc import Callable, Iterator
@@ -33,7 +33,7 @@ WIDE = (160, 45)
 COLOURLESS = Appearance(ImageStyle.NONE, color=False)
 ON_CONSOLE = Appearance(ImageStyle.CELLS, CONSOLE.name)
 CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘←↑→↓±µ°\n")
-"""What Debian's console fonts have of what a screen could want."""
+"""The glyphs of Debian's console fonts that a screen might use."""
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def test_what_is_asked_for_must_be_installed(monkeypatch: pytest.MonkeyPatch) ->
 
 def test_only_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(appearance, "find_spec", lambda name: object())
-    # Would raise ImportError, or write to the terminal.
+    # Querying would raise ImportError or write to the terminal.
     monkeypatch.setitem(sys.modules, "textual_image", None)
     monkeypatch.setattr("sys.stdin.isatty", lambda: False)
     assert detect_image_style() is ImageStyle.BLOCKS
@@ -232,7 +232,7 @@ def test_a_picture_that_was_imported_is_drawn(tmp_path: Path, suffix: str) -> No
 
 
 class ToldImage(Widget):
-    """In place of the library's widget."""
+    """A stand-in for the library's image widget."""
 
     image: ImageU8 | None = None
 

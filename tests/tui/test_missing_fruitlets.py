@@ -1,4 +1,4 @@
-"""CONFIRM is answered where both days can be seen: one answer for each missing fruitlet."""
+"""CONFIRM is answered on the Two days screen, with one answer per missing fruitlet."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -24,12 +24,12 @@ SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 @dataclass
 class Asked:
-    """Tag 11: five fruitlets on the first day, and a picture of three that is not decided."""
+    """Tag 11 with five fruitlets on the first day, and an undecided capture with three."""
 
     made: MadeWalk
     visit: EntryId
     earlier: EntryId
-    """Reading."""
+    """The result ID."""
     capture: EntryId
 
     def state(self) -> WalkState:
@@ -57,7 +57,7 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Asked]:
 
 
 def chosen(driven: Driven) -> str:
-    """The line of the table that the arrow points at."""
+    """Return the table line that the cursor is on."""
     return next(line for line in driven.text.splitlines() if line.startswith(" >"))
 
 
@@ -84,7 +84,7 @@ def test_two_days_opens_from_confirm_for_the_picture_that_is_not_decided(
 
 
 def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As where the earlier picture shows it without depth."""
+    """This happens when the earlier capture has no depth for the fruitlet."""
 
     def without_e(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
         return tracked_by_id(rows, visits)[:3]
@@ -143,7 +143,7 @@ def test_what_was_told_is_shown_and_the_next_one_is_asked_for(asked: Asked) -> N
 
 
 def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It may be one of those that seem to be missing, and has no place in space."""
+    """It may be one of the apparently missing fruitlets, but it has no 3D position."""
 
     def without_c(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
         def there(track: Track) -> Track:

@@ -67,7 +67,7 @@ def list_keys(screen: FullScreen) -> list[str]:
 
 @pytest.mark.parametrize("path", PATHS)
 def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) -> None:
-    """Press each key; if it opens a screen, press it again, and otherwise check its action."""
+    """Each key is pressed twice if it opens a screen; otherwise its action is checked."""
     setup = WalkSetup(store, lambda: FIRST_DAY)
     setup.resume()
     setup.operator = "Ana"

@@ -1,4 +1,4 @@
-"""A file gives commands other keys; whatever is wrong in it is said, and that key stays."""
+"""Keys can be remapped in a file. Invalid lines are reported and keep the default key."""
 
 from pathlib import Path
 
@@ -101,7 +101,7 @@ def test_a_file_of_something_else_is_told_in_a_few_sentences(
 
 
 def test_a_line_that_leans_on_a_wrong_one_is_not_followed_either(tmp_path: Path) -> None:
-    """Retake's own key is taken as long as nothing else is its key."""
+    """Retake's default key stays reserved unless Retake is validly remapped."""
     found = read(tmp_path, 'accept = "r"\nretake = "q"\n')
     assert len(found.problems) == 2 and not found.keymap
 

@@ -1,4 +1,4 @@
-"""Ready notes and reasons: one key each, from lists that may be edited and are checked."""
+"""Preset notes and skip reasons take one key each and come from editable, validated lists."""
 
 from pathlib import Path
 

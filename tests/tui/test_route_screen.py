@@ -1,4 +1,4 @@
-"""The route of a whole block is seen at once, however small the terminal is."""
+"""A whole block's route fits on screen, even in the smallest terminal."""
 
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ STATES = list(ClusterState)
 
 
 def block(trees: int, clusters: int) -> WalkRoute:
-    """Tags of three digits, in all states."""
+    """Return a route with three-digit tags in all states."""
     stops = tuple(
         Stop(
             500 + tree * clusters + n,

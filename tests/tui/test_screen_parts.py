@@ -1,4 +1,4 @@
-"""What the screens are made of: colours, letters, the small picture, sounds."""
+"""Screen components: colors, big letters, the thumbnail and sounds."""
 
 from dataclasses import replace
 from functools import partial
@@ -58,7 +58,7 @@ def test_one_of_a_thing_is_not_many(tmp_path: Path) -> None:
 
 
 def test_a_light_claims_nothing_that_was_not_measured(tmp_path: Path) -> None:
-    """Without a tag no depth counts, and in the dark nothing tells whether it is sharp."""
+    """Depth is not judged without a tag, and sharpness is not judged in the dark."""
 
     def shining(*codes: ReasonCode) -> dict[str, bool | None]:
         reasons = tuple(Reason(code, "") for code in codes)
@@ -80,14 +80,14 @@ def test_one_key_leads_to_the_other_theme_and_back() -> None:
 
 
 def contrast(colour: str | None, ground: str | None) -> float:
-    """Contrast ratio of WCAG 2, 1 to 21."""
+    """Return the WCAG 2 contrast ratio, from 1 to 21."""
     assert colour is not None and ground is not None
     both = (luminance(Color.parse(colour)), luminance(Color.parse(ground)))
     return (max(both) + 0.05) / (min(both) + 0.05)
 
 
 def luminance(colour: Color) -> float:
-    """Relative luminance of WCAG 2."""
+    """Return the WCAG 2 relative luminance."""
     shares = np.array(colour.rgb) / 255
     linear = np.where(shares <= 0.04045, shares / 12.92, ((shares + 0.055) / 1.055) ** 2.4)
     return float(linear @ [0.2126, 0.7152, 0.0722])
@@ -190,7 +190,7 @@ def test_a_player_that_is_missing_stops_nothing() -> None:
 
 
 def test_a_tune_never_waits_for_its_player() -> None:
-    """A pipe takes 64 KiB that nobody reads."""
+    """A pipe buffers 64 KiB without a reader."""
     assert max(len(synthesize(tune)) for tune in Tune) < 1 << 16
 
 

@@ -1,4 +1,4 @@
-"""The screens: what they say at two sizes, and what each key asks of the walk."""
+"""The screens' text at two terminal sizes, and the command that each key sends."""
 
 import re
 from collections.abc import Iterable
@@ -62,7 +62,7 @@ SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
 
 
 def screens_of(size: tuple[int, int], *states: WalkState) -> list[str]:
-    """The texts of these states, one after the other."""
+    """Return the screen's text for each state in sequence."""
     shown: list[str] = []
 
     async def script(driven: Driven) -> None:
@@ -75,7 +75,7 @@ def screens_of(size: tuple[int, int], *states: WalkState) -> list[str]:
 
 
 def screen_of(size: tuple[int, int], *told: LiveEvent | WalkState, keys: str = "") -> str:
-    """The text after the walk told this and these keys were pressed."""
+    """Return the screen's text after the given events and keys."""
     shown: list[str] = []
 
     async def script(driven: Driven) -> None:
@@ -146,7 +146,7 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
 
 
 def ended(*states: ClusterState) -> WalkState:
-    """No cluster is due; the route's clusters are in these states."""
+    """Return a state with no cluster due and the route's clusters in the given states."""
     pairs = zip(ROUTE.stops, states, strict=True)
     stops = tuple(replace(stop, state=state) for stop, state in pairs)
     route = replace(ROUTE, stops=stops)
@@ -359,7 +359,7 @@ def test_big_buttons_do_what_their_keys_do(size: tuple[int, int], tmp_path: Path
 
 
 def test_a_doubt_takes_no_key_that_was_meant_for_the_walk() -> None:
-    """Enter twice at one cluster, or Space once too often, keeps nothing that nobody has seen."""
+    """Pressing Enter twice or Space once too often never accepts an unseen capture."""
     insisted: list[str] = []
     doubt = ConfirmationRequested("Keep it anyway?", lambda: insisted.append("yes"))
 
@@ -554,7 +554,7 @@ def test_bars_have_the_colours_of_the_theme_at_once(tmp_path: Path) -> None:
 
 
 def bar_colours(sizes: SizesView) -> set[str]:
-    """Of the bars that are drawn, as #RRGGBB."""
+    """Return the colors of the displayed bars as #RRGGBB."""
     segments = (each for y in range(sizes.size.height) for each in sizes.render_line(y))
     return {
         Color.from_rich_color(each.style.color).hex
@@ -564,7 +564,7 @@ def bar_colours(sizes: SizesView) -> set[str]:
 
 
 def test_no_screen_changes_how_another_one_looks(tmp_path: Path) -> None:
-    """Textual keeps the styles of every screen that was opened, for all that follow."""
+    """Textual keeps each opened screen's styles and applies them to all later screens."""
     state = verdict(tmp_path, Status.ACCEPT)
     screens = ("a", "o", "l", "v", "question_mark")
 

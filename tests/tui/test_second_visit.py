@@ -1,4 +1,4 @@
-"""On a later visit the last one stands beside what is seen now."""
+"""On a later visit, the last visit is shown next to the current view."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -73,7 +73,7 @@ def test_the_last_visits_numbers_go_when_there_is_a_picture_of_now(cluster: Revi
 
 @pytest.mark.parametrize("range_mm", [380.0, 440.0, 520.0])
 def test_the_live_picture_shows_the_same_cut(range_mm: float) -> None:
-    """Where the camera stands as before, the tag's corner is at the same place of the cut."""
+    """If the camera has not moved, the tag's corner is at the same position in the crop."""
     last = made_view("", ring(), Pose()).result
     boxes = np.array(project_last_crop(last, preview(range_mm)))
     tag = last.tag

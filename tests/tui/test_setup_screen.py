@@ -1,4 +1,4 @@
-"""The Set-up screen: every line by keys and by mouse, and the way to the walk."""
+"""The Set-up screen: editing every line by keyboard and mouse, and starting the walk."""
 
 from collections.abc import Callable, Iterator
 from datetime import date, timedelta
@@ -34,7 +34,7 @@ BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
 
 class Clock:
-    """Says a day."""
+    """A fake clock with a settable date."""
 
     def __init__(self) -> None:
         self.day = FIRST_DAY
@@ -62,7 +62,7 @@ def setup(store: Store, clock: Clock) -> WalkSetup:
 
 @pytest.fixture
 def north(setup: WalkSetup) -> WalkSetup:
-    """Ana walks block North today."""
+    """A Set-up in which Ana walks block North today."""
     setup.sign_in("Ana")
     setup.create_block("North", "Home", "Gala", 2026)
     setup.open_visit(FIRST_DAY)
@@ -70,7 +70,7 @@ def north(setup: WalkSetup) -> WalkSetup:
 
 
 async def choose(driven: Driven, subject: Subject) -> None:
-    """Press Enter on a line."""
+    """Press Enter on the given line."""
     options = driven.app.screen.query_one(OptionList)
     options.highlighted = options.get_option_index(subject.name)
     await driven.press("enter")
@@ -411,7 +411,7 @@ def test_all_of_it_by_mouse(north: WalkSetup) -> None:
 
 
 async def click(driven: Driven, label: str) -> None:
-    """On the big button of this label."""
+    """Click the big button with the given label."""
     buttons = driven.app.screen.query(BigButton)
     await driven.pilot.click(next(each for each in buttons if label in str(each.label)))
     await driven.settle()
@@ -518,7 +518,7 @@ def test_a_flat_clock_battery_is_asked_about_on_a_first_walk(
 def test_a_walk_that_outlives_its_day_is_asked_about(
     north: WalkSetup, store: Store, clock: Clock
 ) -> None:
-    """Whether a picture is asked for or not; other keys than the answers do nothing."""
+    """This holds with or without a capture request, and only the answer keys have an effect."""
     north.sign_in("Ana")
 
     async def script(driven: Driven) -> None:
@@ -567,7 +567,7 @@ def test_the_calendar_takes_no_letters_from_what_is_typed(north: WalkSetup, cloc
 
 
 def test_the_size_of_the_cards_is_set_up(north: WalkSetup) -> None:
-    """A walk that has begun begins anew: its previews are looked at for other cards."""
+    """A walk in progress restarts, because its previews must use the new tag size."""
 
     async def script(driven: Driven) -> None:
         await driven.press("e")

@@ -1,4 +1,4 @@
-"""Two days of a cluster side by side: which fruitlet is which, and saying it better."""
+"""The Two days screen shows how a cluster's fruitlets are matched and lets users correct it."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -41,13 +41,13 @@ WORDS = Appearance(ImageStyle.NONE)
 
 @dataclass
 class Walked:
-    """Tag 11 on two days: five fruitlets, then four."""
+    """Tag 11 on two days, with five fruitlets and then four."""
 
     made: MadeWalk
     state: WalkState
     one: str
     other: str
-    """The readings of the two days."""
+    """The result IDs of the two days."""
 
 
 @pytest.fixture
@@ -101,7 +101,7 @@ def test_one_key_says_who_a_fruitlet_is(walked: Walked) -> None:
     assert drive(SMALL, script).walk.asked == [
         MatchFruit(MatchAnnotation(FruitletRef(one, 0), FruitletRef(other, 1))),
         MatchFruit(MatchAnnotation(FruitletRef(one, 1), None, other)),
-        # From the last row, whose fruitlet the later picture does not show.
+        # From the last row, whose fruitlet is not in the later capture.
         MatchFruit(MatchAnnotation(FruitletRef(one, 4), FruitletRef(other, 2))),
         MatchFruit(MatchAnnotation(FruitletRef(one, 4), None, other)),
         UndoMatch(11),
@@ -144,7 +144,7 @@ def test_what_was_said_is_shown_and_nothing_is_followed_twice(
 
 
 def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
-    """Without words by id; a word of A's partner moves all others, and E is not seen any more."""
+    """Match by ID, unless A is matched by hand, which shifts the others and leaves E unmatched."""
     if not rows.matches:
         return tracked_by_id(rows, visits)
     first, second = visits
@@ -377,12 +377,12 @@ def test_numbers_are_stamped_inside_the_picture() -> None:
         found = burn_in_labels(Painted(image, (Label(x, y, "12", (200, 0, 0)),)), 2)
         assert found.shape == image.shape and (image == 7).all()
         written = (found == (200, 0, 0)).all(axis=2) | (found == 0).all(axis=2)
-        # Two digits of 4 x 5 dots with one between them and one around: 2 pixels each.
+        # Two digits of 4 x 5 dots, with a one-dot gap and border; each dot is 2 x 2 pixels.
         assert written.sum() == (4 + 1 + 3 + 2) * 7 * 4
 
 
 def test_every_cluster_with_pictures_is_reached_without_a_route(walked: Walked) -> None:
-    """As in a block that was walked without a screen: nobody stands anywhere."""
+    """As in a block walked without the UI, there is no current cluster."""
     state = replace(
         walked.state, tag_id=None, shown=None, route=replace(walked.state.route, stops=())
     )

@@ -1,4 +1,4 @@
-"""At the end of a walk it is said what it came to, and what to do next."""
+"""The end of a walk shows a summary and the next step."""
 
 from dataclasses import replace
 from pathlib import Path

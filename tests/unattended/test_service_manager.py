@@ -1,4 +1,4 @@
-"""What systemd hears of the app, at a socket of ours."""
+"""The app's sd_notify messages, received on a test socket."""
 
 import asyncio
 import socket
@@ -18,7 +18,7 @@ from fieldcam._util.systemd import (
 
 @pytest.fixture(params=["a path", "a name"])
 def heard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str, socket.socket]]:
-    """The socket's address as systemd gives it, and the socket."""
+    """The socket's address in systemd's format, and the socket."""
     by_name = request.param == "a name"
     address = f"@fieldcam-{tmp_path.name}-{id(request)}" if by_name else str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as bound:

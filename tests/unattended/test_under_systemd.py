@@ -1,4 +1,4 @@
-"""The app under a systemd of its own: ready, fed, and ended once its screen stands still."""
+"""The app under a private systemd: readiness, the watchdog, and termination when it hangs."""
 
 import os
 import shutil
@@ -46,7 +46,7 @@ TTYReset=no
 TTYVHangup=no
 TTYVTDisallocate=no
 """
-"""In place of the machine's own console."""
+"""Overrides that replace the machine's real console."""
 
 
 @pytest.mark.slow

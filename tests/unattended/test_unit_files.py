@@ -1,4 +1,4 @@
-"""Units, rules and their like: put in place, checked by systemd's own tools, taken away."""
+"""Installing and removing the units and rules, and checking them with systemd's own tools."""
 
 import re
 import shutil
@@ -20,7 +20,7 @@ from fieldcam.errors import ExitCode
 
 Capture = pytest.CaptureFixture[str]
 WORST = 1.6
-"""Exposure by `systemd-analyze security`: 10 is all that root may do."""
+"""The maximum exposure score from `systemd-analyze security`, where 10 is unrestricted root."""
 ANALYZE = shutil.which("systemd-analyze")
 needs_systemd = pytest.mark.skipif(ANALYZE is None, reason="systemd-analyze is not installed")
 INSTALLED = Path("/opt/field tools 100%/fieldcam")
@@ -32,7 +32,7 @@ NAMES = sorted(
 
 @pytest.fixture(scope="module")
 def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The root folder of a system with these units and the programs that they start."""
+    """A root folder with the units installed and the programs that they start."""
     root = tmp_path_factory.mktemp("root")
     list(install_units(root, INSTALLED))
     shutil.copytree("/" / SYSTEM_UNITS, root / SYSTEM_UNITS, symlinks=True)
@@ -65,7 +65,7 @@ def test_each_service_can_do_little(installed: Path, unit: str) -> None:
 
 
 def test_each_unit_starts_the_installed_program_by_its_path(installed: Path) -> None:
-    """Another one of its name, earlier in the path, would know nothing of these units."""
+    """A different `fieldcam` earlier in PATH might not match these units."""
     units = [path.read_text() for path in (installed / UNITS).glob("*.service")]
     assert len(units) == sum("'/opt/field tools 100%%/fieldcam'" in unit for unit in units) == 6
 

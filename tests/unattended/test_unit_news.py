@@ -1,4 +1,4 @@
-"""What became of a unit, from systemd's variables to the line on the screen."""
+"""A unit's outcome, from systemd's environment variables to the message on screen."""
 
 import asyncio
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""What regions, masks, ellipses and calibrations of one image say about each other."""
+"""Geometric relations between regions, masks, ellipses and calibrations."""
 
 import numpy as np
 import pytest

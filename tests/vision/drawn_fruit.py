@@ -1,4 +1,4 @@
-"""Fruitlets drawn from their equations: exact silhouettes, surfaces and disparities."""
+"""Analytic fruitlets with exact silhouettes, surfaces and disparities."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ class Fruit:
 
     @property
     def form(self) -> Vectors:
-        """(3, 3) A of (x - c) A (x - c) = 1."""
+        """The (3, 3) matrix A in (x - c) A (x - c) = 1."""
         axis = np.array(self.axis) / np.linalg.norm(self.axis)
         radius = self.diameter_mm / 2
         along = np.outer(axis, axis)
@@ -33,12 +33,12 @@ class Fruit:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Drawn:
-    """What perfect networks would say about a drawn scene."""
+    """The output of perfect networks for a synthetic scene."""
 
     instances: tuple[Instance, ...]
-    """In the order of the fruits; those without visible pixels are left out."""
+    """The instances in fruit order, omitting fruit without visible pixels."""
     indices: tuple[int, ...]
-    """Of the fruit behind each instance."""
+    """The index of the fruit for each instance."""
     window: DisparityWindow
     visible_fraction: tuple[float, ...]
 
@@ -49,7 +49,7 @@ def draw(
     wall_mm: float = 520.0,
     covers: Sequence[tuple[Region, float]] = (),
 ) -> Drawn:
-    """Draw fruits in front of a wall, with rectangles (region, range) as covers."""
+    """Draw fruit in front of a wall, with (region, range) rectangles as occluders."""
     shape = (camera.height_px, camera.width_px)
     depth = np.full(shape, wall_mm)
     owner = np.full(shape, -1)
@@ -76,7 +76,7 @@ def draw(
 
 
 def _instance(k: int, window: Region, inside: Vectors, owner: npt.NDArray[np.int_]) -> Instance:
-    """Soft logits: distance to the silhouette, and to whatever covers it."""
+    """Build an instance whose logits are distances to the silhouette and its occluders."""
     around = owner[window.slices]
     covered = (inside > 0) & (around != k)
     visible = np.minimum(inside, _signed_distance(~covered)) if covered.any() else inside
@@ -110,7 +110,7 @@ def _signed_distance(inside: npt.NDArray[np.bool_]) -> Vectors:
 
 
 def _project(fruit: Fruit, camera: Calibration) -> tuple[Region, Vectors, Vectors]:
-    """A window, the signed distance inside the silhouette (px), and the surface's depth."""
+    """Return a window, the signed distance inside the silhouette (px), and surface depth."""
     center, form = np.array(fruit.center_mm), fruit.form
     constant = center @ form @ center - 1
     u, v = camera.focal_px * center[:2] / center[2] + (camera.cx_px, camera.cy_px)
@@ -134,7 +134,7 @@ def _project(fruit: Fruit, camera: Calibration) -> tuple[Region, Vectors, Vector
 
 
 def _conic_distance(conic: Vectors, x: Vectors, y: Vectors) -> Vectors:
-    """First-order distance inside the ellipse d Q d = 0 on the plane z = 1."""
+    """Return the first-order distance inside the ellipse d Q d = 0 on the plane z = 1."""
     center = np.linalg.solve(conic[:2, :2], -conic[:2, 2])
     level = conic[2, 2] + conic[2, :2] @ center
     values, axes = np.linalg.eigh(-conic[:2, :2] / level)

@@ -1,4 +1,4 @@
-"""A stereo network whose answers are known."""
+"""A fake stereo network with known output."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -10,7 +10,7 @@ Array = npt.NDArray[Any]
 
 
 class RampNetwork:
-    """Answers with a disparity that is linear in the column, and given confidences."""
+    """A network that returns given confidences and a disparity linear in the column."""
 
     def __init__(self, slope: float, base: float) -> None:
         self.slope, self.base = slope, base

@@ -1,4 +1,4 @@
-"""Point clouds of drawn fruitlets, with holes, edges and false depths."""
+"""Point clouds of synthetic fruitlets, with holes, edges and false depths."""
 
 import numpy as np
 import pytest

@@ -1,4 +1,4 @@
-"""Algorithm 1: which fruitlets belong together, and which of them to the tag."""
+"""Algorithm 1: grouping fruitlets into clusters and choosing the tagged one."""
 
 import numpy as np
 import numpy.typing as npt

@@ -1,4 +1,4 @@
-"""A tag of another family is named, and nothing else is taken for one."""
+"""Tags from other families are identified without false positives."""
 
 from pathlib import Path
 
@@ -16,7 +16,7 @@ GREY = np.full((400, 500), 120, np.uint8)
 
 
 def shown(dictionary: int, side_px: int = 90) -> ImageU8:
-    """A marker on white paper before grey."""
+    """Draw a marker on white paper against a gray background."""
     marker = cv2.aruco.generateImageMarker(
         cv2.aruco.getPredefinedDictionary(dictionary), 7, side_px
     )

@@ -1,4 +1,4 @@
-"""Outlines of drawn masks: where they run, which part is the fruitlet's own, what fits them."""
+"""Outline extraction, occlusion edges and ellipse fitting on synthetic masks."""
 
 from dataclasses import replace
 
@@ -21,7 +21,7 @@ ROWS, COLUMNS = np.mgrid[0:SIDE, 0:SIDE].astype(np.float64)
 def ellipse_distance(
     minor_px: float, ratio: float, angle_rad: float, center: tuple[float, float]
 ) -> Floats:
-    """Distance (px) inside an ellipse, to first order."""
+    """Return the first-order distance (px) inside an ellipse."""
     along = np.array([np.cos(angle_rad), np.sin(angle_rad)])
     across = np.array([-along[1], along[0]])
     shape = 2 / minor_px * (np.outer(along, along) / ratio + np.outer(across, across))
@@ -32,7 +32,7 @@ def ellipse_distance(
 
 
 def seen(inside: Floats, covered: Floats | None = None) -> Instance:
-    """What a perfect network says about a silhouette, and a cover (positive inside it)."""
+    """Return a perfect network's output for a silhouette and an occluder (positive inside)."""
     visible = inside if covered is None else np.minimum(inside, -covered)
     logits = np.tanh(visible / 4).astype(np.float32) * 6
     whole = np.tanh(inside / 4).astype(np.float32) * 6
@@ -92,7 +92,7 @@ def test_width_of_unoccluded_masks(estimate: str, bias: float, spread: float) ->
 
 
 def half_plane(inside: Floats, share: float, angle_rad: float) -> Floats:
-    """Distance inside a straight cover that hides this share of a silhouette."""
+    """Return the distance inside a half plane that occludes this fraction of a silhouette."""
     along = COLUMNS * np.cos(angle_rad) + ROWS * np.sin(angle_rad)
     edge = np.quantile(along[inside > 0], 1 - share)
     return np.asarray(along - edge, dtype=np.float64)

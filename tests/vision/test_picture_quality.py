@@ -1,4 +1,4 @@
-"""What is measured of a pair before it is judged: blur, light, the eyes' agreement."""
+"""Image quality measurements: blur, exposure and left-right agreement."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -24,7 +24,7 @@ TAG_CORNERS_PX = 100 + 55.0 * IMAGE_CORNERS
 
 @pytest.fixture(scope="module")
 def tag() -> TagPose:
-    """Read on a sharp picture: how well it is read is not the question here."""
+    """A tag detected in a sharp image, since detection is not under test here."""
     (tag,) = detect_tags(draw_tag(TAG_CORNERS_PX, (200, 200)))
     return tag
 
@@ -52,7 +52,7 @@ def test_a_tag_without_contrast_tells_no_blur(tag: TagPose) -> None:
 
 
 def texture(seed: int = 1, shape: tuple[int, int] = (480, 720)) -> ImageU8:
-    """Discs of all sizes and greys: edges in every direction."""
+    """Draw discs of varied size and gray level, which give edges in every direction."""
     rng = np.random.default_rng(seed)
     image = np.full(shape, 90, np.uint8)
     for _ in range(400):

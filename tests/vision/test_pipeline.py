@@ -1,4 +1,4 @@
-"""The whole flow on drawn scenes, with perfect stand-ins for the networks."""
+"""The whole pipeline on synthetic scenes, with perfect stand-ins for the networks."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ STAGES = {"tags", "segmentation", "stereo", "clouds", "clustering", "sizing", "j
 
 @dataclass
 class DrawnTags:
-    """Reads the given tags in the left eye, and the same at their disparity in the right."""
+    """A detector that returns the given tags, shifted by their disparity in the right image."""
 
     tags: Sequence[TagPose]
 
@@ -59,7 +59,7 @@ class DrawnTags:
     ) -> tuple[TagPose, ...]:
         if calibration is not None:
             return tuple(self.tags)
-        # The right eye is searched in crops.
+        # The right image is searched in crops.
         x0, y0 = origin(image)
         return tuple(_shifted(t, x0, y0) for t in self.tags)
 
@@ -74,7 +74,7 @@ def _shifted(tag: TagPose, x0: int, y0: int) -> TagPose:
 
 @dataclass
 class DrawnInstances:
-    """Gives the drawn masks of a region and keeps which region was asked for."""
+    """A segmenter that returns the synthetic masks and records the requested region."""
 
     drawn: Drawn
     region: Region | None = None
@@ -92,7 +92,7 @@ class DrawnInstances:
 
 @dataclass
 class DrawnDisparity:
-    """Looks the residual up; the crops' columns tell where they come from."""
+    """A matcher that looks up the residual disparity from the crops' encoded columns."""
 
     truth: FloatMap
     search_px: float = 64.0
@@ -104,7 +104,7 @@ class DrawnDisparity:
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
         x0, y0 = origin(left)
-        # The last column is never one that the right image's border was repeated for.
+        # The last column is never border padding.
         offset = origin(left[:, -1:])[0] - origin(right[:, -1:])[0]
         self.offsets.append(offset)
         height, width = left.shape[:2]
@@ -114,7 +114,7 @@ class DrawnDisparity:
 
 
 def coordinate_pair() -> StereoPair:
-    """A pair in which every pixel tells its place."""
+    """Return a pair in which every pixel encodes its coordinates."""
     rows, columns = np.mgrid[0 : CAMERA.height_px, 0 : CAMERA.width_px]
     high = (columns >> 8) + (rows >> 8 << 4)
     image = np.stack([columns & 255, rows & 255, high], axis=-1).astype(np.uint8)
@@ -122,7 +122,7 @@ def coordinate_pair() -> StereoPair:
 
 
 def origin(crop: ImageU8) -> tuple[int, int]:
-    """Column and row that a crop of such an image starts at."""
+    """Return the column and row at which a crop of such an image starts."""
     column, row, high = (int(v) for v in crop[0, 0])
     return column + ((high & 15) << 8), row + (high >> 4 << 8)
 
@@ -210,7 +210,7 @@ def test_without_a_tag_fruitlets_are_reported_and_a_retake_is_asked_for() -> Non
 
 
 def test_where_no_tag_hangs_the_cluster_in_the_middle_is_meant() -> None:
-    """Its range stands in for that of the tag."""
+    """The cluster's range is used in place of the tag's."""
     pipeline, matcher = opened(draw(NEAR + FAR))
     reading = pipeline.analyze(coordinate_pair(), CAMERA, Expectation(FIRST_UNTAGGED_ID))
     assert reading.tag is None and reading.tags_seen == ()

@@ -1,4 +1,4 @@
-"""The tables of the ablation and the benchmark say what was measured."""
+"""The ablation and benchmark tables report what was measured."""
 
 import pytest
 from drawn_fruit import CAMERA, Fruit, draw
@@ -17,7 +17,7 @@ pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
 
 def outcome(name: str, errors_mm: dict[int, float]) -> Outcome:
-    """A target of four fruitlets of 10 mm, some of them sized with these errors."""
+    """Build an outcome for four 10 mm fruitlets, some of them sized with these errors."""
     true = [
         {"diameter_mm": 10.0, "in_target": True, "visible_fraction": 0.9 if k < 3 else 0.4}
         for k in range(4)

@@ -1,4 +1,4 @@
-"""From the network's boxes and cells to instances in image pixels."""
+"""Conversion of the network's boxes and mask cells to instances in image pixels."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -29,7 +29,7 @@ IMAGE = Region(0, 0, 200, 160)
 def disc_cells(
     box: tuple[float, float, float, float], center: tuple[float, float], radius: float
 ) -> npt.NDArray[np.float64]:
-    """(1, M, M) logits of a disc, with its centre in pixel coordinates."""
+    """Return (1, M, M) logits of a disc whose center is given in pixel coordinates."""
     step = (np.arange(CELLS) + 0.5) / CELLS
     x = box[0] + step * (box[2] - box[0]) - 0.5
     y = box[1] + step * (box[3] - box[1]) - 0.5
@@ -37,7 +37,7 @@ def disc_cells(
 
 
 def raw(*discs: tuple[float, float, float, float], channels: int = 1) -> RawInstances:
-    """One instance for each (x, y, radius, score)."""
+    """Build one instance for each (x, y, radius, score)."""
     boxes = [(x - r - 4.3, y - r - 4.9, x + r + 5.2, y + r + 3.8) for x, y, r, _ in discs]
     cells = [disc_cells(b, (x, y), r) for b, (x, y, r, _) in zip(boxes, discs, strict=True)]
     return RawInstances(
@@ -105,7 +105,7 @@ def test_low_scores_doubles_and_specks_are_left_out_and_the_best_comes_first() -
 
 
 class OneDisc:
-    """Answers with one disc in the middle of whatever it is shown."""
+    """A network that returns one disc in the center of any input."""
 
     def __init__(self) -> None:
         self.shape: tuple[int, ...] = ()

@@ -1,4 +1,4 @@
-"""Diameters of drawn fruitlets: exact geometry, each correction, and when to stay silent."""
+"""Diameters of synthetic fruitlets: geometry, each correction and withheld sizes."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -30,7 +30,7 @@ def sizes(drawn: Drawn) -> list[SizedOutline]:
 
 
 def scattered(count: int, seed: int = 0) -> list[Fruit]:
-    """Fruitlets all over the image and the working range, none over another."""
+    """Return non-overlapping fruitlets spread over the image and the working range."""
     rng = np.random.default_rng(seed)
     fruits = []
     for k in range(count):
@@ -86,7 +86,7 @@ def test_only_own_edges_are_fitted() -> None:
     assert covered.visible_fraction[0] == pytest.approx(0.7, abs=0.1)
     observed = observed_in(covered)[0]
     assert size_fruitlet(observed).diameter_mm == pytest.approx(12.0, abs=0.2)
-    # The robust fit finds out by itself here, so it is left out.
+    # The robust fit would also reject these edges, so it is disabled.
     plain = replace(Corrections(), robust=False)
     seeing = size_fruitlet(observed, corrections=plain)
     blind = size_fruitlet(observed, corrections=replace(plain, own_edge=False))
@@ -111,7 +111,7 @@ def test_the_edge_bias_of_a_network_is_taken_off() -> None:
 
 
 def mostly_hidden() -> Drawn:
-    """An eighth of a fruitlet beside a cover."""
+    """Draw a fruitlet of which an occluder leaves one eighth visible."""
     fruit = Fruit((0.0, 0.0, 440.0), 14.0)
     return draw([fruit], covers=[(Region(640, 400, 715, 600), 400.0)])
 

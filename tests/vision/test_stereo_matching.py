@@ -24,19 +24,19 @@ from fieldcam.vision.stereo import (
 
 
 def dotted_pair(disparity: Array) -> StereoPair:
-    """A pair of random texture whose left eye has this whole-pixel disparity (H, W)."""
+    """Return a random-texture pair with this (H, W) integer disparity in the left image."""
     height, width = disparity.shape
     rng = np.random.default_rng(4)
     left, right = _texture(rng, height, width), _texture(rng, height, width)
     columns = np.arange(width)[None, :] - disparity
-    for value in np.unique(disparity):  # nearer surfaces are painted last
+    for value in np.unique(disparity):  # Nearer surfaces are painted last.
         rows, sources = np.nonzero((disparity == value) & (columns >= 0))
         right[rows, sources - value] = left[rows, sources]
     return StereoPair(_rgb(left), _rgb(right))
 
 
 def _texture(rng: np.random.Generator, height: int, width: int) -> ImageU8:
-    """(height, width) random texture with as much at coarse as at fine scales."""
+    """Return a (height, width) random texture with equal energy at all scales."""
     total = np.zeros((height, width))
     for blur_px in (0.8, 2.0, 5.0):
         layer = cv2.GaussianBlur(rng.normal(size=(height, width)), (0, 0), blur_px)
@@ -49,7 +49,7 @@ def _rgb(gray: Array) -> ImageU8:
 
 
 def step(near: int, far: int, shape: tuple[int, int] = (120, 400)) -> npt.NDArray[np.int64]:
-    """A near square in front of a far wall."""
+    """Return the disparity of a near square in front of a far wall."""
     disparity = np.full(shape, far)
     disparity[30:90, 180:330] = near
     return disparity
@@ -98,7 +98,7 @@ def test_half_resolution_disparity_comes_back_doubled_and_in_place() -> None:
     network = RampNetwork(slope=0.1, base=-2.0)
     image = np.zeros((50, 120, 3), np.uint8)
     found = raft(network).match(image, image)
-    # Half-resolution pixel j covers pixels 2j and 2j + 1, so its centre is at 2j + 1/2.
+    # Half-resolution pixel j covers pixels 2j and 2j + 1, so its center is at 2j + 1/2.
     columns = np.arange(120)
     expected = 2 * (-2.0 + 0.1 * (columns - 0.5) / 2)
     assert network.shapes == [(1, 3, 32, 64)]
@@ -114,7 +114,7 @@ def test_unsure_and_out_of_reach_pixels_are_unknown() -> None:
 
 
 class FromZeroUp:
-    """Finds the column of the right eye's first bright pixel, and no disparity below zero."""
+    """A network that finds the right image's first bright column, with no negative disparity."""
 
     def run(self, inputs: Mapping[str, Array]) -> dict[str, Array]:
         at = [int(np.argmax(inputs[eye][0, 0, 0] > 100)) for eye in ("left", "right")]
@@ -191,7 +191,7 @@ def test_a_whole_image_with_layers_further_apart_than_the_window_is_refined_in_e
 
 
 class BlindWhenCoarse(CoarseThenFine):
-    """Sees nothing at the lower resolution, as a network does of a fruitlet five pixels wide."""
+    """A matcher that finds nothing at low resolution, as with a five-pixel fruitlet."""
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
         found = super().match(left, right)

@@ -16,9 +16,9 @@ from fieldcam.types import BoolMask, FloatMap, ImageU8, Matcher, StereoPair
 from fieldcam.vision.stereo import SgbmMatcher, StereoMatcher, match_whole
 
 BOUND = 64
-# Error in px, share over 3 px or unknown: of all pixels with truth, then of those
-# that both eyes see, right of the search border. Measured on the worse pair:
-# SGBM 0.66 and 16.2 %, 0.53 and 7.5 %; the network 0.77 and 14.5 %, 0.62 and 6.0 %.
+# Limits on the error in px and the fraction that is over 3 px or unknown: first for all pixels with
+# ground truth, then for non-occluded pixels right of the search border. Measured on the worse pair:
+# SGBM 0.66 and 16.2%, 0.53 and 7.5%; the network 0.77 and 14.5%, 0.62 and 6.0%.
 LIMITS = {
     Matcher.SGBM: ((0.80, 0.20), (0.65, 0.09)),
     Matcher.RAFT: ((0.85, 0.155), (0.70, 0.07)),
@@ -27,7 +27,7 @@ LIMITS = {
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Truth:
-    """A pair with its true disparity in px (NaN unknown) and what both eyes see."""
+    """A pair with its true disparity in px (NaN if unknown) and its non-occluded mask."""
 
     pair: StereoPair
     disparity_px: npt.NDArray[np.float64]
@@ -49,7 +49,7 @@ def _image(path: Path) -> ImageU8:
 
 @dataclass(frozen=True, slots=True)
 class Accuracy:
-    """End-point error in px of the known pixels, and what is over 3 px or unknown of all."""
+    """The end-point error of known pixels in px, and the fraction over 3 px or unknown."""
 
     error_px: float
     over_share: float
@@ -69,7 +69,7 @@ class Accuracy:
         )
 
     def within(self, error_px: float, bad_share: float) -> bool:
-        """Unknown counts as bad, so that saying nothing improves one figure only."""
+        """Check both limits; unknown pixels count as bad, so abstaining cannot improve both."""
         return self.error_px < error_px and self.over_share + self.unknown_share < bad_share
 
 

@@ -1,4 +1,4 @@
-"""Tags are found where they are, and nowhere else."""
+"""Tags are detected accurately and without false positives."""
 
 import re
 import subprocess
@@ -139,7 +139,7 @@ def test_the_process_ends_cleanly_after_detecting() -> None:
 
 
 def reference_tags(path: Path) -> list[tuple[int, Array]]:
-    """Ids and corners (4, 2); the file puts the first pixel's centre at (0.5, 0.5)."""
+    """Load IDs and (4, 2) corners; the file puts the first pixel's center at (0.5, 0.5)."""
     rows = [re.findall(r"-?\d+\.?\d*", line) for line in path.read_text().splitlines()]
     return [
         (int(row[0]), np.array(row[1:], dtype=np.float64).reshape(4, 2) - 0.5)

@@ -1,4 +1,4 @@
-"""What the verdict says where fruit may hang that the networks did not find."""
+"""The verdict when the networks may have missed fruit."""
 
 from dataclasses import replace
 

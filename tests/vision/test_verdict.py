@@ -1,4 +1,4 @@
-"""What the verdict says about light, sharpness, tags, eyes and fruit."""
+"""Verdicts on exposure, sharpness, tags, stereo alignment and fruit."""
 
 from typing import Any
 
@@ -21,7 +21,7 @@ from fieldcam.types import Calibration, Expectation, Flag, Status
 from fieldcam.vision.quality import PatchMatches
 
 HALF_SIZE = Calibration(1440, 1080, 858.5, 719.5, 539.5, 60.0)
-"""As with 2 x 2 pixels binned: 1.95 pixels a mm at 440 mm."""
+"""A camera with 2 x 2 binning: 1.95 px/mm at 440 mm."""
 
 
 def test_a_good_pair_is_accepted() -> None:
@@ -189,7 +189,7 @@ def test_spots_speak_where_one_eye_does_not_read_the_tag(
     ("x_px", "y_px"), [(250.0, 540.0), (1425.0, 540.0), (860.0, 20.0), (860.0, 1065.0)]
 )
 def test_a_cluster_at_the_border_of_either_eye_is_cut(x_px: float, y_px: float) -> None:
-    """The right eye sees nothing of the left one's first 234 columns."""
+    """The right camera cannot see the first 234 columns of the left image."""
     scale = CAMERA.focal_px / 440.0
     toward = (np.array([x_px, y_px]) - (CAMERA.cx_px, CAMERA.cy_px)) / scale
     beside = toward - 35 * toward / np.linalg.norm(toward)

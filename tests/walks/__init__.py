@@ -1,1 +1,1 @@
-"""Walks that tests of several packages begin with, stored or running."""
+"""Stored and live walks that tests in several packages use as a starting point."""

@@ -1,4 +1,4 @@
-"""A stored block of two clusters on two visits whose fruitlets have grown and have names."""
+"""A stored block with two clusters of named, growing fruitlets on two visits."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -20,9 +20,9 @@ DAYS = (FIRST_DAY, FIRST_DAY.replace(day=FIRST_DAY.day + LATER_DAYS))
 
 
 def grown_field(folder: Path, sd_mm: float | None = None) -> Path:
-    """A data folder with the block North; in each cluster the fruitlets are called 1 to 4.
+    """Create a data folder with block North, whose fruitlets are named 1 to 4 per cluster.
 
-    `sd_mm` is the standard deviation that each size states, None for none.
+    `sd_mm` is the standard deviation of every size, or None if it is unknown.
     """
     with small_store(folder) as store:
         walk = MadeWalk(store)
@@ -50,7 +50,7 @@ def photograph(
 
 
 OFF_MM = 0.1
-"""The camera reads so much less than the calipers."""
+"""How much smaller the camera's sizes are than the caliper sizes."""
 
 
 def caliper_table(

@@ -1,4 +1,4 @@
-"""A live walk of a made-up block, with a camera and an analysis that do as told."""
+"""A live walk of a fake block, with a scripted camera and analysis."""
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
@@ -41,7 +41,7 @@ _Event = TypeVar("_Event", bound=LiveEvent)
 
 
 class ToldCamera:
-    """Gives another picture each time, until it is pulled out."""
+    """A camera that returns a different image each time, until it is unplugged."""
 
     serials = ("L", "R")
     calibration: Calibration | None = None
@@ -68,7 +68,7 @@ class ToldCamera:
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Takes no picture, and is not given back, meanwhile."""
+        """Block captures and closing for the duration of the context."""
         with self._taking:
             yield
 
@@ -99,7 +99,7 @@ class ToldCamera:
 
 
 class ToldAnalysis:
-    """Gives each picture the next outcome at once; keeps it waiting where there is none."""
+    """An analysis that returns the next scripted outcome at once, or waits if there is none."""
 
     def __init__(self) -> None:
         self.status = AnalysisStatus(AnalysisState.READY)
@@ -107,10 +107,10 @@ class ToldAnalysis:
         self.asked: list[tuple[SavedCapture, Expectation]] = []
         self.waiting: list[Future[EncodedResult]] = []
         self.sights: list[tuple[TagPose, ...] | Exception] = []
-        """Of the previews; the last one stays, without any a preview waits."""
+        """Scripted preview results. The last one repeats; with none, a preview waits."""
         self.looked: list[Path] = []
         self.looked_with: list[Path | None] = []
-        """The calibration of each preview."""
+        """The calibration used for each preview."""
         self.glances: list[Future[tuple[TagPose, ...]]] = []
         self.closed = False
 
@@ -157,7 +157,7 @@ class ToldAnalysis:
 
 
 class Heard:
-    """All events, in their order."""
+    """A recorder of all events, in order."""
 
     def __init__(self) -> None:
         self._queue: Queue[LiveEvent] = Queue()
@@ -167,7 +167,7 @@ class Heard:
         self._queue.put(event)
 
     def next(self, kind: type[_Event]) -> _Event:
-        """The next event of this kind; those before it are kept in `events`."""
+        """Return the next event of the given kind, keeping earlier ones in `events`."""
         while True:
             event = self._queue.get(timeout=PATIENCE_S)
             self.events.append(event)
@@ -175,14 +175,14 @@ class Heard:
                 return event
 
     def until(self, right: Callable[[WalkState], bool]) -> WalkState:
-        """The next state that is right."""
+        """Return the next state that satisfies the predicate."""
         while not right(state := self.next(Changed).state):
             pass
         return state
 
 
 class Walked:
-    """A live walk with all that it stands on."""
+    """A live walk with its store, camera and analysis."""
 
     def __init__(self, made: MadeWalk, visit: EntryId) -> None:
         self.made, self.store, self.visit = made, made.store, visit
@@ -209,7 +209,7 @@ class Walked:
     def after(
         self, command: Command | Callable[[], None], kind: type[_Event]
     ) -> tuple[_Event, WalkState]:
-        """The first event of this kind that follows a command, and the state after it."""
+        """Send a command; return the first event of the given kind and the state after it."""
         if callable(command):
             command()
         else:
@@ -218,7 +218,7 @@ class Walked:
         return event, self.heard.next(Changed).state
 
     def shoot(self, outcome: AnalysisResult | Exception | None = None) -> WalkState:
-        """Take a picture; the state once its outcome is there."""
+        """Take a capture and return the state once its outcome has arrived."""
         if outcome is not None:
             self.analysis.outcomes.append(outcome)
         kind = VerdictReady if isinstance(outcome, AnalysisResult) else Saved
@@ -231,7 +231,7 @@ def read(
     status: VerdictStatus = VerdictStatus.ACCEPT,
     code: ReasonCode | None = None,
 ) -> AnalysisResult:
-    """A reading of a target and of a neighbouring cluster of three."""
+    """Make a result with a target cluster and a neighboring cluster of three."""
     target = [made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n) for n in range(fruitlets)]
     others = [
         made_fruitlet(fruitlets + n, (300.0, 100.0), None, in_target=False, cluster=1)
@@ -244,7 +244,7 @@ def read(
 
 @contextmanager
 def walked(path: Path, days_later: int = 0) -> Iterator[Walked]:
-    """A walk of four clusters in two trees; not started."""
+    """Yield a walk of four clusters in two trees that has not been started."""
     with small_store(path) as store:
         made = MadeWalk(store)
         found = Walked(made, made.visit(days_later))

@@ -1,4 +1,4 @@
-"""A stored block whose pictures can be looked at: real images, a calibration, two clusters each."""
+"""A stored block with real images, a calibration and two clusters per capture."""
 
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -24,18 +24,18 @@ from fieldcam.types import (
 from walks.stored import START, MadeWalk, small_store
 
 TARGET, OTHER = ((100.0, 100.0), (130.0, 100.0), (160.0, 104.5)), ((300.0, 100.0),)
-"""Middles of the fruitlets of both clusters: 0, 1, 2 and 3."""
+"""The centers of fruitlets 0, 1, 2 and 3, in both clusters."""
 WINDOW = Region(60, 60, 360, 160)
 
 
 def shaded_image(level: int) -> ImageU8:
-    """(480, 640, 3), another colour at each place."""
+    """Return a (480, 640, 3) image with a different color at each position."""
     rows, columns = np.mgrid[: CAMERA.height_px, : CAMERA.width_px]
     return np.stack([columns % 256, rows % 256, np.full_like(rows, level)], -1).astype(np.uint8)
 
 
 def two_clusters(tag_id: int) -> AnalysisResult:
-    """The tag's with three fruitlets, one of them not sized, and another with one."""
+    """Make a result with a three-fruitlet target (one unsized) and a one-fruitlet cluster."""
     target = [made_fruitlet(n, xy, 9.0 + n if n < 2 else None) for n, xy in enumerate(TARGET)]
     other = [made_fruitlet(3, OTHER[0], 8.0, in_target=False, cluster=1)]
     disparity_px = np.full((WINDOW.height, WINDOW.width), 103.6, np.float32)
@@ -45,7 +45,7 @@ def two_clusters(tag_id: int) -> AnalysisResult:
 
 
 class Photographed:
-    """Takes pictures of a block and says things of them."""
+    """A helper that stores captures of a block and annotates them."""
 
     def __init__(self, folder: Path) -> None:
         self.store = small_store(folder)
@@ -55,7 +55,7 @@ class Photographed:
         self._taken: datetime = START
 
     def take(self, tag_id: int, calibrated: bool = True) -> tuple[EntryId, EntryId]:
-        """An accepted picture: its capture and its reading."""
+        """Store an accepted capture and return its capture and result IDs."""
         self._taken += timedelta(seconds=20)
         level = self._taken.second + self._taken.minute
         left, right = shaded_image(level), shaded_image(level + 100)
@@ -70,7 +70,7 @@ class Photographed:
 
 
 def corrected_field(folder: Path) -> Path:
-    """Tag 11 with a fruitlet struck out, named fruit and a note; tag 12 with the other target."""
+    """Store tag 11 with a removed fruitlet, names and a note, and tag 12 with a switched target."""
     field = Photographed(folder)
     with field.store as store:
         (capture, reading), (_, other) = field.take(11), field.take(12)

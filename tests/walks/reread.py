@@ -1,4 +1,4 @@
-"""A stored block whose pictures are read again at once, by no network."""
+"""A stored block that is reprocessed instantly, without running any network."""
 
 from collections.abc import Callable
 from concurrent.futures import Executor
@@ -23,19 +23,19 @@ from walks.grown import DAYS, grown_field
 
 SMALLER_MM = 0.3
 NEW = AnalysisConfig(find_models().hashes, Settings())
-"""What the second readings are made by."""
+"""The analysis configuration of the second results."""
 Read = Callable[[object, SavedCapture, Expectation], str]
 
 
 def calibrated_field(folder: Path) -> Path:
-    """The data folder of `grown_field`, with a calibration of its camera."""
+    """Create the data folder of `grown_field` with a calibration for its camera."""
     grown_field(folder)
     write_calibration(get_next_calibration_path(folder, DAYS[0]) / CALIBRATION_NAMES[0])
     return folder
 
 
 def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> str:
-    """As the first reading, in another order and without its last fruitlet."""
+    """Return the first result, reordered and without its last fruitlet."""
     with closing(open_read_only(saved.record.parent)) as opened:
         sql = "SELECT id FROM result WHERE capture = ? ORDER BY rowid LIMIT 1"
         (key,) = (row["id"] for row in opened.database.query(sql, [saved.key]))
@@ -53,7 +53,7 @@ def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> str:
 
 
 def threads(executor: Executor, read: Read = smaller) -> Pool:
-    """A pool of this process."""
+    """Return a pool of threads in this process."""
     return Pool(executor, 2, read, None, lambda saved: saved, explained)
 
 

@@ -1,4 +1,4 @@
-"""A cluster that was accepted on a first visit, and before which somebody stands again."""
+"""A cluster that was accepted on a first visit and is now being visited again."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -24,11 +24,11 @@ LEAF = replace(TURNED, leaf_mm={"from": 8.0, "to": 40.0})
 
 @dataclass
 class Revisited:
-    """Its first visit is over."""
+    """A cluster whose first visit is complete."""
 
     made: MadeWalk
     first: EntryId
-    """The reading of the first visit."""
+    """The result ID of the first visit."""
     visit: EntryId
 
     def photograph(
@@ -59,7 +59,7 @@ class Revisited:
 
 @contextmanager
 def revisited(folder: Path) -> Iterator[Revisited]:
-    """In a data folder of its own."""
+    """Yield a revisited cluster in its own data folder."""
     with small_store(folder) as store:
         made = MadeWalk(store)
         cluster = Revisited(made, "", made.visit(DAYS))
@@ -68,5 +68,5 @@ def revisited(folder: Path) -> Iterator[Revisited]:
 
 
 def without(spheres: Sequence[Sphere], fruitlet: int = GONE) -> list[Sphere]:
-    """All but one of them."""
+    """Return all spheres except one."""
     return [each for each in spheres if each.id != fruitlet]

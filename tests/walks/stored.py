@@ -1,4 +1,4 @@
-"""A store with a made-up block, for tests of what is written to it and read from it."""
+"""A store with a fake block, for tests of reading and writing."""
 
 import shutil
 from collections.abc import Iterable, Iterator
@@ -27,12 +27,12 @@ FIRST_DAY = date(2026, 5, 21)
 def _facts_without_rows(
     _database: Database, key: EntryId, capture: Capture, shutter: Moment | None
 ) -> Sidecar:
-    """What stands beside a picture of a database of an older form."""
+    """Build the sidecar of a capture in a database with an older schema."""
     return Sidecar(key, capture, shutter, None, None, None)
 
 
 class SteppingClock:
-    """Ten seconds pass with each look at it; it can be set like a wall clock."""
+    """A settable clock that advances ten seconds each time it is read."""
 
     def __init__(self) -> None:
         self._ticks = 0
@@ -46,14 +46,14 @@ class SteppingClock:
 
 
 def raw_pair(seed: int = 1, shape: tuple[int, ...] = (6, 8), simulated: bool = False) -> RawPair:
-    """A pair of noise; another seed is another picture."""
+    """Return a pair of noise images that differs for each seed."""
     rng = np.random.default_rng(seed)
     left, right = (rng.integers(0, 256, shape).astype(np.uint8) for _ in range(2))
     return RawPair(left, right, PixelFormat.BAYER_RG8, START, 5, 7, "L1", "R1", 3, simulated)
 
 
 def small_store(path: Path, clock: SteppingClock | None = None) -> Store:
-    """A field store that needs little room."""
+    """Open a field store that needs little disk space."""
     space = DiskSpace(path, needed=1 << 16, reserve=1 << 16)
     return open_store(path, DataKind.FIELD, clock or SteppingClock(), space)
 
@@ -66,12 +66,12 @@ def unpack_old_version(folder: Path) -> Path:
 
 
 class MadeWalk:
-    """A block of two trees with two tags each, and short words for walking it."""
+    """A block of two trees with two tags each, and shortcuts for walking it."""
 
     tags: tuple[int, ...] = (11, 12, 21, 22)
 
     def __init__(self, store: Store, seeds: Iterable[int] = range(10_000)) -> None:
-        """`seeds` are those of its pictures, which no two stores may share where they meet."""
+        """Create the block. `seeds` generate its images and must differ between synced stores."""
         self.store = store
         self.block: EntryId = store.ensure_block(Block("North", "Home", "Gala", 2026))
         for tag_id in self.tags:
@@ -83,12 +83,12 @@ class MadeWalk:
         return self.store.ensure_visit(self.block, FIRST_DAY + timedelta(days=days_later))
 
     def take(self, visit: EntryId, tag_id: int, view: int = 1) -> SavedCapture:
-        """A saved picture, not analysed."""
+        """Save a capture without analyzing it."""
         raw = raw_pair(next(self._seeds))
         return self.store.save(raw, visit=visit, tag_expected=tag_id, view=view)
 
     def read(self, capture: EntryId, tag_read: int, fruitlets: int = 5) -> EntryId:
-        """A reading of two clusters: the target of this many fruitlets, and one of three."""
+        """Store a result with a target of `fruitlets` fruitlets and another cluster of three."""
         target = [
             made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n, cluster=0) for n in range(fruitlets)
         ]
@@ -103,7 +103,7 @@ class MadeWalk:
         return Decision(capture, Action.ACCEPT)
 
     def accept(self, visit: EntryId, tag_id: int, fruitlets: int = 5) -> EntryId:
-        """A picture that was saved, read and accepted."""
+        """Save, analyze and accept a capture."""
         capture = self.take(visit, tag_id).key
         self.read(capture, tag_id, fruitlets)
         self.store.append(self.accepted(capture))

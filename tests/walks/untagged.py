@@ -1,4 +1,4 @@
-"""A stored block that nobody tagged, walked twice."""
+"""A stored, untagged block that was walked twice."""
 
 from datetime import timedelta
 from pathlib import Path
@@ -28,7 +28,7 @@ def untagged_block(store: Store) -> EntryId:
 
 
 def untagged_field(folder: Path) -> Path:
-    """A data folder with the block Free; each walk took CLUSTERS other clusters."""
+    """Create a data folder with block Free, with CLUSTERS different clusters per walk."""
     variety = Variety(mean_diameter_mm=8.0, persist_fraction=0.4, elongation=1.08)
     with small_store(folder) as store:
         made, block = MadeWalk(store), untagged_block(store)
